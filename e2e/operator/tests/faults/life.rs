@@ -1,5 +1,6 @@
 //! A `ChatCluster`'s life: what people wish, step by step, and the operator that follows, whatever happens to it.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +14,11 @@ use tokio::time::timeout;
 
 use crate::bug::Bug;
 use crate::fault::{Fault, Server};
+
+thread_local! {
+    /// What operators take for the time, which stands still.
+    pub(crate) static NOW: Cell<Timestamp> = const { Cell::new(Timestamp::UNIX_EPOCH) };
+}
 
 /// What is wished next.
 pub(crate) enum Step {
@@ -104,7 +110,7 @@ fn context(server: &Server, leadership: i64) -> Arc<Context> {
         replicas: Arc::new(server.clone()),
         leadership,
         may_act: Arc::new(|| true),
-        now: || Timestamp::UNIX_EPOCH,
+        now: || NOW.get(),
         secret: || "0123456789abcdef0123456789abcdef".into(),
         cell_image: "first".into(),
         meters: Arc::default(),

@@ -1,9 +1,10 @@
 //! Restarts that can wait do so until a window opens.
 
 use e2e_operator::text;
+use k8s_openapi::jiff::Timestamp;
 
 use crate::fault::Server;
-use crate::life::{Operator, in_its_time};
+use crate::life::{NOW, Operator, in_its_time};
 
 /// Looks in which every pod would have been renewed.
 const LOOKS: usize = 40;
@@ -25,7 +26,7 @@ fn a_newer_image_waits_for_a_window() {
             let progressing = conditions.find(|condition| condition["type"] == "Progressing").unwrap();
             assert_eq!((text(&progressing["status"]), text(&progressing["reason"])), ("False", "UpdatesWait"));
         }
-        operator.wish(r#"{"cells":1,"image":"next","windows":[{"fromHour":22,"hours":4}]}"#);
+        NOW.set(Timestamp::from_second(2 * 24 * 3_600).unwrap());
         operator.settle().await.unwrap();
         assert_eq!(renewed(&operator), 3);
         operator.check().await.unwrap();
