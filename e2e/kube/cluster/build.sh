@@ -6,7 +6,8 @@ set -euo pipefail
 KWOK=${KWOK:-v0.8.0} KIND=${KIND:-v0.33.0} HELM=${HELM:-v4.3.1} LOCAL_PATH=${LOCAL_PATH:-v0.0.37}
 DEFAULT="etcd kube-scheduler kube-apiserver kube-controller-manager kubelet kube-proxy kubectl coredns pause helm"   # also: kwok kind kubeadm local-path-provisioner
 export GOGC=${GOGC:-400}                 # the compiler collects less garbage; there is memory for it
-export CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS="-mod=readonly -buildvcs=false"
+NO_DWARF=-gcflags=all=-dwarf=false       # the linker would throw it away
+export CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS="-mod=readonly -buildvcs=false $NO_DWARF"
 
 required() { (cd "$HERE/modules/$1" && go list -m -f '{{.Version}}' "$2"); }
 put() {                                   # put NAME KEY COMMAND…; the command writes the file named by $out
@@ -24,7 +25,7 @@ module() {                                # module FOLDER PACKAGE [FLAG…]
   local folder=$1 package=$2; shift 2
   (cd "$HERE/modules/$folder" && go build -trimpath "$@" -o "$out" "$package")
 }
-remote() { (t=$(mktemp -d); GOBIN=$t GOFLAGS= go install -trimpath -ldflags '-s -w' "$1" && mv "$t"/* "$out"; rm -rf "$t"); }
+remote() { (t=$(mktemp -d); GOBIN=$t GOFLAGS=$NO_DWARF go install -trimpath -ldflags '-s -w' "$1" && mv "$t"/* "$out"; rm -rf "$t"); }
 pause_c() { cc -static -Os -s -o "$out" "$HERE/pause.c"; }
 content() { cat "$@" | sha256sum | cut -c1-8; }
 
