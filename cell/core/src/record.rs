@@ -85,9 +85,9 @@ impl Command {
         bytes as u64
     }
 
-    /// The users of a range are not served until it is applied.
+    /// The users of a range are not served until it is applied, or the later it is, the longer they will not be.
     pub fn is_urgent(&self) -> bool {
-        matches!(self, Self::FreezeRange(_) | Self::InstallRange(_))
+        matches!(self, Self::StageRows(_) | Self::FreezeRange(_) | Self::InstallRange(_))
     }
 }
 

@@ -4,11 +4,13 @@
 
 mod codec;
 mod fault;
+pub mod leisure;
 mod lifecycle;
 mod log;
 mod machine;
 mod network;
 pub mod options;
+mod pace;
 mod propose;
 mod read;
 pub mod replica;

@@ -1,7 +1,8 @@
 //! The proposer: packs waiting commands into log entries and hands out their replies.
 //!
 //! A lone command goes at once; while an entry is in flight, what arrives waits and shares the next, which does not wait
-//! for the first one's end if it carries enough, or what cannot wait. Commands are applied in the order of their submission.
+//! for the first one's end if it carries enough, or what cannot wait. On a busy machine small entries keep a [`Pace`].
+//! Commands are applied in the order of their submission.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,9 +16,10 @@ use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use crate::machine::Machine;
+use crate::pace::Pace;
 use crate::replica::Unavailable;
 use crate::types::{Record, TypeConfig};
 
@@ -123,11 +125,16 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
     let mut arrived = Vec::new();
     let mut pending = VecDeque::new();
     let mut is_urgent = false;
+    let (mut pace, mut next_at) = (Pace::new(), Instant::now());
     let mut in_flight = FuturesOrdered::new();
     // Entries that openraft refused for want of a lease, in order; they go before everything else.
     let mut refused: VecDeque<Entry> = VecDeque::new();
     loop {
-        while refused.is_empty() && !pending.is_empty() && (is_urgent || may_go(in_flight.len(), pending.len())) {
+        while refused.is_empty()
+            && !pending.is_empty()
+            && (is_urgent || may_go(in_flight.len(), pending.len(), next_at))
+        {
+            next_at = Instant::now() + pace.interval();
             let entry = pack(&mut pending, stamp());
             in_flight.push_back(write(&raft, entry).await);
             is_urgent &= !pending.is_empty();
@@ -142,8 +149,10 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
         tokio::select! {
             biased;
             Some((entry, written)) = in_flight.next(), if !in_flight.is_empty() => {
+                let took = entry.first_try.elapsed();
                 let is_accepted = settle(entry, written, &mut refused);
                 if is_accepted {
+                    pace.note(took);
                     refused.drain(..).for_each(|entry| answer_all(entry, &Unavailable::NotLeader { leader: None }));
                 }
             }
@@ -154,13 +163,14 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
                 is_urgent |= arrived.iter().any(|proposal: &Proposal| proposal.command.is_urgent());
                 pending.extend(arrived.drain(..));
             }
+            () = sleep_until(next_at), if in_flight.is_empty() && !pending.is_empty() => {}
         }
     }
 }
 
 /// Whether the next entry may go with what waits.
-fn may_go(in_flight: usize, waiting: usize) -> bool {
-    in_flight == 0 || (in_flight < ENTRIES_IN_FLIGHT_MAX && waiting >= WORTH_AN_ENTRY)
+fn may_go(in_flight: usize, waiting: usize, next_at: Instant) -> bool {
+    (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && waiting >= WORTH_AN_ENTRY)
 }
 
 fn pack(pending: &mut VecDeque<Proposal>, stamp: Timestamp) -> Entry {

@@ -91,6 +91,12 @@ where
     }
 }
 
+/// Lets blocking work do nothing for a while.
+pub(crate) fn rest(time: Duration) {
+    #[expect(clippy::disallowed_methods, reason = "on a thread of blocking work, which runs no tasks")]
+    std::thread::sleep(time);
+}
+
 /// openraft's runtime: tokio, spawning through [`spawn`].
 #[derive(Debug)]
 pub struct CellRuntime;

@@ -13,6 +13,10 @@ use clap::Parser;
 
 use cli::{Cli, Command};
 
+/// The same as in the binary `cell`: replicas run in this one too.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     match run(Cli::parse().command) {
         Ok(code) => code,

@@ -1,6 +1,5 @@
 //! A frozen generation of every table, which another thread writes in one durable commit.
 
-use std::any::Any;
 use std::iter::Peekable;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -25,8 +24,8 @@ pub struct Checkpoint {
     transfers: Transfers,
     /// Rows of the indexes: whether they are there.
     indexed: Vec<(Vec<u8>, bool)>,
-    /// The generation before. Freeing it takes as long as writing it, so that is done here too.
-    old: Mutex<Vec<Box<dyn Any + Send>>>,
+    /// The generation before. Freeing it takes as long as writing it, so that is done here too, a row at each step.
+    old: Mutex<Vec<Box<dyn Iterator<Item = ()> + Send>>>,
     written: Mutex<Option<Arc<Disk>>>,
 }
 
@@ -47,16 +46,23 @@ impl Checkpoint {
         V: Row + Send + Sync + 'static,
     {
         self.frozen.push(freeze.frozen);
-        self.old.get_mut().unwrap_or_else(PoisonError::into_inner).push(Box::new(freeze.old));
+        let freeing = Arc::into_inner(freeze.old).into_iter().flatten().map(drop);
+        self.old.get_mut().unwrap_or_else(PoisonError::into_inner).push(Box::new(freeing));
     }
 
     /// Writes everything in key order, and fsyncs; blocks. Once it succeeded, give it to `State::end_checkpoint`.
     pub fn write(&self) -> Result<(), Error> {
-        self.old.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.write_in_steps(|| {})
+    }
+
+    /// As [`Self::write`]; calls `between` from row to row, where it holds nothing that readers of the state wait for.
+    pub fn write_in_steps(&self, between: impl Fn()) -> Result<(), Error> {
+        self.old.lock().unwrap_or_else(PoisonError::into_inner).drain(..).flatten().for_each(|()| between());
         let disk = self.disk.write(|writer| {
             let mut value = Vec::new();
             let mut tables: Vec<_> = self.frozen.iter().map(|table| table.rows().peekable()).collect();
             while let Some((key, write)) = next_row(&mut tables) {
+                between();
                 if write(&mut value) {
                     writer.put(Part::Rows, key.as_slice(), &value)?;
                 } else {

@@ -58,14 +58,19 @@ impl RunningDigest {
         Ok(Self { view, digest, changed: HashMap::new() })
     }
 
-    /// Takes in rows as they are now. Blocks a few microseconds for each.
-    pub fn change(&mut self, rows: &[StagedRow]) -> Result<(), Error> {
+    /// Takes in rows as they are now. Returns those that are not as it knew them: many came and went in between. Blocks a few
+    /// microseconds for each.
+    pub fn change(&mut self, rows: &[StagedRow]) -> Result<Vec<StagedRow>, Error> {
+        let mut different = Vec::with_capacity(rows.len());
         for (key, value) in rows {
             let now = value.as_ref().map(|value| hash(key, value));
             let before = match self.changed.insert(key.clone(), now) {
                 Some(before) => before,
                 None => self.view.row(key)?.map(|value| hash(key, &value)),
             };
+            if before != now {
+                different.push((key.clone(), value.clone()));
+            }
             if let Some(before) = before {
                 self.digest.remove_hash(before);
             }
@@ -73,7 +78,7 @@ impl RunningDigest {
                 self.digest.add_hash(now);
             }
         }
-        Ok(())
+        Ok(different)
     }
 
     pub fn digest(&self) -> RangeDigest {

@@ -7,9 +7,10 @@ use std::time::Duration;
 use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{Machine, Shared, Snapshot};
+use crate::leisure::{at_leisure, give_way};
 use crate::log::Log;
 use crate::runtime::run_blocking;
 use crate::types::{LogId, Metrics, TypeConfig};
@@ -22,13 +23,19 @@ const COMMANDS_MAX: u64 = 60_000;
 /// A quiet cell's changes reach the state file within this time, so that its log does not grow old.
 const AGE_MAX: Duration = Duration::from_secs(30);
 
+/// Checkpoints that fall due sooner after each other are written as fast as possible. Of any time beyond it, half is for leisure.
+const HASTY_PERIOD: Duration = Duration::from_secs(2);
+
 /// An order to openraft that has no effect by then was dropped.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
 
 /// Bytes of the log that go with one commit, at about a millisecond each megabyte, and the pause after it: people wait for the
 /// same commits.
-const PURGED_AT_ONCE: u64 = 1 << 20;
-const PURGE_PAUSE: Duration = Duration::from_millis(5);
+const PURGED_AT_ONCE: u64 = 256 << 10;
+const PURGE_PAUSE: Duration = Duration::from_millis(1);
+
+/// The pause while there is time: about a step with each entry of a busy cell.
+const PURGE_PAUSE_AT_LEISURE: Duration = Duration::from_millis(20);
 
 /// When checkpoints are due, and what stays of the log behind them ([`crate::Options`]).
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +54,8 @@ impl Limits {
 pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeConfig, Machine>) {
     loop {
         machine.until_due().await;
-        if machine.checkpoint().await.is_err() {
+        let leisure = machine.leisure();
+        if machine.write_checkpoint(leisure).await.is_err() {
             // The fault is raised; the replica stops.
             return;
         }
@@ -60,6 +68,7 @@ pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeCon
             machine.unpin_all();
         }
         let kept = machine.pinned_at().map_or(durable.index, |at| at.index.min(durable.index));
+        let until = Instant::now() + leisure;
         for upto in log.purgeable(machine.shared.limits.tail_bytes, PURGED_AT_ONCE) {
             if raft.trigger().purge_log(upto.min(kept)).await.is_err() {
                 return;
@@ -67,7 +76,8 @@ pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeCon
             if upto >= kept {
                 break;
             }
-            sleep(PURGE_PAUSE).await;
+            let has_time = Instant::now() < until && !machine.is_due();
+            sleep(if has_time { PURGE_PAUSE_AT_LEISURE } else { PURGE_PAUSE }).await;
         }
     }
 }
@@ -95,6 +105,10 @@ async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> boo
 }
 
 impl Machine {
+    fn is_due(&self) -> bool {
+        self.shared.limits.is_due(self.slot().state.since_checkpoint())
+    }
+
     async fn until_due(&self) {
         loop {
             let noticed = self.shared.dirty.notified();
@@ -125,9 +139,10 @@ impl Machine {
             // From here on no end of a checkpoint is missed.
             written.as_mut().enable();
             let is_writing = self.shared.is_writing.load(Ordering::SeqCst);
-            if !is_writing || !self.shared.limits.is_due(self.slot().state.since_checkpoint()) {
+            if !is_writing || !self.is_due() {
                 return Ok(());
             }
+            self.shared.is_awaited.store(true, Ordering::Relaxed);
             tokio::select! {
                 () = written => {}
                 fault = self.shared.faults.raised() => return Err(io::Error::other(format!("it stops: {fault:?}"))),
@@ -137,6 +152,16 @@ impl Machine {
 
     /// Makes everything applied so far durable in the state file.
     pub(crate) async fn checkpoint(&self) -> io::Result<()> {
+        self.shared.is_awaited.store(true, Ordering::Relaxed);
+        self.write_checkpoint(Duration::ZERO).await
+    }
+
+    /// How long the checkpoint that is due may take its time, so that it is written well before the next one is due.
+    fn leisure(&self) -> Duration {
+        self.slot().unwritten_since.map_or(Duration::ZERO, |since| since.elapsed().saturating_sub(HASTY_PERIOD) / 2)
+    }
+
+    async fn write_checkpoint(&self, leisure: Duration) -> io::Result<()> {
         let _one_at_a_time = self.shared.writing.lock().await;
         let (checkpoint, generation) = {
             let mut slot = self.slot();
@@ -147,8 +172,10 @@ impl Machine {
             (checkpoint, slot.generation)
         };
         let _writing = Writing::begin(&self.shared);
-        let written =
-            run_blocking(move || guarded(|| checkpoint.write().map_err(core_error).map(|()| checkpoint))).await;
+        let (is_awaited, until) = (self.shared.is_awaited.clone(), Instant::now() + leisure);
+        let has_time = move || Instant::now() < until && !is_awaited.load(Ordering::Relaxed);
+        let write = move || checkpoint.write_in_steps(give_way).map_err(core_error).map(|()| checkpoint);
+        let written = run_blocking(move || at_leisure(has_time, || guarded(write))).await;
         let written = written.inspect_err(|e| self.shared.faults.raise_io("failed to write a checkpoint", e))?;
         let mut slot = self.slot();
         if slot.generation == generation {
@@ -171,6 +198,7 @@ impl<'a> Writing<'a> {
 impl Drop for Writing<'_> {
     fn drop(&mut self) {
         self.0.is_writing.store(false, Ordering::SeqCst);
+        self.0.is_awaited.store(false, Ordering::Relaxed);
         self.0.written.notify_waiters();
     }
 }

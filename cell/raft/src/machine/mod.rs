@@ -35,6 +35,8 @@ struct Shared {
     dirty: Notify,
     /// A checkpoint is being written.
     is_writing: AtomicBool,
+    /// Somebody waits for that.
+    is_awaited: Arc<AtomicBool>,
     /// It was written.
     written: Notify,
     sink: Arc<dyn EffectSink>,
@@ -66,6 +68,7 @@ impl Machine {
             writing: tokio::sync::Mutex::new(()),
             dirty: Notify::new(),
             is_writing: AtomicBool::new(false),
+            is_awaited: Arc::default(),
             written: Notify::new(),
             sink,
             faults,

@@ -21,6 +21,7 @@ pub struct Board {
     listeners: Mutex<Vec<Listener>>,
     changes: watch::Sender<u64>,
     moves: watch::Sender<u64>,
+    expected: watch::Sender<Option<CellName>>,
 }
 
 #[derive(Default)]
@@ -33,6 +34,16 @@ impl Board {
     /// Who owns a key, as far as is known.
     pub fn owner(&self, key: PlacementKey) -> Option<CellName> {
         self.known().directory.owner(key).map(|(cell, _)| cell.clone())
+    }
+
+    /// A range of this cell is about to go to that one.
+    pub fn expect(&self, cell: &CellName) {
+        self.expected.send_replace(Some(cell.clone()));
+    }
+
+    /// The last cell of which that was said. Only a hint: whoever misses it finds the way when the range is there.
+    pub fn expected(&self) -> watch::Receiver<Option<CellName>> {
+        self.expected.subscribe()
     }
 
     pub fn owns(&self, cell: &CellName, key: PlacementKey) -> bool {

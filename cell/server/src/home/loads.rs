@@ -91,7 +91,8 @@ impl Sample {
 
     /// By key, with how much each counts now.
     fn weights(&self) -> Vec<(PlacementKey, f64)> {
-        let fades = |kept: &Kept| kept.stands_for * (-kept.at.elapsed().div_duration_f64(FADING)).exp();
+        let now = Instant::now();
+        let fades = |kept: &Kept| kept.stands_for * (-(now - kept.at).div_duration_f64(FADING)).exp();
         let mut weights: Vec<_> = self.kept.iter().map(|kept| (kept.key, fades(kept))).collect();
         weights.sort_unstable_by_key(|(key, _)| *key);
         weights

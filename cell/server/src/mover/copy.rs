@@ -8,6 +8,7 @@ use cell_core::record::{NoteCopied, OfferRange, StageRows};
 use cell_core::transfer::{CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow};
 use cell_raft::runtime::run_blocking;
 use cell_types::CellName;
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use super::drive::Tools;
@@ -21,11 +22,8 @@ const MESSAGES_PER_S: u64 = 20;
 /// A chunk may end with a row of 1 MiB, and a frame between processes has 8.
 const CHUNKS_MAX: usize = 4;
 
-/// Of changed rows that are sent at once.
-const MESSAGE_BYTES: usize = CHUNK_BYTES * CHUNKS_MAX;
-
 /// Rows that changed are looked up under the lock, so many at a time.
-const ROWS_PER_LOOK: usize = 100;
+const ROWS_PER_LOOK: usize = 50;
 
 /// So few changed rows go over within some milliseconds: then the range may be frozen.
 const FEW_ROWS: usize = 100;
@@ -42,8 +40,8 @@ const ROUNDS_TO_LEARN: usize = 10;
 /// A round with up to this part of the rows of the smallest one is such a moment.
 const NEARLY: f64 = 1.2;
 
-/// Cells that took longer for their last entry would take too long for the range: people wait while they freeze and install it.
-const CALM: Duration = Duration::from_millis(15);
+/// The hand-over is one more round, for which people wait: after a longer one than this it would be too long.
+const CALM: Duration = Duration::from_millis(25);
 
 /// A target that cannot take the range in this time is given up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -60,8 +58,6 @@ pub(super) struct Copy<'a> {
     progress: CopyProgress,
     /// When the next chunk may go, by the rate.
     next_at: Instant,
-    /// How long the target took for the last one.
-    answered_in: Duration,
     /// What is sent now goes at once, whatever the rate: the sooner it is there, the less changes meanwhile, and people wait for that.
     hurries: bool,
 }
@@ -78,6 +74,8 @@ pub(super) struct Ready {
     pub(super) progress: CopyProgress,
     /// Of the range as the target has it.
     pub(super) digest: RunningDigest,
+    /// Thousandths of a mailbox entry per second.
+    pub(super) load: u64,
 }
 
 /// What one message brings: chunks of rows, each with how far the copy is by it.
@@ -102,7 +100,6 @@ impl<'a> Copy<'a> {
             source,
             progress: CopyProgress::default(),
             next_at: Instant::now(),
-            answered_in: Duration::ZERO,
             hurries: false,
         }
     }
@@ -119,19 +116,14 @@ impl<'a> Copy<'a> {
         self.offer(line).await?;
         self.sweep(line).await?;
         self.follow_changes(line, None).await?;
-        self.note().await;
         let (view, range) = (fresh_reader(self.tools, self.progress.as_of).await?, self.outgoing.range);
         let digest = run_blocking(move || RunningDigest::of(view, range)).await.map_err(unreadable)?;
+        // All that can be done before people wait.
+        self.tools.caller.board.expect(&self.outgoing.to);
+        let loads = self.tools.home.loads(&[(range, self.outgoing.epoch)]);
+        let load = loads.iter().map(|load| load.millimessages_per_s).sum();
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
-        Ok(Ready { progress: self.progress.clone(), digest })
-    }
-
-    /// Tells the replicas of this cell how far the copy is; how long that took.
-    async fn note(&self) -> Duration {
-        let (note, since) = (NoteCopied { attempt: self.outgoing.attempt, as_of: self.progress.as_of }, Instant::now());
-        // Only memory depends on it.
-        drop(self.tools.caller.replica.propose(Command::NoteCopied(note)).await);
-        since.elapsed()
+        Ok(Ready { progress: self.progress.clone(), digest, load })
     }
 
     async fn offer(&mut self, line: &mut Line) -> Result<(), Stop> {
@@ -211,15 +203,21 @@ impl<'a> Copy<'a> {
         let (mut last_count, mut smallest, began) = (usize::MAX, usize::MAX, Instant::now());
         for round in 0.. {
             self.still_on()?;
+            let round_began = Instant::now();
             let (keys, as_of) = self.changed()?;
             let count = keys.len();
             // The first round with a digest has what changed while that was computed, which may be much.
             self.hurries = digest.is_some() && round > 0;
             let mut looks = keys.chunks(ROWS_PER_LOOK).peekable();
             while looks.peek().is_some() {
-                let rows = self.look_up(&mut looks)?;
+                let mut rows = self.look_up(&mut looks).await?;
                 if let Some(before) = digest.take() {
-                    digest = Some(take_in(before, rows.clone()).await?);
+                    let (after, different) = take_in(before, rows.clone()).await?;
+                    digest = Some(after);
+                    // The digest began with a checkpoint that is newer than the copy. After one round both know the same.
+                    if round > 0 {
+                        rows = different;
+                    }
                 }
                 let as_of = if looks.peek().is_none() { as_of } else { self.progress.as_of };
                 for message in messages(rows, &self.progress, as_of) {
@@ -230,26 +228,37 @@ impl<'a> Copy<'a> {
                 None => count as f64 > SHORTER * last_count as f64,
                 Some(_) => round >= ROUNDS_TO_LEARN && count as f64 <= NEARLY * smallest as f64,
             };
-            let is_calm = digest.is_none() || count == 0;
-            let is_good =
-                (is_short || count <= FEW_ROWS) && (is_calm || self.note().await.max(self.answered_in) <= CALM);
+            // No change may mean that nobody writes, or that this cell is stuck: an entry of its own tells which.
+            let is_good = match count {
+                0 => last_count == 0,
+                _ => (is_short || count <= FEW_ROWS) && (digest.is_none() || round_began.elapsed() <= CALM),
+            };
             if is_good || (round >= ROUNDS_TO_LEARN && began.elapsed() > GOOD_MOMENT_WITHIN) {
                 break;
             }
-            (last_count, smallest) = (count, smallest.min(count));
+            // Only memory depends on what becomes of it.
+            let note = Command::NoteCopied(NoteCopied { attempt: self.outgoing.attempt, as_of: self.progress.as_of });
+            if count == 0 {
+                drop(self.tools.caller.replica.propose(note).await);
+            } else {
+                self.tools.caller.replica.submit(note, drop);
+                smallest = smallest.min(count);
+            }
+            last_count = count;
         }
         Ok(digest)
     }
 
-    /// Rows for one message, which waits for the target's disks: the fewer there are, the less changes meanwhile.
-    fn look_up<'k>(&self, looks: &mut impl Iterator<Item = &'k [Bytes]>) -> Result<Vec<StagedRow>, Stop> {
+    /// Rows for one message, which the target's own users wait behind.
+    async fn look_up<'k>(&self, looks: &mut impl Iterator<Item = &'k [Bytes]>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
-        while bytes < MESSAGE_BYTES
+        while bytes < CHUNK_BYTES * chunks_at_once(self.tools)
             && let Some(keys) = looks.next()
         {
             let found = self.tools.caller.replica.query(|state| state.rows(keys)).ok_or(Stop::Ended)?;
             bytes += found.iter().map(weigh).sum::<usize>();
             rows.extend(found);
+            yield_now().await;
         }
         Ok(rows)
     }
@@ -281,8 +290,7 @@ impl<'a> Copy<'a> {
             let sent = Instant::now();
             match line.call(commands.clone()).await.map(|mut told| told.pop()) {
                 Ok(Some(Told::Copied(progress))) if progress == last => {
-                    self.answered_in = sent.elapsed();
-                    self.next_at = sent + self.tools.rate.interval(bytes, self.answered_in);
+                    self.next_at = sent + self.tools.rate.interval(bytes, sent.elapsed());
                     self.tools.progress.add_bytes(attempt, bytes);
                     self.progress = progress;
                     return Ok(());
@@ -309,6 +317,10 @@ impl<'a> Copy<'a> {
         let is_on = self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some();
         if is_on { Ok(()) } else { Err(Stop::Ended) }
     }
+}
+
+fn chunks_at_once(tools: &Tools) -> usize {
+    (tools.rate.bytes_per_s() / MESSAGES_PER_S / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
 }
 
 fn weigh((key, value): &StagedRow) -> usize {
@@ -358,8 +370,7 @@ async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
 /// What comes after a key.
 async fn read(tools: &Tools, outgoing: &Outgoing, after: Vec<u8>) -> Result<Batch, Stop> {
     let reader = fresh_reader(tools, outgoing.attempt.get()).await?;
-    let (range, chunks_max) =
-        (outgoing.range, (tools.rate.bytes_per_s() / MESSAGES_PER_S / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64));
+    let (range, chunks_max) = (outgoing.range, chunks_at_once(tools));
     let read = run_blocking(move || {
         let (mut after, mut chunks) = (after, Vec::new());
         for _ in 0..chunks_max {
@@ -375,8 +386,8 @@ async fn read(tools: &Tools, outgoing: &Outgoing, after: Vec<u8>) -> Result<Batc
     read.await.map_err(unreadable)
 }
 
-async fn take_in(mut digest: RunningDigest, rows: Vec<StagedRow>) -> Result<RunningDigest, Stop> {
-    run_blocking(move || digest.change(&rows).map(|()| digest)).await.map_err(unreadable)
+async fn take_in(mut digest: RunningDigest, rows: Vec<StagedRow>) -> Result<(RunningDigest, Vec<StagedRow>), Stop> {
+    run_blocking(move || digest.change(&rows).map(|different| (digest, different))).await.map_err(unreadable)
 }
 
 fn unreadable(error: cell_core::Error) -> Stop {

@@ -80,7 +80,7 @@ async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>
 
 /// What is still missing at the target, and at the end the order to take the range; mostly in one message.
 fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: Ready) -> Option<Vec<Vec<Command>>> {
-    let Ready { progress, mut digest } = ready;
+    let Ready { progress, mut digest, load } = ready;
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
     let found = tools.caller.replica.query(|state| {
         let Some(keys) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
@@ -88,8 +88,8 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: Ready) ->
         Ok(Some((state.rows(&keys)?, as_of, state.log_time())))
     });
     let (rows, as_of, log_time) = found??;
-    digest.change(&rows).inspect_err(|error| tracing::error!(%error, %range, "a range could not be read")).ok()?;
-    let load = tools.home.loads(&[(range, epoch)]).iter().map(|load| load.millimessages_per_s).sum();
+    let rows =
+        digest.change(&rows).inspect_err(|error| tracing::error!(%error, %range, "a range could not be read")).ok()?;
     let source = tools.caller.mesh.belonging().cell.clone();
     let stage =
         |(rows, progress)| Command::StageRows(StageRows { source: source.clone(), attempt, term, rows, progress });

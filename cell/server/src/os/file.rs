@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use cell_raft::leisure::give_way;
 use redb::StorageBackend;
 
 /// A checkpoint writes tens of megabytes. Left to its end, their sync would hold up the log's, which people wait for, on the
@@ -43,6 +44,7 @@ impl StorageBackend for VolumeFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        give_way();
         self.file.write_all_at(data, offset)?;
         let len = data.len() as u64;
         if self.unsynced_bytes.fetch_add(len, Ordering::Relaxed) + len >= UNSYNCED_BYTES_MAX {

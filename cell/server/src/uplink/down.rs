@@ -1,7 +1,7 @@
 //! What comes down a session link: more than what a home says to sessions.
 
 use cell_gateway::home::FromHome;
-use cell_types::{Claim, ReplicaName};
+use cell_types::{CellName, Claim, ReplicaName};
 use serde::{Deserialize, Serialize};
 
 use super::weight::Weigh;
@@ -20,13 +20,15 @@ pub(super) enum Down {
     /// Ranges have another owner: heard here first, because it is the old one.
     Moved(Vec<Claim>),
     News(Vec<Card>),
+    /// A range is about to go to this cell: a link that is opened now keeps nobody waiting then.
+    Expect(CellName),
 }
 
 impl Weigh for Down {
     fn weight(&self) -> usize {
         match self {
             Self::Session(message) => message.weight(),
-            Self::Leading | Self::Elsewhere { .. } => 64,
+            Self::Leading | Self::Elsewhere { .. } | Self::Expect(_) => 64,
             Self::Moved(claims) => 64 * claims.len(),
             Self::News(cards) => 1_024 * cards.len(),
         }

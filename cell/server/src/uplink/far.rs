@@ -94,6 +94,7 @@ impl Uplink {
             Down::Session(message) => self.arrivals.deliver(gateway, message),
             Down::Moved(claims) => drop(self.board.take_claims(&claims)),
             Down::News(cards) => self.learn(cards),
+            Down::Expect(cell) => self.want(cell),
         });
         tokio::select! {
             () = read => ended,

@@ -93,6 +93,17 @@ impl Uplink {
                 spawn(async move { uplink.keep_far(&served, &cell).await });
             }
         });
+        spawn(self.clone().prepare_for_moves());
+    }
+
+    /// Has this gateway and the others open their links to where a range goes, before its users wait for that.
+    async fn prepare_for_moves(self: Arc<Self>) {
+        let mut expected = self.board.expected();
+        while expected.changed().await.is_ok() {
+            let Some(cell) = expected.borrow_and_update().clone() else { continue };
+            self.server.tell_expected(&cell);
+            self.want(cell);
+        }
     }
 
     pub(super) fn links(&self) -> MutexGuard<'_, BTreeMap<CellName, Link>> {
@@ -106,8 +117,8 @@ impl Uplink {
         }
     }
 
-    /// A session has something for a cell that there is no link to.
-    fn want(&self, cell: CellName) {
+    /// A session has something for a cell that there is no link to, or will have soon.
+    pub(super) fn want(&self, cell: CellName) {
         let Some(wanted) = self.wanted.get() else { return };
         let mut links = self.links();
         // Full: the session asks again.

@@ -8,7 +8,7 @@ use cell_gateway::home::FromHome;
 use cell_raft::runtime::spawn;
 use cell_raft::seams::Connection;
 use cell_raft::{Replica, Role};
-use cell_types::{KeyRange, ReplicaName};
+use cell_types::{CellName, KeyRange, ReplicaName};
 
 use super::down::Down;
 use super::frames;
@@ -83,6 +83,11 @@ impl SessionServer {
             server.home.drop_link(link);
             tracing::debug!(%from, link = link.0, "a gateway's link ended");
         });
+    }
+
+    /// Tells every gateway that has to do with this cell where one of its ranges is about to go.
+    pub(super) fn tell_expected(&self, cell: &CellName) {
+        self.links().values().for_each(|queue| queue.push(Down::Expect(cell.clone())));
     }
 
     fn tell_moved(&self, moved: &[KeyRange]) {

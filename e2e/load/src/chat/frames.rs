@@ -136,8 +136,7 @@ impl Reader<'_> {
         if let Some(due) = self.pair.ledger(self.side).due(id) {
             self.stats.to_ack.record_nanos(self.now.saturating_sub(due));
             let gap = self.now.saturating_sub(due.max(sender.last_ack));
-            let longest = self.stats.sender_gaps.entry((self.pair.index, self.side as u8)).or_default();
-            *longest = gap.max(*longest);
+            self.stats.waited((self.pair.index, self.side as u8), gap, self.now);
         }
         sender.last_ack = self.now;
         self.pair.check_conversation(self.index, conversation, &mut self.stats.violations);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::stats::Counters;
 use crate::check::Violations;
-use crate::measure::{Calm, Gap, Histogram, Quantiles, common_gaps};
+use crate::measure::{Calm, Gap, Histogram, Quantiles, Waits, common_gaps};
 
 /// A server's use of its machine in the measured time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +59,8 @@ pub struct Report {
     pub gap_ms: u64,
     /// The longest time that each sender waited for its next ack.
     pub sender_gaps: Histogram,
+    /// The same by time, of all senders together.
+    pub waits: Waits,
     /// Sends that were never answered: what became of them is not known, and not promised.
     pub unanswered: u64,
     pub errors: BTreeMap<String, u64>,
@@ -83,6 +85,7 @@ impl Report {
         self.calm = self.calm.or(other.calm);
         self.gaps = common_gaps(&self.gaps, &other.gaps, self.gap_ms);
         self.sender_gaps.add(&other.sender_gaps);
+        self.waits.add(&other.waits);
         self.unanswered += other.unanswered;
         for (name, count) in other.errors {
             *self.errors.entry(name).or_default() += count;

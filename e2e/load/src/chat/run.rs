@@ -228,6 +228,7 @@ impl Run {
             gaps: stats.gaps.gaps().to_vec(),
             gap_ms: config.gap_ms,
             sender_gaps,
+            waits: stats.waits.clone(),
             unanswered,
             errors: stats.errors.clone(),
             closes: stats.closes.clone(),

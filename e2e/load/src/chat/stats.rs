@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use serde::{Deserialize, Serialize};
 
 use crate::check::Violations;
-use crate::clock::{Clock, Nanos};
-use crate::measure::{GapFinder, Histogram};
+use crate::clock::{Clock, MILLI, Nanos};
+use crate::measure::{GapFinder, Histogram, Waits};
 
 macro_rules! counters {
     ($(#[$about:meta])* $all:ident { $($(#[$doc:meta])* $name:ident),* $(,)? }) => {
@@ -96,6 +96,8 @@ pub(super) struct Stats {
     pub(super) gaps: GapFinder,
     /// The longest time that each sender waited for its next ack, by pair and side.
     pub(super) sender_gaps: HashMap<(u32, u8), Nanos>,
+    pub(super) waits: Waits,
+    clock: Clock,
     /// Temporary refusals by name.
     pub(super) errors: BTreeMap<String, u64>,
     /// Close codes; 1006 is a connection that broke.
@@ -115,11 +117,20 @@ impl Stats {
             to_return: Histogram::default(),
             gaps: GapFinder::new(clock, gap_ms),
             sender_gaps: HashMap::new(),
+            waits: Waits::default(),
+            clock,
             errors: BTreeMap::new(),
             closes: BTreeMap::new(),
             last_connect_error: None,
             violations: Violations::default(),
         }
+    }
+
+    /// The sender of this pair and side has waited so long for its next ack, until now.
+    pub(super) fn waited(&mut self, sender: (u32, u8), gap: Nanos, now: Nanos) {
+        let longest = self.sender_gaps.entry(sender).or_default();
+        *longest = gap.max(*longest);
+        self.waits.note(self.clock.unix_ms(now), gap / MILLI);
     }
 
     /// The warm-up is over: latencies count from here.

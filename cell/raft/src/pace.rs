@@ -1,0 +1,82 @@
+//! How long the proposer lets commands gather: not at all, unless entries wait for cores or disks that are busy.
+//!
+//! Without it a cell makes as many entries as its machine can do, whatever the load, and cells that share a machine leave
+//! each other nothing. The signal is that of delay-based congestion control (RFC 6817): what an entry takes beyond the least that
+//! one took lately. So a far follower or a slow disk, which delay all entries alike, are no reason to wait.
+
+use std::time::Duration;
+
+/// From one entry to the next at most: fewer entries than these save little more.
+const INTERVAL_MAX: Duration = Duration::from_millis(20);
+
+/// Entries differ by so much on a quiet machine.
+const HARMLESS: Duration = Duration::from_micros(1_500);
+
+/// The interval, as a multiple of the queueing delay beyond that.
+const GAIN: u32 = 8;
+
+/// The queueing delay is a mean over about so many entries.
+const SMOOTHING: u32 = 16;
+
+/// The least time is that of the last one or two windows of so many entries: ways and disks change.
+const WINDOW_ENTRIES: u32 = 512;
+
+/// What entries took lately.
+pub(crate) struct Pace {
+    /// The least in the last window, and in this one.
+    least: [Duration; 2],
+    in_window: u32,
+    queueing: Duration,
+}
+
+impl Pace {
+    pub(crate) fn new() -> Self {
+        Self { least: [Duration::MAX; 2], in_window: 0, queueing: Duration::ZERO }
+    }
+
+    /// An entry took so long from being proposed to being applied.
+    pub(crate) fn note(&mut self, took: Duration) {
+        self.in_window = (self.in_window + 1) % WINDOW_ENTRIES;
+        let [last, this] = self.least;
+        self.least = if self.in_window == 0 { [this, took] } else { [last, this.min(took)] };
+        // One stall, however long, says nothing of the next entry.
+        let queueing = (took - self.least[0].min(self.least[1])).min(INTERVAL_MAX);
+        self.queueing = (self.queueing * (SMOOTHING - 1) + queueing) / SMOOTHING;
+    }
+
+    /// From the beginning of one entry to that of the next.
+    pub(crate) fn interval(&self) -> Duration {
+        (self.queueing.saturating_sub(HARMLESS) * GAIN).min(INTERVAL_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// After runs of so many entries of so many milliseconds.
+    fn interval(runs: &[(u32, u64)]) -> Duration {
+        let mut pace = Pace::new();
+        for (count, ms) in runs {
+            (0..*count).for_each(|_| pace.note(Duration::from_millis(*ms)));
+        }
+        pace.interval()
+    }
+
+    #[test]
+    fn commands_gather_while_entries_queue_and_no_longer() {
+        assert_eq!(interval(&[(10, 1), (30, 9)]), INTERVAL_MAX);
+        assert_eq!(interval(&[(10, 1), (30, 9), (30, 1)]), Duration::ZERO);
+    }
+
+    #[test]
+    fn one_stall_is_no_reason_to_wait() {
+        assert_eq!(interval(&[(10, 1), (1, 5_000)]), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_long_way_is_no_reason_to_wait_even_if_it_was_short_once() {
+        assert_eq!(interval(&[(100, 12)]), Duration::ZERO);
+        assert_eq!(interval(&[(10, 1), (3 * WINDOW_ENTRIES, 12)]), Duration::ZERO);
+    }
+}

@@ -1,0 +1,94 @@
+//! What senders feel while one cell becomes four and then two, with the checker on.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use clap::Parser;
+use e2e_faults::{LocalCluster, Options, Status, Verdict};
+use e2e_load::chat::{Config, Load, Run};
+
+const SENDERS: u32 = 100;
+
+/// Of chat before the first wish: the planner knows the load by then.
+const SECONDS_BEFORE: u64 = 5;
+
+/// From the wish to the first range on its way: cells are founded before.
+const MOVE_LIMIT: Duration = Duration::from_secs(60);
+
+/// Waits that begin so soon after a hand-over count for it: sessions follow their users, and what was held comes all at once.
+const AFTERMATH_MS: u64 = 250;
+
+#[derive(Debug, Parser)]
+#[command(about)]
+struct Cli {
+    /// Of each cell
+    #[arg(long, default_value_t = 3)]
+    replicas: u8,
+    /// Messages per second
+    #[arg(long, default_value_t = 5_000)]
+    rate: u32,
+    /// SIGKILL for the leaders of source and target, in a move of each of the two steps
+    #[arg(long)]
+    kills: bool,
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> anyhow::Result<()> {
+    let Cli { replicas, rate, kills } = Cli::parse();
+    let mut cluster = LocalCluster::start(Options { replicas, ..Options::default() }).await?;
+    let mut config = Config::new(cluster.target().await?, "scaling", SENDERS);
+    config.load = Load::Open { inflight: 32, per_sender_per_s: f64::from(rate) / f64::from(SENDERS) };
+    // It is stopped when the cells are as wished; figures count from the first wish on.
+    (config.warmup_seconds, config.seconds) = (SECONDS_BEFORE as f64, 600.0);
+    config.check()?;
+    let run = Run::connect(config).await?;
+    run.start();
+    let (mut progress, stopper) = (run.progress(), run.stopper());
+    let scale = async {
+        progress.wait_for(|now| now.counters.acked >= SECONDS_BEFORE * u64::from(rate)).await?;
+        for cells in [4, 2] {
+            if kills {
+                cluster.begin_to_scale(cells).await?;
+                kill_both_ends(&mut cluster).await?;
+            }
+            cluster.scale(cells).await?;
+        }
+        stopper.stop();
+        anyhow::Ok(())
+    };
+    let ((), report) = tokio::try_join!(scale, async { Ok(run.finish().await) })?;
+    let verdict = Verdict { report };
+    print!("{}", verdict.report.summary());
+    let hand_overs = hand_overs(&cluster)?;
+    let frozen: Vec<_> = hand_overs.iter().map(|(_, frozen)| frozen).collect();
+    let felt = |(end, frozen): &(u64, u64)| verdict.report.waits.longest_ms(end - frozen..=end + AFTERMATH_MS);
+    let felt: Vec<_> = hand_overs.iter().filter_map(felt).collect();
+    println!("{:<34} {frozen:?}\n{:<34} {felt:?}", "ranges were frozen for, ms", "longest wait of a sender then, ms");
+    verdict.assert_clean();
+    cluster.finish().await
+}
+
+async fn kill_both_ends(cluster: &mut LocalCluster) -> anyhow::Result<()> {
+    let copying = |status: &Status| status.moves.iter().find(|under_way| under_way.phase == "Copying").cloned();
+    let under_way = cluster.wait_for("a range is on its way", MOVE_LIMIT, copying).await?;
+    for cell in [under_way.from, under_way.to] {
+        let leader = cluster.leader_of(&cell).await?.name;
+        cluster.pid(&leader).await?.kill().await?;
+        println!("{leader} was killed");
+    }
+    Ok(())
+}
+
+/// When each ended, in Unix milliseconds, and how many it took, as the sources' logs say.
+fn hand_overs(cluster: &LocalCluster) -> anyhow::Result<Vec<(u64, u64)>> {
+    let mut all = Vec::new();
+    for log in std::fs::read_dir(cluster.data().join("logs"))? {
+        for line in std::fs::read_to_string(log?.path())?.lines().filter(|line| line.contains("a range has moved")) {
+            let parts = line.split_once(' ').zip(line.rsplit_once("millis="));
+            let ((at, _), (_, millis)) = parts.with_context(|| format!("no time or length in `{line}`"))?;
+            all.push((at.parse::<jiff::Timestamp>()?.as_millisecond().try_into()?, millis.parse()?));
+        }
+    }
+    all.sort_unstable();
+    Ok(all)
+}
