@@ -35,7 +35,7 @@ impl Token {
     }
 
     /// Takes the same time wherever the two differ, so that a caller learns nothing from how long a refusal took.
-    pub(crate) fn matches(&self, header: &[u8]) -> bool {
+    pub fn matches(&self, header: &[u8]) -> bool {
         header.strip_prefix(b"Bearer ").is_some_and(|shown| shown.ct_eq(self.0.as_bytes()).into())
     }
 }

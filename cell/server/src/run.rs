@@ -121,7 +121,8 @@ async fn serve(options: Options) -> anyhow::Result<()> {
     spawn(home.keep_messages(options.keep_direct_days, options.keep_group_days));
 
     let scrape = Scrape::new(&assembly.meters, &assembly);
-    spawn(report("the operators' port", ops::serve(ports.metrics, health.clone(), scrape)));
+    let drain = ops::drain::route(assembly.clone(), admin_token.clone());
+    spawn(report("the operators' port", ops::serve(ports.metrics, health.clone(), scrape, drain)));
     spawn(report("the planner's port", serve_admin(ports.admin, &options, admin_token, &assembly)));
     if let Some(set) = options.token_jwks.clone() {
         let replica = replica.clone();

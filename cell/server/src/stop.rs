@@ -1,11 +1,12 @@
 //! Ending without anybody noticing: no new clients, leadership handed over, clients asked to go, everything written.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cell_gateway::Gateway;
 use cell_raft::Replica;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::health::ReplicaHealth;
 
@@ -21,21 +22,46 @@ const GO_AWAY_MAX: Duration = Duration::from_secs(4);
 /// A checkpoint's worth of rows, written and synced.
 const FLUSH_MAX: Duration = Duration::from_secs(3);
 
+/// A balancer needs a moment to hear that this replica takes no more clients; who left sooner might be sent here again.
+const BALANCER_DELAY: Duration = Duration::from_secs(1);
+
+/// After the moment at which the last client was to go.
+const LAST_CLIENT_MAX: Duration = Duration::from_secs(2);
+
+/// Before a planned end: hands leadership over and sends clients away, `rate` a second on average. Takes their number divided by
+/// that, and 5 s more at most. The replica goes on voting, and never takes clients again.
+pub(crate) async fn drain(health: &ReplicaHealth, gateway: &Gateway, replica: &Replica, rate: NonZeroU32) {
+    health.stops();
+    hand_over(replica).await;
+    sleep(BALANCER_DELAY).await;
+    let within = Duration::from_secs(gateway.sessions() as u64) / rate.get();
+    tracing::info!(clients = gateway.sessions(), ?within, "clients are sent away before a planned end");
+    send_away(gateway, within, within + LAST_CLIENT_MAX).await;
+}
+
 /// Ends this replica within 10 s. The clients' port is closed already.
 pub(crate) async fn gracefully(health: &ReplicaHealth, gateway: &Arc<Gateway>, replica: &Replica) {
     health.stops();
+    hand_over(replica).await;
+    send_away(gateway, GO_AWAY_WITHIN, GO_AWAY_MAX).await;
+    gateway.shutdown();
+    if timeout(FLUSH_MAX, replica.shutdown()).await.is_err() {
+        // Everything acked is in the log; only the next start takes longer.
+        tracing::warn!("the last checkpoint was not written in time");
+    }
+}
+
+async fn hand_over(replica: &Replica) {
     match timeout(HAND_OVER_MAX, replica.hand_over(None)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::warn!(%error, "leadership was not handed over"),
         Err(_) => tracing::warn!("leadership was not handed over in time"),
     }
-    gateway.drain(GO_AWAY_WITHIN);
-    if timeout(GO_AWAY_MAX, gateway.emptied()).await.is_err() {
+}
+
+async fn send_away(gateway: &Gateway, within: Duration, limit: Duration) {
+    gateway.drain(within);
+    if timeout(limit, gateway.emptied()).await.is_err() {
         tracing::warn!(connections = gateway.counters().connections, "some clients did not go when asked");
-    }
-    gateway.shutdown();
-    if timeout(FLUSH_MAX, replica.shutdown()).await.is_err() {
-        // Everything acked is in the log; only the next start takes longer.
-        tracing::warn!("the last checkpoint was not written in time");
     }
 }

@@ -26,13 +26,19 @@ struct Ops {
 }
 
 /// Serves the operators' port until the process ends.
-pub async fn serve(listener: TcpListener, health: Arc<dyn Health>, scrape: Scrape) -> std::io::Result<()> {
+pub async fn serve(
+    listener: TcpListener,
+    health: Arc<dyn Health>,
+    scrape: Scrape,
+    drain: Router,
+) -> std::io::Result<()> {
     let ops = Arc::new(Ops { health, scrape });
     let router = Router::new()
         .route("/livez", get(async |State(ops): State<Arc<Ops>>| verdict(ops.health.live())))
         .route("/readyz", get(async |State(ops): State<Arc<Ops>>| verdict(ops.health.ready())))
         .route("/metrics", get(metrics))
-        .with_state(ops);
+        .with_state(ops)
+        .merge(drain);
     axum::serve(listener, router).await
 }
 

@@ -1,5 +1,6 @@
 //! What people on call see: health, metrics, logs. Another listener, never the clients'.
 
+pub(crate) mod drain;
 mod http;
 pub mod logs;
 mod meters;

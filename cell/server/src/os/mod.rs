@@ -2,6 +2,7 @@
 
 pub mod clients;
 pub mod clock;
+pub mod drain;
 pub mod entropy;
 mod file;
 pub mod key_set;

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_faults::chatctl::Chatctl;
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, metrics};
+use tokio::process::Command;
+use tokio::time::{Instant, timeout};
 
 /// What a replica may take to end when asked.
 const END_MAX: Duration = Duration::from_secs(10);
@@ -42,5 +45,33 @@ async fn a_cluster_that_is_taken_down_ends_in_time_and_comes_back() -> anyhow::R
 
     chat.goes_on().await?;
     chat.end().await.assert_clean();
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_is_drained_hands_over_and_sends_its_clients_away_at_the_rate() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::of_three().await?;
+    let chat = Chat::start(&mut cluster).await?;
+    let (leader, data) = (cluster.leader().await?, cluster.data().to_owned());
+    let port = leader.metrics.trim_start_matches("http://").trim_end_matches("/metrics");
+    let drain = async |token: &str| {
+        let mut cell = Command::new(Chatctl::find()?.path().with_file_name("cell"));
+        cell.args(["drain", "--rate=10", "--metrics", port, "--peer-token"]).arg(data.join(token)).kill_on_drop(true);
+        anyhow::Ok(timeout(HEAL_LIMIT, cell.output()).await??)
+    };
+
+    let refused = drain("token.key").await?;
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("has another token"), "{refused:?}");
+    assert_eq!(chat.goaways(), 0);
+
+    let began = Instant::now();
+    let drained = drain("peer.token").await?;
+    assert!(drained.status.success(), "{drained:?}");
+    // A third of 160 clients, ten a second.
+    assert!(began.elapsed() > Duration::from_secs(4), "all were gone after {:?}", began.elapsed());
+    assert_eq!(metrics::value(&leader.metrics, r#"chatcells_raft_role{role="leader"}"#).await?, 0);
+    let verdict = chat.end().await;
+    verdict.assert_clean();
+    assert!(verdict.report.total.goaways >= 40, "{:?}", verdict.report.total);
     cluster.finish().await
 }

@@ -1,0 +1,24 @@
+//! `POST /drain/RATE`, by which a pod's `preStop` hook has its replica prepare for the end. Answered when that is done.
+
+use std::num::NonZeroU32;
+
+use axum::Router;
+use axum::extract::Path;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::routing::post;
+use cell_admin::Token;
+
+use crate::assembly::Assembly;
+use crate::stop;
+
+/// Only for those who show the cluster's token: anybody may reach this port.
+pub(crate) fn route(assembly: Assembly, token: Token) -> Router {
+    let drain = move |Path(rate): Path<NonZeroU32>, headers: HeaderMap| async move {
+        if !headers.get(header::AUTHORIZATION).is_some_and(|shown| token.matches(shown.as_bytes())) {
+            return (StatusCode::UNAUTHORIZED, "this takes the cluster's peer token\n");
+        }
+        stop::drain(&assembly.health, &assembly.gateway, &assembly.replica, rate).await;
+        (StatusCode::OK, "drained\n")
+    };
+    Router::new().route("/drain/{rate}", post(drain))
+}
