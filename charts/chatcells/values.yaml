@@ -5,7 +5,7 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 
-# Secrets with the passwords of a registry, for example [{ name: registry }]. Pods of cells take those of their ServiceAccount.
+# Secrets with the passwords of a registry, for example [{ name: registry }]. Pods of cells take spec.imagePullSecrets.
 imagePullSecrets: []
 
 # The image of cells whose ChatCluster names none.
@@ -17,8 +17,12 @@ cellImage:
 # One acts, the others take over when it is gone.
 replicas: 2
 
-# false: ChatClusters of the release's namespace. true: of all namespaces, with rights to match.
+# false: ChatClusters of the release's namespace. true: of all namespaces, with rights to match, but for Secrets.
 allNamespaces: false
+
+# With allNamespaces: where else the operator may make and read Secrets. A ChatCluster needs one for its keys, and is Blocked
+# until its namespace is named here.
+secretNamespaces: []
 
 # Have the API server refuse to delete ChatClusters with spec.deletionProtection. Takes the right to make admission policies.
 deletionProtection: true

@@ -75,6 +75,14 @@ spec:
                     description: For the cloud's load balancer.
                     nullable: true
                     type: object
+                  drainRate:
+                    description: |-
+                      Clients that a replica sends to the others in a second before its pod ends; 2000 by default. A pod's grace period is
+                      `limits.connectionsMax` divided by this, and 20 seconds.
+                    format: int32
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
                   tlsSecret:
                     description: |-
                       A Secret of type `kubernetes.io/tls`: clients connect by TLS (`wss://`) and see its certificate. A renewed one is taken
@@ -96,6 +104,13 @@ spec:
                   cluster runs its own binary.
                 nullable: true
                 type: string
+              imagePullSecrets:
+                description: Names of Secrets with the passwords of the image's registry.
+                items:
+                  type: string
+                maxItems: 16
+                nullable: true
+                type: array
               limits:
                 description: Bounds of each replica.
                 nullable: true
@@ -109,7 +124,7 @@ spec:
                     nullable: true
                     type: integer
                   connectionsMax:
-                    description: Client connections at one time.
+                    description: Client connections at one time; 50000 by default.
                     format: int32
                     minimum: 1.0
                     nullable: true
@@ -213,6 +228,15 @@ spec:
                     maxItems: 16
                     nullable: true
                     type: array
+                  zones:
+                    description: |-
+                      Zones that pods may be in, as the nodes' label `topology.kubernetes.io/zone` names them; any if none is named. A replica stays
+                      where its volume is, so do not take out a zone that has one.
+                    items:
+                      type: string
+                    maxItems: 16
+                    nullable: true
+                    type: array
                 type: object
               push:
                 description: Devices of users who are away are told through push providers.
@@ -293,9 +317,6 @@ spec:
                     description: The StorageClass; the Kubernetes cluster's default if none. Cannot be changed.
                     nullable: true
                     type: string
-                    x-kubernetes-validations:
-                    - message: volumes cannot change their class; make another ChatCluster
-                      rule: self == oldSelf
                   size:
                     description: >-
                       The size of each volume; 10Gi by default. It can grow where the StorageClass
@@ -311,7 +332,19 @@ spec:
                     - Delete
                     nullable: true
                     type: string
+                  whenScaled:
+                    description: >-
+                      What becomes of the volumes of a cell that has given everything to others, and
+                      has ended.
+                    enum:
+                    - Retain
+                    - Delete
+                    nullable: true
+                    type: string
                 type: object
+                x-kubernetes-validations:
+                - message: "volumes that go with their cluster also go with their cell: whenScaled: Retain needs whenDeleted: Retain"
+                  rule: "!(has(self.whenScaled) && self.whenScaled == 'Retain' && has(self.whenDeleted) && self.whenDeleted == 'Delete')"
               tokens:
                 description: "Which users' tokens are taken: signed with a secret (HS256) that the operator makes, unless keys are named."
                 nullable: true
@@ -535,6 +568,9 @@ spec:
             volumes can grow, and not shrink; only where their StorageClass refuses may the
             wish go back
           rule: "quantity(has(self.spec.storage) && has(self.spec.storage.size) ? self.spec.storage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.storage) && has(oldSelf.spec.storage.size) ? oldSelf.spec.storage.size : '10Gi')) >= 0 || (has(self.status) && self.status.conditions.exists(said, said.reason == 'VolumesFixed'))"
+        - fieldPath: .spec.storage.class
+          message: volumes cannot change their class; make another ChatCluster
+          rule: "(has(self.spec.storage) && has(self.spec.storage.class) ? self.spec.storage.class : '') == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.class) ? oldSelf.spec.storage.class : '')"
     served: true
     storage: true
     subresources:

@@ -73,6 +73,9 @@ pub struct Metadata {
         validation = Rule::new(crate::pods::size_may_change())
             .message("volumes can grow, and not shrink; only where their StorageClass refuses may the wish go back")
             .field_path(".spec.storage.size"),
+        validation = Rule::new(crate::pods::class_stays())
+            .message("volumes cannot change their class; make another ChatCluster")
+            .field_path(".spec.storage.class"),
     )
 )]
 pub struct Spec {
@@ -116,6 +119,9 @@ pub struct Spec {
     pub push: Option<Push>,
     /// The image of the cells' pods; the operator's own default if none. A local cluster runs its own binary.
     pub image: Option<String>,
+    /// Names of Secrets with the passwords of the image's registry.
+    #[cfg_attr(feature = "kube", schemars(length(max = 16)))]
+    pub image_pull_secrets: Option<Vec<String>>,
     /// Each replica's volume. A local cluster keeps everything in one folder.
     pub storage: Option<Storage>,
     /// What each replica's pod asks for. A local cluster takes what there is.
@@ -158,7 +164,7 @@ pub struct Tokens {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Limits {
-    /// Client connections at one time.
+    /// Client connections at one time; 50000 by default.
     #[cfg_attr(feature = "kube", schemars(with = "Option<i32>", range(min = 1)))]
     pub connections_max: Option<NonZeroU32>,
     /// Megabytes per second at which ranges are copied to another cell. Without it: 10, and less while that cell is busy.
@@ -213,6 +219,7 @@ impl Spec {
             ("tokens.jwksConfigMap", tokens.as_ref().is_some_and(|tokens| tokens.jwks_config_map.is_some())),
             ("push.secret", push.as_ref().is_some_and(|push| push.secret.is_some())),
             ("image", image.is_some()),
+            ("imagePullSecrets", self.image_pull_secrets.is_some()),
             ("storage", storage.is_some()),
             ("resources", resources.is_some()),
             ("placement", placement.is_some()),

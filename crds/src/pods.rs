@@ -2,6 +2,7 @@
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 
 use serde::{Deserialize, Serialize};
 
@@ -20,18 +21,38 @@ pub(crate) fn size_may_change() -> String {
     format!("{}.compareTo({}) >= 0 || ({is_fixed})", size("self"), size("oldSelf"))
 }
 
+/// In CEL: the class is not changed, named or left out.
+#[cfg(feature = "kube")]
+pub(crate) fn class_stays() -> String {
+    let class =
+        |of: &str| format!("(has({of}.spec.storage) && has({of}.spec.storage.class) ? {of}.spec.storage.class : '')");
+    format!("{} == {}", class("self"), class("oldSelf"))
+}
+
 /// Each replica's volume.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[cfg_attr(feature = "kube", derive(kube::KubeSchema))]
+#[cfg_attr(feature = "kube", x_kube(validation = Rule::new("!(has(self.whenScaled) && self.whenScaled == 'Retain' && has(self.whenDeleted) && self.whenDeleted == 'Delete')").message("volumes that go with their cluster also go with their cell: whenScaled: Retain needs whenDeleted: Retain")))]
 pub struct Storage {
     /// The StorageClass; the Kubernetes cluster's default if none. Cannot be changed.
-    #[cfg_attr(feature = "kube", x_kube(validation = Rule::new("self == oldSelf").message("volumes cannot change their class; make another ChatCluster")))]
     pub class: Option<String>,
     /// The size of each volume; 10Gi by default. It can grow where the StorageClass allows it.
     #[cfg_attr(feature = "kube", schemars(length(max = 16), regex(pattern = "^[1-9][0-9]*(Mi|Gi|Ti)$")))]
     pub size: Option<String>,
     pub when_deleted: Option<WhenDeleted>,
+    pub when_scaled: Option<WhenScaled>,
+}
+
+/// What becomes of the volumes of a cell that has given everything to others, and has ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "kube", derive(schemars::JsonSchema))]
+pub enum WhenScaled {
+    /// Their claims get the label `chatcells.dev/retained`, and stay until somebody deletes them. No cell uses them again.
+    Retain,
+    /// They are deleted; the default.
+    #[default]
+    Delete,
 }
 
 /// What becomes of volumes when their `ChatCluster` is deleted.
@@ -63,6 +84,10 @@ pub struct Resources {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[cfg_attr(feature = "kube", derive(schemars::JsonSchema))]
 pub struct Placement {
+    /// Zones that pods may be in, as the nodes' label `topology.kubernetes.io/zone` names them; any if none is named. A replica stays
+    /// where its volume is, so do not take out a zone that has one.
+    #[cfg_attr(feature = "kube", schemars(length(max = 16)))]
+    pub zones: Option<Vec<String>>,
     /// Labels that a node must have.
     pub node_selector: Option<BTreeMap<String, String>>,
     /// Taints of nodes that do not keep these pods away.
@@ -116,6 +141,10 @@ pub struct Gateway {
     /// A Secret of type `kubernetes.io/tls`: clients connect by TLS (`wss://`) and see its certificate. A renewed one is taken
     /// without a restart. Without it the port speaks plain WebSocket, for a proxy that ends TLS.
     pub tls_secret: Option<String>,
+    /// Clients that a replica sends to the others in a second before its pod ends; 2000 by default. A pod's grace period is
+    /// `limits.connectionsMax` divided by this, and 20 seconds.
+    #[cfg_attr(feature = "kube", schemars(with = "Option<i32>", range(min = 1)))]
+    pub drain_rate: Option<NonZeroU32>,
 }
 
 /// As Kubernetes has them.

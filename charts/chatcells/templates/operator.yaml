@@ -60,6 +60,8 @@ spec:
         - { name: metrics, containerPort: 9090 }
         livenessProbe:
           httpGet: { path: /livez, port: metrics }
+          # On a node whose cores are full it answers late, and a restart would not help.
+          timeoutSeconds: 5
         readinessProbe:
           httpGet: { path: /readyz, port: metrics }
           periodSeconds: 2

@@ -21,6 +21,9 @@ const TRUSTED_FOR: Duration = Duration::from_secs(3);
 
 const RENEWED_EVERY: Duration = Duration::from_secs(1);
 
+/// By those who wait: one of them acts at most twice this later than [`DURATION`] after the holder's death.
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(400);
+
 /// An API server that does not answer within this is asked again.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -73,7 +76,7 @@ impl Candidate {
                 Ok(None) => {}
                 Err(error) => tracing::warn!(%error, "failed to reach for the lease"),
             }
-            sleep(RENEWED_EVERY).await;
+            sleep(LOOKED_AT_EVERY).await;
         }
     }
 
@@ -86,7 +89,8 @@ impl Candidate {
         };
         let version = lease.metadata.resource_version.clone();
         if seen.as_ref().is_none_or(|(before, _)| *before != version) {
-            *seen = Some((version, sent));
+            // Not when it was asked: a slow answer may show a renewal that came after that.
+            *seen = Some((version, Instant::now()));
         }
         let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default();
         let since = seen.as_ref().map_or(sent, |(_, since)| *since);

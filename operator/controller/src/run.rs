@@ -11,7 +11,7 @@ use crds::range_move::RangeMoveObject;
 use futures_util::StreamExt;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Service};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::jiff::Timestamp;
@@ -29,6 +29,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
+use tracing::Instrument;
 use tracing_subscriber::EnvFilter;
 
 use crate::api_calls::Counted;
@@ -159,6 +160,7 @@ fn act(options: &Options, client: Client, meters: Arc<Meters>, held: &Held) -> i
     let controller = watch::<Pod>(controller, &context, options);
     let controller = watch::<PersistentVolumeClaim>(controller, &context, options);
     let controller = watch::<Service>(controller, &context, options);
+    let controller = watch::<ServiceAccount>(controller, &context, options);
     let controller = watch::<PodDisruptionBudget>(controller, &context, options);
     let controller = watch::<NetworkPolicy>(controller, &context, options);
     let controller = watch::<ChatCellObject>(controller, &context, options);
@@ -212,7 +214,7 @@ async fn look(cluster: Arc<Guarded>, acting: Arc<Acting>) -> Result<Action, Erro
     let _place = acting.places.acquire().await.expect("nobody closes it");
     drop(waits);
     let (began, name) = (Instant::now(), ObjectRef::from_obj(&*cluster));
-    let looked = on_its_own(cluster::reconcile(cluster, acting.context.clone())).await;
+    let looked = on_its_own(cluster::reconcile(cluster, acting.context.clone()).in_current_span()).await;
     let outcome = if looked.is_ok() { Outcome::Done } else { Outcome::Failed };
     acting.context.meters.reconciled(outcome, began.elapsed());
     if looked.is_ok() {

@@ -45,7 +45,7 @@ impl ObservedCell {
     }
 
     /// One replica that has applied the end is enough.
-    pub(crate) fn has_ended(&self) -> bool {
+    pub fn has_ended(&self) -> bool {
         self.end_confirmed || self.answers().any(|(_, status)| status.retired)
     }
 

@@ -3,8 +3,7 @@
 use std::process::Command;
 
 const USUAL: &str = "chatcells charts/chatcells -n chat";
-const FOR_ALL: &str =
-    "chatcells charts/chatcells -n chat --set allNamespaces=true,replicas=1,imagePullSecrets[0].name=registry";
+const FOR_ALL: &str = "chatcells charts/chatcells -n chat --set allNamespaces=true,secretNamespaces={team},replicas=1,imagePullSecrets[0].name=registry";
 
 #[test]
 fn the_chart_renders_what_is_written_down() {

@@ -9,6 +9,7 @@ use e2e_operator::request::BoxError;
 use e2e_operator::{Answer, Api, Call as Asked, Cells, controllers, request, text};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use k8s_openapi::jiff::SignedDuration;
 use kube::Client;
 use operator_adapter::Call;
 use operator_controller::replicas::{Address, Replicas};
@@ -16,9 +17,12 @@ use serde_json::Value;
 
 use crate::bug::Bug;
 use crate::kubernetes::Kubernetes;
+use crate::life::NOW;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
+    /// From here on the operator's clock is five minutes ahead, or behind.
+    ClockSkew,
     /// The process ends, and the call was never made.
     CrashBefore,
     /// The process ends, and the call was made.
@@ -39,7 +43,8 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 11] = [
+        Self::ClockSkew,
         Self::CrashBefore,
         Self::CrashAfter,
         Self::LostReply,
@@ -147,6 +152,7 @@ impl Way {
             }
             Some(Mode::ServerError) => return Some(Ok(refusal(500, "InternalError"))),
             Some(Mode::TooManyRequests) => return Some(Ok(refusal(429, "TooManyRequests"))),
+            Some(Mode::ClockSkew) => NOW.set(NOW.get() + SignedDuration::from_mins([5, -5][self.calls % 2])),
             Some(Mode::Deaf) => self.deaf_for = DEAF_FOR,
             Some(Mode::Drain) => self.drain_beside(&call),
             Some(Mode::Conflict) if call.is_write() => return Some(Ok(refusal(409, "Conflict"))),

@@ -70,6 +70,7 @@ pub(crate) struct Life {
 /// Runs an operator whose clock goes on whenever it waits.
 pub(crate) fn in_its_time<T>(life: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    NOW.set(Timestamp::UNIX_EPOCH);
     runtime.block_on(life)
 }
 

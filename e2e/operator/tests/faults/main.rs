@@ -8,9 +8,11 @@ mod bug;
 mod fault;
 mod fixed;
 mod kubernetes;
+mod lease;
 mod life;
 mod lost_node;
 mod pairs;
+mod pods;
 mod windows;
 
 use bug::Bug;

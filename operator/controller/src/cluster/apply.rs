@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::build::{Delete, Growth, Kind, Steps};
 use super::dereference::Found;
 use super::drift::{is_so, mark};
-use super::names::{CLUSTER_LABEL, MANAGER, Names};
+use super::names::{CLUSTER_LABEL, MANAGER, Names, RETAINED_LABEL};
 use super::objects::Owner;
 use super::record::Record;
 use crds::ChatCellObject;
@@ -96,6 +96,11 @@ pub(crate) async fn apply(
             }
             Err(error) => drop(refused.get_or_insert(error)),
         }
+    }
+    for Delete { name, uid, .. } in &steps.retained {
+        applied = Applied::Something;
+        let patch = json!({ "metadata": { "uid": uid, "labels": { RETAINED_LABEL: "true" } } });
+        refused = refused.or(patch_claim(client, namespace, name, patch).await.err());
     }
     for objects in steps.deletes.chunks(WRITTEN_AT_ONCE) {
         applied = Applied::Something;
@@ -228,6 +233,10 @@ async fn apply_object(client: &Client, namespace: &str, all: &Live<'_>, object: 
 /// Refused if the StorageClass does not allow it.
 async fn grow(client: &Client, namespace: &str, Growth { claim, uid, to, .. }: &Growth) -> kube::Result<()> {
     let patch = json!({ "metadata": { "uid": uid }, "spec": { "resources": { "requests": { "storage": to } } } });
+    patch_claim(client, namespace, claim, patch).await
+}
+
+async fn patch_claim(client: &Client, namespace: &str, claim: &str, patch: Value) -> kube::Result<()> {
     let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), namespace);
     claims.patch(claim, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
 }

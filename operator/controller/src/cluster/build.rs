@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use cell_types::{CellName, ReplicaName};
+use crds::pods::WhenScaled;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use operator_adapter::{Call, number_after};
-use operator_plan::{Action, Observed, Restart, Verb};
+use operator_plan::{Action, Observed, ObservedCell, Restart, Verb};
 use serde_json::Value;
 
 use super::chat_cells::Recoveries;
@@ -29,6 +30,8 @@ pub(crate) struct Steps {
     pub(crate) objects: Vec<Value>,
     pub(crate) growths: Vec<Growth>,
     pub(crate) deletes: Vec<Delete>,
+    /// Claims that would be deleted, and are labelled instead.
+    pub(crate) retained: Vec<Delete>,
     pub(crate) calls: Vec<(ReplicaName, Call)>,
 }
 
@@ -71,10 +74,9 @@ pub(crate) fn build(
     (record, recoveries): (&Record, &Recoveries),
     actions: &[Action],
 ) -> Steps {
-    let is_lost = |replica: &ReplicaName| {
-        let seen = replica.cell().and_then(|cell| observed.cells.get(&cell));
-        seen.and_then(|seen| seen.slots.get(replica)).is_some_and(|slot| slot.lost)
-    };
+    let seen = |replica: &ReplicaName| replica.cell().and_then(|cell| observed.cells.get(&cell));
+    let is_lost =
+        |replica: &ReplicaName| seen(replica).and_then(|seen| seen.slots.get(replica)).is_some_and(|slot| slot.lost);
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
     let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), *recovery.as_ref().ok()?)));
     steps.record.recoveries.extend(possible);
@@ -96,7 +98,11 @@ pub(crate) fn build(
             Verb::SetVolumeAside { replica } => {
                 stop(&mut pods, replica);
                 steps.deletes.extend(pod(names, found, replica, Kind::LostPod).filter(|_| is_lost(replica)));
-                steps.deletes.extend(claim(names, found, replica));
+                // In a cell that goes on, the claim's name may be needed again.
+                let has_ended = seen(replica).is_some_and(ObservedCell::has_ended);
+                let stays = has_ended && wish.when_scaled == WhenScaled::Retain;
+                let list = if stays { &mut steps.retained } else { &mut steps.deletes };
+                list.extend(claim(names, found, replica));
             }
             Verb::RestartReplica { replica, restart } => {
                 let kind = if *restart == Restart::Now { Kind::Pod } else { Kind::SparedPod };
@@ -135,11 +141,12 @@ pub(crate) fn build(
         .map(|(cell, pods)| CellSet { peers: peers(pods), recovery: recovery(&cell), cell, pods })
         .collect();
     steps.record.seeds = seeds(names, &sets);
-    steps.objects = sets.iter().flat_map(|set| objects::of_cell(names, owner, wish, set)).collect();
+    // First: no pod is made without its ServiceAccount.
+    steps.objects = objects::of_cluster(names, owner, wish);
+    steps.objects.extend(sets.iter().flat_map(|set| objects::of_cell(names, owner, wish, set)));
     if found.cells.is_some() {
         steps.objects.extend(sets.iter().map(|set| objects::chat_cell(names, owner, &set.cell)));
     }
-    steps.objects.extend(objects::of_cluster(names, owner, wish));
     steps.growths = found.claims.iter().filter_map(|claim| growth(claim, &wish.pods.storage_size)).collect();
     steps
 }

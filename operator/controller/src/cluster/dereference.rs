@@ -5,20 +5,20 @@ use std::collections::HashSet;
 use crds::range_move::RangeMoveObject;
 use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::try_join;
 
 use super::asked;
-use super::names::Names;
+use super::names::{Names, RETAINED_LABEL};
 
 /// Objects of one answer. A cluster of thousands of cells has tens of thousands, and a whole pod takes a hundred times what is kept
 /// of it.
@@ -46,7 +46,7 @@ pub(crate) struct Found {
     pub(crate) claims: Vec<PersistentVolumeClaim>,
     /// None: an older installation does not know them.
     pub(crate) cells: Option<Vec<ChatCellObject>>,
-    /// These, Services, budgets and policies as they are, to see whether they are still as they should be.
+    /// These, the account, Services, budgets and policies as they are, to see whether they are still as they should be.
     pub(crate) others: Vec<Value>,
     pub(crate) asked: Vec<RangeMoveObject>,
 }
@@ -90,21 +90,23 @@ pub(crate) async fn dereference(
     let (record, keys) = (names.record(), names.keys());
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), namespace);
     let secrets: Api<Secret> = Api::namespaced(client.clone(), namespace);
-    let (record, keys, sets, pods, claims, services, budgets, policies, cells, asked) = try_join!(
+    let (record, keys, sets, pods, mut claims, accounts, services, budgets, policies, cells, asked) = try_join!(
         maps.get_opt(&record),
         secrets.get_opt(&keys),
         list::<StatefulSet>(client, namespace, &ours, whole),
         // What a pod consists of says its set.
         list::<Pod>(client, namespace, &ours, |pod| pod.spec = None),
         list::<PersistentVolumeClaim>(client, namespace, &ours, whole),
+        list::<ServiceAccount>(client, namespace, &ours, whole),
         list::<Service>(client, namespace, &ours, whole),
         list::<PodDisruptionBudget>(client, namespace, &ours, whole),
         list::<NetworkPolicy>(client, namespace, &ours, whole),
         list_known::<ChatCellObject>(client, namespace, &ours),
         asked::list(client, namespace, name),
     )?;
+    claims.retain(|claim| !claim.labels().contains_key(RETAINED_LABEL));
     let known = cells.as_deref().map(values).unwrap_or_default();
-    let others = [values(&services), values(&budgets), values(&policies), known].concat();
+    let others = [values(&accounts), values(&services), values(&budgets), values(&policies), known].concat();
     let read_at = Time(now);
     Ok(Some((cluster, Found { read_at, record, keys, sets, pods, claims, cells, others, asked })))
 }

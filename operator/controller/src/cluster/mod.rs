@@ -101,12 +101,22 @@ pub async fn reconcile(cluster: Arc<Guarded>, context: Arc<Context>) -> Result<A
     }
     context.memory.begin(&cluster);
     let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    match Box::pin(dereference::dereference((&context.client, &namespace), &name, (context.now)())).await? {
-        Some((cluster, found)) => Box::pin(look(&context, Basis::Read, (&cluster, found))).await.map(rest),
-        None => {
+    match Box::pin(dereference::dereference((&context.client, &namespace), &name, (context.now)())).await {
+        Ok(Some((cluster, found))) => Box::pin(look(&context, Basis::Read, (&cluster, found))).await.map(rest),
+        Ok(None) => {
             context.memory.forget(&cluster);
             Ok(Action::await_change())
         }
+        // Nobody tells when a right is given, so it is looked at again soon.
+        Err(kube::Error::Api(refusal)) if refusal.code == 403 => {
+            let why = format!(
+                "{}. Upgrade the operator's chart; with allNamespaces, name {namespace} in its value secretNamespaces",
+                refusal.message
+            );
+            status::refuse((&context.client, &namespace), &cluster, ("Forbidden", why), (context.now)()).await?;
+            Ok(Action::requeue(PACE_CALM))
+        }
+        Err(error) => Err(error.into()),
     }
 }
 

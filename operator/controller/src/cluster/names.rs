@@ -12,6 +12,8 @@ pub const CLUSTER_LABEL: &str = "chatcells.dev/cluster";
 pub(crate) const CELL_LABEL: &str = "chatcells.dev/cell";
 /// Of pods that were told which one their cell is; absent on those of a cell that was never recovered.
 pub(crate) const INCARNATION_LABEL: &str = "chatcells.dev/incarnation";
+/// Of claims that are kept after their cell has ended: they are people's business now.
+pub(crate) const RETAINED_LABEL: &str = "chatcells.dev/retained";
 
 /// Of one `ChatCluster`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +32,11 @@ impl Names {
     /// The claim of a replica's volume.
     pub(crate) fn claim(&self, replica: &ReplicaName) -> String {
         format!("data-{}", self.pod(replica))
+    }
+
+    /// The ServiceAccount of all pods, which has no rights.
+    pub(crate) fn account(&self) -> String {
+        format!("{}-replicas", self.0)
     }
 
     /// What the operator remembers; lives as long as the volumes.

@@ -17,8 +17,14 @@ const METRICS_PORT: u16 = 9090;
 /// Of the user in the images.
 const USER: u32 = 65532;
 
-/// A replica ends within 10 s when it is asked to; the rest is for a machine that is slow.
-const GRACE_S: u32 = 30;
+/// Beyond the time in which clients are sent away: up to 5 s around that, 10 s after SIGTERM, and the rest for a slow machine.
+const GRACE_S: u32 = 20;
+
+/// What a replica takes unless it is told otherwise.
+const CONNECTIONS_MAX: u32 = 50_000;
+
+const PEER_TOKEN_FLAG: &str = "--peer-token=/keys/peer-token";
+const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 
 /// The owner of all objects but those that outlive it.
 #[derive(Debug, Clone)]
@@ -56,7 +62,7 @@ pub(crate) fn peer_address(names: &Names, cell: &CellName, ordinal: u32) -> Stri
     format!("{replica}={}.{}:{PEER_PORT}", names.pod(&replica), names.cell(cell))
 }
 
-/// What clients connect to, and who may connect to what.
+/// Who the pods are, what clients connect to, and who may connect to what.
 pub(crate) fn of_cluster(names: &Names, owner: &Owner, wish: &Wish) -> Vec<Value> {
     let (kind, annotations) = &wish.gateway;
     let pods = json!({ CLUSTER_LABEL: names.0 });
@@ -81,7 +87,9 @@ pub(crate) fn of_cluster(names: &Names, owner: &Owner, wish: &Wish) -> Vec<Value
             }] },
         ],
     });
-    vec![gateway, policy]
+    let mut account = object("v1", "ServiceAccount", &names.account(), names.labels(None), owner);
+    account["automountServiceAccountToken"] = json!(false);
+    vec![account, gateway, policy]
 }
 
 pub(crate) fn of_cell(names: &Names, owner: &Owner, wish: &Wish, set: &CellSet) -> Vec<Value> {
@@ -133,7 +141,16 @@ pub(crate) fn chat_cell(names: &Names, owner: &Owner, cell: &CellName) -> Value 
 }
 
 fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
-    let Pods { image, cpu, memory, node_selector, tolerations, .. } = &wish.pods;
+    let Pods { image, cpu, memory, node_selector, tolerations, drain_rate, .. } = &wish.pods;
+    let connections = wish.desired.limits.connections_max.map_or(CONNECTIONS_MAX, u32::from);
+    let drain = json!([
+        "/cell",
+        "drain",
+        format!("--metrics=127.0.0.1:{METRICS_PORT}"),
+        PEER_TOKEN_FLAG,
+        format!("--rate={drain_rate}")
+    ]);
+    let pull_secrets: Vec<Value> = wish.pods.pull_secrets.iter().map(|name| json!({ "name": name })).collect();
     let (mut mounts, volumes): (Vec<Value>, Vec<Value>) = files(names, &wish.pods).into_iter().unzip();
     mounts.insert(0, json!({ "name": "data", "mountPath": "/data" }));
     let probe = |path: &str, period_s: u32, failures: u32| {
@@ -145,9 +162,12 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
         })
     };
     json!({
+        "serviceAccountName": names.account(),
         "automountServiceAccountToken": false,
+        "imagePullSecrets": pull_secrets,
         "enableServiceLinks": false,
-        "terminationGracePeriodSeconds": GRACE_S,
+        "terminationGracePeriodSeconds": connections.div_ceil(*drain_rate).saturating_add(GRACE_S),
+        "affinity": within(&wish.pods.zones),
         "nodeSelector": node_selector,
         "tolerations": tolerations,
         "topologySpreadConstraints": spread(names, wish, set),
@@ -173,6 +193,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
                 { "name": "admin", "containerPort": ADMIN_PORT, "protocol": "TCP" },
                 { "name": "metrics", "containerPort": METRICS_PORT, "protocol": "TCP" },
             ],
+            "lifecycle": { "preStop": { "exec": { "command": drain } } },
             "readinessProbe": probe("/readyz", 1, 2),
             "livenessProbe": probe("/livez", 5, 3),
             "resources": { "requests": { "cpu": cpu, "memory": memory }, "limits": { "memory": memory } },
@@ -204,13 +225,19 @@ fn files(names: &Names, pods: &Pods) -> Vec<(Value, Value)> {
     sources.into_iter().flatten().map(mounted).collect()
 }
 
+fn within(zones: &[String]) -> Option<Value> {
+    let terms = json!([{ "matchExpressions": [{ "key": ZONE_LABEL, "operator": "In", "values": zones }] }]);
+    let required = json!({ "requiredDuringSchedulingIgnoredDuringExecution": { "nodeSelectorTerms": terms } });
+    (!zones.is_empty()).then(|| json!({ "nodeAffinity": required }))
+}
+
 fn spread(names: &Names, wish: &Wish, set: &CellSet) -> Value {
     let selector = json!({ "matchLabels": { CLUSTER_LABEL: names.0, CELL_LABEL: set.cell.as_str() } });
     let over = |key: &str| {
         // A node that is gone does not count: otherwise no other one could take its replica.
         json!({ "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": selector, "nodeTaintsPolicy": "Honor" })
     };
-    let (zones, mut nodes) = (over("topology.kubernetes.io/zone"), over("kubernetes.io/hostname"));
+    let (zones, mut nodes) = (over(ZONE_LABEL), over("kubernetes.io/hostname"));
     if wish.pods.spread == Spread::Required {
         nodes["whenUnsatisfiable"] = json!("DoNotSchedule");
         // With fewer nodes than replicas, two on one node would still be even.
@@ -234,7 +261,7 @@ fn arguments(names: &Names, wish: &Wish, set: &CellSet) -> Vec<String> {
         format!("--metrics=0.0.0.0:{METRICS_PORT}"),
         format!("--peers={}", peers.join(",")),
         "--seeds=$(SEEDS)".to_owned(),
-        "--peer-token=/keys/peer-token".to_owned(),
+        PEER_TOKEN_FLAG.to_owned(),
         "--log-format=json".to_owned(),
         format!("--keep-direct-days={}", wish.desired.retention.direct_days),
         format!("--keep-group-days={}", wish.desired.retention.group_days),

@@ -1,11 +1,14 @@
 //! The second step: what is wished, with every default, in terms that cannot be wrong.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use crds::ChatClusterObject;
 use crds::chat_cluster::Spec;
-use crds::pods::{Gateway, Placement, Resources, STORAGE_SIZE, ServiceType, Spread, Storage, Toleration, WhenDeleted};
+use crds::pods::{
+    Gateway, Placement, Resources, STORAGE_SIZE, ServiceType, Spread, Storage, Toleration, WhenDeleted, WhenScaled,
+};
 use k8s_openapi::jiff::Timestamp;
 use operator_plan::{Desired, Policy};
 
@@ -13,6 +16,9 @@ use super::dereference::Guarded;
 
 const CPU: &str = "500m";
 const MEMORY: &str = "1Gi";
+
+/// Clients a second: a quarter of what one core resumes.
+const DRAIN_RATE: u32 = 2_000;
 
 /// Within this a lost node is usually back, with its volume.
 const REPLACE_AFTER: Duration = Duration::from_secs(600);
@@ -24,6 +30,7 @@ pub(crate) struct Wish {
     pub(crate) pods: Pods,
     pub(crate) gateway: (ServiceType, BTreeMap<String, String>),
     pub(crate) when_deleted: WhenDeleted,
+    pub(crate) when_scaled: WhenScaled,
     pub(crate) replace_after: Duration,
     pub(crate) paused: Paused,
 }
@@ -32,10 +39,15 @@ pub(crate) struct Wish {
 #[derive(Debug, Clone)]
 pub(crate) struct Pods {
     pub(crate) image: String,
+    pub(crate) pull_secrets: Vec<String>,
+    /// Clients that are sent away in a second; at least 1.
+    pub(crate) drain_rate: u32,
     pub(crate) storage_class: Option<String>,
     pub(crate) storage_size: String,
     pub(crate) cpu: String,
     pub(crate) memory: String,
+    /// Any if there is none.
+    pub(crate) zones: Vec<String>,
     pub(crate) node_selector: BTreeMap<String, String>,
     pub(crate) tolerations: Option<Vec<Toleration>>,
     pub(crate) spread: Spread,
@@ -79,16 +91,19 @@ pub(crate) fn validate<'a>(
     if !windows.is_empty() && !windows.iter().any(|window| window.is_open(now.as_second())) {
         (desired.balance, desired.updates) = (Policy::Manual, Policy::Manual);
     }
-    let Storage { class, size, when_deleted } = storage.unwrap_or_default();
+    let Storage { class, size, when_deleted, when_scaled } = storage.unwrap_or_default();
     let Resources { cpu, memory } = resources.unwrap_or_default();
-    let Placement { node_selector, tolerations, spread } = placement.unwrap_or_default();
-    let Gateway { r#type, annotations, tls_secret } = gateway.unwrap_or_default();
+    let Placement { zones, node_selector, tolerations, spread } = placement.unwrap_or_default();
+    let Gateway { r#type, annotations, tls_secret, drain_rate } = gateway.unwrap_or_default();
     let pods = Pods {
         image: image.unwrap_or_else(|| default_image.to_owned()),
+        pull_secrets: cluster.spec.image_pull_secrets.clone().unwrap_or_default(),
+        drain_rate: drain_rate.map_or(DRAIN_RATE, NonZeroU32::get),
         storage_class: class,
         storage_size: size.unwrap_or_else(|| STORAGE_SIZE.to_owned()),
         cpu: cpu.unwrap_or_else(|| CPU.to_owned()),
         memory: memory.unwrap_or_else(|| MEMORY.to_owned()),
+        zones: zones.unwrap_or_default(),
         node_selector: node_selector.unwrap_or_default(),
         tolerations,
         spread: spread.unwrap_or_default(),
@@ -101,6 +116,7 @@ pub(crate) fn validate<'a>(
         pods,
         gateway: (r#type.unwrap_or_default(), annotations.unwrap_or_default()),
         when_deleted: when_deleted.unwrap_or_default(),
+        when_scaled: when_scaled.unwrap_or_default(),
         replace_after: replace_after_s.map_or(REPLACE_AFTER, |seconds| Duration::from_secs(seconds.get().into())),
         paused: if paused == Some(true) { Paused::Yes } else { Paused::No },
     };

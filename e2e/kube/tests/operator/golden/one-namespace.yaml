@@ -50,14 +50,29 @@ rules:
 - { apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch, create, patch, delete] }
 - { apiGroups: [events.k8s.io], resources: [events], verbs: [create] }
 - { apiGroups: [""], resources: [services], verbs: [get, list, watch, create, patch, delete] }
+- { apiGroups: [""], resources: [serviceaccounts], verbs: [get, list, watch, create, patch, delete] }
 - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch, delete] }
 - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, watch, create, patch, delete] }
 - { apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete] }
 - { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
 - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, patch, delete] }
 - { apiGroups: [""], resources: [configmaps], verbs: [get, create, update, delete] }
-# One for each ChatCluster, made and read by name; never listed. Whoever makes objects with an owner may have to be allowed to
-# delete them. With allNamespaces this reaches every Secret: prefer one release for each namespace.
+
+---
+# Source: chatcells/templates/rights.yaml
+# Secrets only where the operator is let in by name: one for each ChatCluster, made and read by name, never listed. Whoever makes
+# objects with an owner may have to be allowed to delete them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: chatcells-operator-chat-keys
+  namespace: "chat"
+  labels:
+    app.kubernetes.io/name: chatcells-operator
+    app.kubernetes.io/instance: "chatcells"
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
 - { apiGroups: [""], resources: [secrets], verbs: [get, create, update, delete] }
 
 ---
@@ -90,6 +105,22 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: chatcells-operator
+subjects:
+- { kind: ServiceAccount, name: chatcells-operator, namespace: chat }
+
+---
+# Source: chatcells/templates/rights.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: chatcells-operator-chat-keys
+  namespace: "chat"
+  labels:
+    app.kubernetes.io/name: chatcells-operator
+    app.kubernetes.io/instance: "chatcells"
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-keys }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: chat }
 
@@ -166,6 +197,8 @@ spec:
         - { name: metrics, containerPort: 9090 }
         livenessProbe:
           httpGet: { path: /livez, port: metrics }
+          # On a node whose cores are full it answers late, and a restart would not help.
+          timeoutSeconds: 5
         readinessProbe:
           httpGet: { path: /readyz, port: metrics }
           periodSeconds: 2

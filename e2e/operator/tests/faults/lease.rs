@@ -1,0 +1,68 @@
+//! One process acts at a time, and the next one soon after its death.
+
+use std::time::Duration;
+
+use e2e_operator::request;
+use futures_util::future::join_all;
+use operator_controller::lease::Candidate;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::fault::Server;
+use crate::life::in_its_time;
+
+/// To the API server: so that two can read before either writes.
+const WAY: Duration = Duration::from_millis(10);
+
+const TAKEOVER_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, PartialEq)]
+enum Writes {
+    CompareAndSwap,
+    /// A planted bug: over whatever is there, as a merge patch does.
+    Blindly,
+}
+
+fn candidate(server: &Server, name: &str, writes: Writes) -> Candidate {
+    let server = server.clone();
+    let client = request::client(move |mut call| {
+        let server = server.clone();
+        if writes == Writes::Blindly && call.is_write() {
+            call.body["metadata"].as_object_mut().unwrap().remove("resourceVersion");
+        }
+        async move {
+            sleep(WAY).await;
+            Ok(server.way().kubernetes.api.answer(&call))
+        }
+    });
+    Candidate::new(client, "chat", "operator", name.into())
+}
+
+#[test]
+fn of_two_that_reach_for_a_dead_holders_lease_one_gets_it() {
+    let holders = |writes| {
+        in_its_time(async {
+            let server = Server::default();
+            let [dead, others @ ..] = ["a", "b", "c"].map(|name| candidate(&server, name, writes));
+            dead.acquire().await;
+            join_all(others.iter().map(|other| timeout(TAKEOVER_MAX, other.acquire()))).await.iter().flatten().count()
+        })
+    };
+    assert_eq!([Writes::CompareAndSwap, Writes::Blindly].map(holders), [1, 2]);
+}
+
+#[test]
+fn whenever_the_holder_stops_the_next_one_acts_within_five_seconds_and_alone() {
+    for life in (10_000..12_000).step_by(50).map(Duration::from_millis) {
+        in_its_time(async {
+            let server = Server::default();
+            let [first, second] = ["a", "b"].map(|name| candidate(&server, name, Writes::CompareAndSwap));
+            let mut held = first.acquire().await;
+            let (may_act, stops_at) = (held.trust(), Instant::now() + life);
+            let takes_over = async { (second.acquire().await, may_act()) };
+            let (kept, (next, both_act)) = tokio::join!(timeout(life, first.keep(&mut held)), takes_over);
+            assert!(kept.is_err() && !both_act, "the lease was taken from one that acts");
+            assert!(stops_at.elapsed() < TAKEOVER_MAX, "nobody acted for {:?}", stops_at.elapsed());
+            assert!(next.transitions() > held.transitions());
+        });
+    }
+}
