@@ -11,7 +11,7 @@ HEAD=$CLUSTER-control-plane
 
 usage() {
   sed -n 2,3p "$0" >&2
-  say "kind.sh up | down | kubeconfig | load IMAGE.tar… | container-kill NAMESPACE POD [CONTAINER]"
+  say "kind.sh up | down | kubeconfig | load IMAGE.tar… | container-kill NAMESPACE POD [CONTAINER [SIGNAL]]"
   say "kind.sh node-kill n2 | node-restart n2 | partition n2 | heal n2 | stop PART | start PART (apiserver, kcm, scheduler)"
   exit 2
 }
@@ -75,7 +75,7 @@ case $verb in
   container-kill)
     kubectl get pod -n "${1:?namespace}" "${2:?pod}" -o json |
       container_in "${3:-}" |
-      { read -r n c _; in_node "$(container_of "$n")" ctr -n k8s.io task kill -s SIGKILL "$c"; } ;;
+      { read -r n c _; in_node "$(container_of "$n")" ctr -n k8s.io task kill -s "${4:-SIGKILL}" "$c"; } ;;
   node-kill) "$ENGINE" kill "$(container_of "${1:-}")" >/dev/null ;;
   node-restart) "$ENGINE" start "$(container_of "${1:-}")" >/dev/null ;;
   partition)                              # nothing comes in or goes out by the node's one interface

@@ -10,11 +10,13 @@ use crate::{Cluster, until};
 /// Reading the histories, and whatever is still on its way.
 const TAIL_MAX: Duration = Duration::from_secs(90);
 
+/// Longer than any scenario: a load that ended by itself would have missed some of it, and fails the test.
+const SECONDS_MAX: u64 = 900;
+
 /// A load that runs, or has run.
 pub struct Load<'a> {
     cluster: &'a Cluster,
     pod: String,
-    seconds: u64,
 }
 
 /// What it found.
@@ -28,16 +30,24 @@ pub struct Outcome {
 }
 
 impl<'a> Load<'a> {
-    /// 200 messages a second between 20 users, for so many seconds. Returns when they chat.
+    /// 200 messages a second between 20 users, until [`Self::end`]. Returns when they chat.
     ///
     /// # Errors
     /// If the pod does not start.
-    pub async fn start(cluster: &'a Cluster, name: &str, seconds: u64) -> anyhow::Result<Self> {
+    pub async fn start(cluster: &'a Cluster, name: &str) -> anyhow::Result<Self> {
+        Self::at_rate(cluster, name, 200).await
+    }
+
+    /// The same with so many messages a second.
+    ///
+    /// # Errors
+    /// If the pod does not start.
+    pub async fn at_rate(cluster: &'a Cluster, name: &str, rate: u32) -> anyhow::Result<Self> {
         let gateway = cluster.get("-n chat service demo").await?;
         let address = gateway["spec"]["clusterIP"].as_str().context("the gateway has an address")?.to_owned();
         let pod = format!("load-{name}");
         let arguments = format!(
-            "chat --run {name} --url {address}:8080 --token-key /keys/token-key --pairs 10 --both --rate 200 --seconds {seconds} --json"
+            "chat --run {name} --url {address}:8080 --token-key /keys/token-key --pairs 10 --both --rate {rate} --seconds {SECONDS_MAX} --json"
         );
         let manifest = json!({
             "apiVersion": "v1",
@@ -64,7 +74,7 @@ impl<'a> Load<'a> {
             },
         });
         cluster.kubectl_with("apply -f -", &manifest.to_string()).await?;
-        let load = Self { cluster, pod, seconds };
+        let load = Self { cluster, pod };
         // After an outage of the API server the scheduler comes back with a back-off.
         until(&format!("{} chats", load.pod), Duration::from_secs(90), async || {
             Ok(load.logs().await?.lines().any(|line| line.contains("acked") && !line.contains("acked       0/s")))
@@ -77,14 +87,14 @@ impl<'a> Load<'a> {
         self.cluster.kubectl(&format!("logs -n chat {}", self.pod)).await
     }
 
-    /// Waits for its end.
+    /// Ends the sending, and waits until everything has arrived and was checked.
     ///
     /// # Errors
     /// If a promise was broken: with what the checker says.
     pub async fn end(self) -> anyhow::Result<Outcome> {
-        let limit = Duration::from_secs(self.seconds) + TAIL_MAX;
+        self.cluster.control("container-kill", &["chat", &self.pod, "load", "SIGINT"]).await?;
         let get = format!("-n chat pod {}", self.pod);
-        until(&format!("{} has ended", self.pod), limit, async || {
+        until(&format!("{} has ended", self.pod), TAIL_MAX, async || {
             let phase = self.cluster.get(&get).await?["status"]["phase"].clone();
             Ok(phase == "Succeeded" || phase == "Failed")
         })
@@ -103,7 +113,7 @@ impl<'a> Load<'a> {
         };
         println!("          {}: {outcome:?}, errors {}", self.pod, summary["errors"]);
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
-        self.cluster.kubectl(&format!("delete -n chat pod {}", self.pod)).await?;
+        self.cluster.kubectl(&format!("delete -n chat pod {} --wait=false", self.pod)).await?;
         Ok(outcome)
     }
 }

@@ -40,7 +40,7 @@ pub(crate) async fn and_another_beginning(cluster: &Cluster) -> anyhow::Result<(
     cluster.kubectl("apply -n chat -f charts/chatcells/samples/small.yaml").await?;
     settles(cluster).await?;
     ensure!(volumes(cluster).await? == before, "the cluster went on with other volumes");
-    Load::start(cluster, "again", 5).await?.end().await?;
+    Load::start(cluster, "again").await?.end().await?;
     asks_of_one_user(cluster).await
 }
 

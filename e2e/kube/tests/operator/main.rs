@@ -5,6 +5,7 @@ mod deaths;
 mod end;
 mod install;
 mod nodes;
+mod refusals;
 mod runbook;
 mod secured;
 mod sizes;
@@ -45,16 +46,20 @@ async fn live(cluster: &Cluster) -> anyhow::Result<()> {
     }
     scenario!(install::the_operator);
     scenario!(install::few_rights);
-    scenario!(install::mistakes_are_refused_at_the_door);
     scenario!(install::a_small_cluster);
     scenario!(watched::by_events);
     scenario!(watched::by_alerts);
     scenario!(watched::by_a_helper);
     scenario!(watched::while_nothing_happens);
+    scenario!(refusals::by_every_rule);
     scenario!(deaths::of_the_leader);
     scenario!(deaths::of_the_operator);
     scenario!(deaths::of_a_volume);
+    // While there is little to move: these programs are not optimised.
+    scenario!(sizes::another_cell_and_back);
+    scenario!(sizes::three_cells_and_second_thoughts);
     scenario!(upgrade::one_replica_at_a_time);
+    scenario!(upgrade::of_the_chart);
     scenario!(nodes::drained);
     scenario!(nodes::power_cut);
     scenario!(nodes::partitioned);
@@ -63,9 +68,10 @@ async fn live(cluster: &Cluster) -> anyhow::Result<()> {
     scenario!(runbook::nobody_takes);
     scenario!(runbook::no_node_takes);
     scenario!(runbook::a_missing_secret);
+    scenario!(runbook::what_is_kept_is_spoiled);
+    scenario!(runbook::kubernetes_refuses);
     scenario!(runbook::most_volumes_are_gone);
     scenario!(runbook::most_volumes_are_lost);
-    scenario!(sizes::another_cell_and_back);
     scenario!(sizes::five_replicas_and_three_again);
     scenario!(secured::by_tls_and_published_keys);
     scenario!(end::not_while_it_is_protected);

@@ -7,7 +7,9 @@ use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, until};
 use tokio::time::sleep;
 
-use crate::{HEAL_LIMIT, is_settled, settles, wish};
+use crate::deaths::kill_the_operator;
+use crate::runbook::says;
+use crate::{HEAL_LIMIT, is_settled, leader, settles, wish};
 
 /// An election, and connections that hang until somebody gives them up.
 const FAILOVER_MAX: Duration = Duration::from_secs(6);
@@ -15,22 +17,48 @@ const FAILOVER_MAX: Duration = Duration::from_secs(6);
 /// Nobody needs the API server to chat.
 const OUTAGE: Duration = Duration::from_secs(60);
 
+/// The leader's node, and the operator dies meanwhile.
 pub(crate) async fn power_cut(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "node", 30).await?;
-    away(cluster, load, ["node-kill", "node-restart"], "n3").await
+    let node = node_of_the_leader(cluster).await?;
+    let load = Load::start(cluster, "node").await?;
+    cluster.control("node-kill", &[&node]).await?;
+    is_missed(cluster, &node).await?;
+    kill_the_operator(cluster).await?;
+    cluster.control("node-restart", &[&node]).await?;
+    heals(cluster, load).await
 }
 
-/// A node hears nobody, and its replica goes on running: it must not be believed when it is back.
+/// The leader's node hears nobody, and its replica goes on running: it must not be believed when it is back.
 pub(crate) async fn partitioned(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "partition", 25).await?;
-    away(cluster, load, ["partition", "heal"], "n2").await
+    let node = node_of_the_leader(cluster).await?;
+    let load = Load::start(cluster, "partition").await?;
+    cluster.control("partition", &[&node]).await?;
+    is_missed(cluster, &node).await?;
+    cluster.control("heal", &[&node]).await?;
+    heals(cluster, load).await
 }
 
-async fn away(cluster: &Cluster, load: Load<'_>, [go, come_back]: [&str; 2], node: &str) -> anyhow::Result<()> {
-    cluster.control(go, &[node]).await?;
-    // Long enough that Kubernetes knows it too.
-    sleep(Duration::from_secs(15)).await;
-    cluster.control(come_back, &[node]).await?;
+/// Never n1, where the load runs: a leader there makes way first.
+async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
+    for _ in 0..3 {
+        let pod = leader(cluster).await?;
+        let node = cluster.kubectl(&format!("get -n chat pod {pod} -o jsonpath={{.spec.nodeName}}")).await?;
+        if node != "n1" {
+            return Ok(node);
+        }
+        cluster.kubectl(&format!("delete -n chat pod {pod}")).await?;
+        settles(cluster).await?;
+    }
+    anyhow::bail!("the leader is on n1 again and again")
+}
+
+/// By Kubernetes, and by the operator.
+async fn is_missed(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
+    cluster.kubectl(&format!("wait node/{node} --for=condition=Ready=Unknown --timeout=60s")).await?;
+    says(cluster, "Degraded", "ReplicasDown").await.map(drop)
+}
+
+async fn heals(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
     settles(cluster).await?;
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < FAILOVER_MAX, "nobody was answered for {:?}", outcome.longest_gap);
@@ -49,9 +77,9 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
     let before = volumes().await?;
     let pods = cluster.get("-n chat pods -l chatcells.dev/cell=c0 --field-selector=spec.nodeName=n3").await?;
     let pod = pods["items"][0]["metadata"]["name"].as_str().context("no replica is on n3")?;
-    let load = Load::start(cluster, "lost", 50).await?;
+    let load = Load::start(cluster, "lost").await?;
     cluster.control("node-kill", &["n3"]).await?;
-    cluster.kubectl(&format!("delete -n chat pod {pod} --wait=false")).await?;
+    cluster.kubectl(&format!("delete -n chat pod {pod} --grace-period=1 --wait=false")).await?;
     until("another replica has taken its place", HEAL_LIMIT, async || {
         Ok(volumes().await?.difference(&before).count() == 1 && is_settled(cluster).await?)
     })
@@ -65,22 +93,20 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// Somebody empties a node for maintenance. Of a cell's replicas one may go at a time, so a second node has to wait.
 pub(crate) async fn drained(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "drain", 30).await?;
+    let load = Load::start(cluster, "drain").await?;
     let drain = "drain --ignore-daemonsets --delete-emptydir-data";
     cluster.kubectl(&format!("{drain} n2 --timeout=60s")).await?;
     let Err(refused) = cluster.kubectl(&format!("{drain} n3 --timeout=3s")).await else {
         anyhow::bail!("two of three replicas were evicted");
     };
     ensure!(format!("{refused:#}").contains("disruption budget"), "{refused:#}");
+    kill_the_operator(cluster).await?;
     cluster.kubectl("uncordon n2 n3").await?;
-    settles(cluster).await?;
-    let outcome = load.end().await?;
-    ensure!(outcome.longest_gap < FAILOVER_MAX, "nobody was answered for {:?}", outcome.longest_gap);
-    Ok(())
+    heals(cluster, load).await
 }
 
 pub(crate) async fn without_an_api_server(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "api", 65).await?;
+    let load = Load::start(cluster, "api").await?;
     cluster.control("stop", &["apiserver"]).await?;
     sleep(OUTAGE).await;
     cluster.control("start", &["apiserver"]).await?;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use e2e_kube::{Cluster, Load, until};
+use serde_json::{Value, json};
 
 use crate::{HEAL_LIMIT, leader, settles, wish};
 
@@ -29,7 +30,7 @@ pub(crate) async fn no_node_takes(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// One replica restarts and cannot; the others go on, and wait for it.
 pub(crate) async fn a_missing_secret(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "secret", 30).await?;
+    let load = Load::start(cluster, "secret").await?;
     wish(cluster, r#"{"gateway":{"tlsSecret":"nowhere"}}"#).await?;
     says(cluster, "Degraded", "ReplicasDown").await?;
     wish(cluster, r#"{"gateway":null}"#).await?;
@@ -38,9 +39,42 @@ pub(crate) async fn a_missing_secret(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Somebody spoils what the operator keeps, and puts it back.
+pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result<()> {
+    for (object, key, reason) in
+        [("configmap/demo-cells", "nextCell", "RecordDamaged"), ("secret/demo-keys", "peer-token", "KeysUnusable")]
+    {
+        let good = cluster.get(&format!("-n chat {object}")).await?["data"][key].clone();
+        let write = async |value: Value, mark: &str| {
+            cluster
+                .kubectl(&format!("patch -n chat {object} --type=merge -p {}", json!({ "data": { key: value } })))
+                .await?;
+            // Neither is watched: this has them read now, not within ten minutes.
+            cluster.kubectl(&format!("annotate -n chat chatcluster/demo --overwrite tried={mark}")).await
+        };
+        write(json!("junk"), "spoiled").await?;
+        says(cluster, "Blocked", reason).await?;
+        write(good, "mended").await?;
+        settles(cluster).await?;
+    }
+    Ok(())
+}
+
+/// A quota does not allow what is wished.
+pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> {
+    cluster.kubectl("create -n chat quota ports --hard=services.nodeports=0").await?;
+    cluster.kubectl("wait -n chat quota/ports --for=jsonpath={.status.hard} --timeout=60s").await?;
+    wish(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
+    says(cluster, "Progressing", "Failing").await?;
+    cluster.kubectl("delete -n chat quota/ports").await?;
+    settles(cluster).await?;
+    wish(cluster, r#"{"gateway":null}"#).await?;
+    settles(cluster).await.map(drop)
+}
+
 /// Somebody deletes two claims of three. Their volumes were kept, and are given back.
 pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "volumes", 75).await?;
+    let load = Load::start(cluster, "volumes").await?;
     let mut volumes = Vec::new();
     for victim in VICTIMS {
         let claim = cluster.get(&format!("-n chat pvc data-{victim}")).await?;
@@ -93,7 +127,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
         let mut uids = Vec::new();
         for victim in &lost {
             let claim = cluster.kubectl(&format!("get -n chat pvc data-{victim} --ignore-not-found -o json")).await?;
-            uids.push(serde_json::from_str::<serde_json::Value>(&claim).unwrap_or_default()["metadata"]["uid"].clone());
+            uids.push(serde_json::from_str::<Value>(&claim).unwrap_or_default()["metadata"]["uid"].clone());
         }
         anyhow::Ok(uids)
     };
@@ -108,7 +142,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     says(cluster, "Blocked", "QuorumLost").await?;
     cluster.kubectl("chat recover c0 --accept-loss -n chat").await?;
     settles(cluster).await?;
-    Load::start(cluster, "recovered", 15).await?.end().await?;
+    Load::start(cluster, "recovered").await?.end().await?;
     Ok(())
 }
 

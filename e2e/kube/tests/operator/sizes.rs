@@ -1,13 +1,16 @@
 //! More cells, and fewer again, while people chat.
 
+use std::collections::BTreeSet;
+
 use anyhow::ensure;
 use e2e_kube::{Cluster, Load, until};
 use serde_json::json;
 
+use crate::deaths::kill_the_operator;
 use crate::{HEAL_LIMIT, settles};
 
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "sizes", 60).await?;
+    let load = Load::start(cluster, "sizes").await?;
     cluster.kubectl("scale -n chat chatcluster/demo --replicas=2").await?;
     until("the second cell owns something", HEAL_LIMIT, async || {
         let chat = cluster.get("-n chat chatcluster demo").await?;
@@ -30,6 +33,50 @@ pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<(
     let claims = cluster.get("-n chat pvc").await?;
     ensure!(claims["items"].as_array().is_some_and(|claims| claims.len() == 3), "volumes are left");
     Ok(())
+}
+
+/// Out, half-way in, out again, and in; the operator dies while ranges move.
+pub(crate) async fn three_cells_and_second_thoughts(cluster: &Cluster) -> anyhow::Result<()> {
+    // With 200 a second, nine replicas that are not optimised leave nothing of two cores to the operator.
+    let load = Load::at_rate(cluster, "three", 50).await?;
+    begins_to_scale(cluster, 3).await?;
+    kill_the_operator(cluster).await?;
+    has_cells(cluster, 3).await?;
+    begins_to_scale(cluster, 1).await?;
+    crate::wish(cluster, r#"{"cells":3}"#).await?;
+    has_cells(cluster, 3).await?;
+    begins_to_scale(cluster, 1).await?;
+    kill_the_operator(cluster).await?;
+    has_cells(cluster, 1).await?;
+    load.end().await?;
+    Ok(())
+}
+
+/// Returns when the first range has set out.
+async fn begins_to_scale(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
+    let begun = async || {
+        let logs = cluster.kubectl("logs -n chat -l chatcells.dev/cluster=demo --tail=-1").await?;
+        anyhow::Ok(
+            logs.lines()
+                .filter(|line| line.contains("a range begins to move"))
+                .map(str::to_owned)
+                .collect::<BTreeSet<_>>(),
+        )
+    };
+    let before = begun().await?;
+    cluster.kubectl(&format!("scale -n chat chatcluster/demo --replicas={cells}")).await?;
+    until("a range begins to move", HEAL_LIMIT, async || Ok(!begun().await?.is_subset(&before))).await?;
+    Ok(())
+}
+
+async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
+    until(&format!("{cells} cells own ranges, and no others are there"), HEAL_LIMIT, async || {
+        let all = cluster.get("-n chat chatcells").await?;
+        let all = all["items"].as_array().cloned().unwrap_or_default();
+        Ok(all.len() == cells && all.iter().all(|cell| cell["status"]["ranges"].as_i64() > Some(0)))
+    })
+    .await?;
+    settles(cluster).await.map(drop)
 }
 
 /// By the command of those who are on call.
@@ -98,7 +145,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// Those that were there must be told of the new ones, one after the other.
 pub(crate) async fn five_replicas_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "replicas", 50).await?;
+    let load = Load::start(cluster, "replicas").await?;
     for replicas in [5, 3] {
         crate::wish(cluster, &format!(r#"{{"replicas":{replicas}}}"#)).await?;
         until(&format!("{replicas} replicas serve, and no others are there"), HEAL_LIMIT, async || {

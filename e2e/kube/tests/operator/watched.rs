@@ -71,7 +71,7 @@ pub(crate) async fn while_nothing_happens(cluster: &Cluster) -> anyhow::Result<(
     let before = reads(cluster).await?;
     sleep(QUIET).await;
     let new = reads(cluster).await? - before;
-    // Three looks at least came in between, of eleven calls each. A watch may have begun anew.
+    // Three looks at least came in between, of twelve calls each. A watch may have begun anew.
     ensure!(new < 11.0, "a quiet cluster was read {new} times in {QUIET:?}");
     Ok(())
 }

@@ -1,0 +1,73 @@
+//! Mistakes are refused at the door, each with a message that says what is possible. Every rule of the definitions has one here.
+
+use anyhow::{Context, ensure};
+use e2e_kube::Cluster;
+use serde_json::Value;
+
+/// Name, spec, and a part of what is said.
+const NEW: [(&str, &str, &str); 12] = [
+    ("new", r#"{"replicas":2}"#, "expected 1, 3 or 5"),
+    ("new", r#"{"cells":0}"#, "spec.cells"),
+    ("new", r#"{"offline":["cell-1"]}"#, "spec.offline"),
+    ("new", r#"{"storage":{"size":"much"}}"#, "spec.storage.size"),
+    ("new", r#"{"storage":{"whenScaled":"Retain","whenDeleted":"Delete"}}"#, "needs whenDeleted: Retain"),
+    ("new", r#"{"balance":"sometimes"}"#, "spec.balance"),
+    ("new", r#"{"push":{"file":"push.json"}}"#, "name a Secret"),
+    ("new", r#"{"tokens":{"jwksUrl":"https://id.example","jwksConfigMap":"keys"}}"#, "not both"),
+    ("chat-c1", "{}", "may not end like a cell's"),
+    ("1st", "{}", "must begin with a letter"),
+    ("our.chat", "{}", "may not contain a dot"),
+    ("a-name-that-has-just-one-letter-too-many1", "{}", "40 characters at most"),
+];
+
+/// Object, change of its spec, and a part of what is said.
+const CHANGED: [(&str, &str, &str); 4] = [
+    ("chatcluster/demo", r#"{"storage":{"size":"9Gi"}}"#, "volumes can grow, and not shrink"),
+    ("chatcluster/demo", r#"{"storage":{"class":"fast"}}"#, "cannot change their class"),
+    ("chatcell/demo-c0", r#"{"cell":"c1"}"#, "keeps its name"),
+    ("rangemove/held", r#"{"to":"c1"}"#, "only its `state` may change"),
+];
+
+const HELD: &str = r#"{"apiVersion":"chatcells.dev/v1alpha1","kind":"RangeMove","metadata":{"name":"held"},
+    "spec":{"cluster":"demo","range":"0-1000000000000000","to":"c0","state":"Hold"}}"#;
+
+pub(crate) async fn by_every_rule(cluster: &Cluster) -> anyhow::Result<()> {
+    let mut said = String::new();
+    for (name, spec, why) in NEW {
+        said += &refusal(cluster.kubectl_with("create -n chat -f -", &chat_cluster(name, spec)).await, why)?;
+    }
+    cluster.kubectl_with("create -n chat -f -", HELD).await?;
+    for (object, spec, why) in CHANGED {
+        let patch = format!(r#"patch -n chat {object} --type=merge -p {{"spec":{spec}}}"#);
+        said += &refusal(cluster.kubectl(&patch).await, why)?;
+    }
+    cluster.kubectl("delete -n chat rangemove/held").await?;
+
+    let definitions = cluster.get("-f crds/generated/chatcells.yaml").await?;
+    let (tried, untried): (Vec<_>, Vec<_>) =
+        messages(&definitions).into_iter().partition(|message| said.contains(message));
+    ensure!(!tried.is_empty() && untried.is_empty(), "no mistake here is refused with {untried:?}");
+    Ok(())
+}
+
+pub(crate) fn chat_cluster(name: &str, spec: &str) -> String {
+    format!(
+        r#"{{"apiVersion":"chatcells.dev/v1alpha1","kind":"ChatCluster","metadata":{{"name":"{name}"}},"spec":{spec}}}"#
+    )
+}
+
+fn refusal(outcome: anyhow::Result<String>, why: &str) -> anyhow::Result<String> {
+    let said = format!("{:#}", outcome.err().with_context(|| format!("expected `{why}`, and it was taken"))?);
+    ensure!(said.contains(why), "expected `{why}`: {said}");
+    Ok(said)
+}
+
+/// Of all rules, at any depth.
+fn messages(schema: &Value) -> Vec<&str> {
+    match schema {
+        Value::Object(fields) if fields.contains_key("rule") => schema["message"].as_str().into_iter().collect(),
+        Value::Object(fields) => fields.values().flat_map(messages).collect(),
+        Value::Array(items) => items.iter().flat_map(messages).collect(),
+        _ => Vec::new(),
+    }
+}
