@@ -9,23 +9,24 @@ const WORLDS_MAX: u64 = 200;
 
 /// Where the hunt for a bug that shows rarely begins: at the world that found it last, so that this test takes minutes. The table
 /// in docs/simulation.md counts from seed 1 on.
-const FIRST_SEEDS: [(Planted, u64); 16] = [
+const FIRST_SEEDS: [(Planted, u64); 17] = [
     (Planted::DeposedLeaderReads, 52),
     (Planted::WipedReplicaKeepsId, 15),
     (Planted::AfterIgnored, 82),
-    (Planted::RepeatStoredAgain, 43),
-    (Planted::NoEpochFence, 101),
+    (Planted::RepeatStoredAgain, 54),
+    (Planted::NoEpochFence, 109),
     (Planted::DedupeLeftBehind, 19),
     (Planted::TwoOwnersAfterAbort, 11),
     (Planted::LateChunkAfterInstall, 7),
-    (Planted::ChunkOfEarlierAttempt, 23),
-    (Planted::DeleteEatsReturnedRange, 17),
+    (Planted::ChunkOfEarlierAttempt, 30),
+    (Planted::DeleteEatsReturnedRange, 31),
     (Planted::DeliveredWhenSent, 13),
-    (Planted::DirectoryTakesLowerEpoch, 8),
-    (Planted::BlocksLeftBehind, 6),
+    (Planted::DirectoryTakesLowerEpoch, 11),
+    (Planted::BlocksLeftBehind, 7),
     (Planted::DecisionBeforeConversation, 10),
     (Planted::ArchiveEndsMute, 10),
     (Planted::PushLeftBehind, 8),
+    (Planted::WatchersStay, 10),
 ];
 
 #[test]

@@ -52,9 +52,9 @@ impl Mode {
         Self::TooManyRequests,
         Self::Conflict,
         Self::Stale,
-        Self::Late,
         Self::Deaf,
         Self::Drain,
+        Self::Late,
     ];
 }
 

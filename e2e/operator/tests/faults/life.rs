@@ -242,8 +242,10 @@ impl Operator {
         let mut calm = 0;
         for _ in 0..LOOKS_MAX {
             let before = self.server.way().writes.len();
+            // One that hears nothing is calm whatever there is to do.
+            let hears = self.server.way().deaf_for == 0;
             Box::pin(self.look()).await;
-            calm = if self.server.way().writes.len() == before && self.is_ready() { calm + 1 } else { 0 };
+            calm = if hears && self.server.way().writes.len() == before && self.is_ready() { calm + 1 } else { 0 };
             if calm == CALM {
                 return Ok(());
             }
