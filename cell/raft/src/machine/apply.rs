@@ -77,6 +77,7 @@ impl Machine {
                     Vec::new()
                 }
             };
+            self.shared.press_checkpoint(slot.state.since_checkpoint());
             let first = slot.unwritten_since.is_none();
             slot.unwritten_since.get_or_insert_with(Instant::now);
             (replies, first || self.shared.limits.is_due(slot.state.since_checkpoint()))

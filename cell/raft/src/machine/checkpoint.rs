@@ -142,7 +142,6 @@ impl Machine {
             if !is_writing || !self.is_due() {
                 return Ok(());
             }
-            self.shared.is_awaited.store(true, Ordering::Relaxed);
             tokio::select! {
                 () = written => {}
                 fault = self.shared.faults.raised() => return Err(io::Error::other(format!("it stops: {fault:?}"))),
@@ -182,6 +181,15 @@ impl Machine {
             slot.state.end_checkpoint(written);
         }
         Ok(())
+    }
+}
+
+impl Shared {
+    /// Ends the leisure of a checkpoint when the next one is half due: the load has risen, and soon all would wait for it.
+    pub(super) fn press_checkpoint(&self, (commands, bytes): (u64, u64)) {
+        if self.limits.is_due((2 * commands, 2 * bytes)) && self.is_writing.load(Ordering::SeqCst) {
+            self.is_awaited.store(true, Ordering::Relaxed);
+        }
     }
 }
 

@@ -35,7 +35,7 @@ struct Shared {
     dirty: Notify,
     /// A checkpoint is being written.
     is_writing: AtomicBool,
-    /// Somebody waits for that.
+    /// Somebody waits for that, or soon would.
     is_awaited: Arc<AtomicBool>,
     /// It was written.
     written: Notify,
