@@ -99,8 +99,14 @@ async fn is_settled(cluster: &Cluster) -> anyhow::Result<bool> {
         && is("Progressing", "False"))
 }
 
+/// And every pod is ready: the next scenario may take one away.
 async fn settles(cluster: &Cluster) -> anyhow::Result<Duration> {
-    until("the cluster is as wished", HEAL_LIMIT, async || is_settled(cluster).await).await
+    until("the cluster is as wished", HEAL_LIMIT, async || {
+        let ready =
+            "get -n chat pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].status.containerStatuses[0].ready}";
+        Ok(is_settled(cluster).await? && !cluster.kubectl(ready).await?.contains("false"))
+    })
+    .await
 }
 
 /// The replica that leads c0, as a pod's name.
