@@ -14,9 +14,6 @@ use super::{file, logs};
 /// The binary of this very process, also after a build has replaced the file.
 const OWN_BINARY: &str = "/proc/self/exe";
 
-/// What a replica logs when nobody says otherwise.
-const LOG_DEFAULT: &str = "info";
-
 /// Ready to start.
 pub(crate) fn build(
     dir: &DataDir,
@@ -61,7 +58,6 @@ fn arguments(
         ("--peers", peer_list(&peers).into()),
         ("--peer-token", dir.peer_token().into()),
         ("--token-key", dir.token_key().into()),
-        ("--log", log.unwrap_or(LOG_DEFAULT).into()),
         ("--keep-direct-days", desired.retention.direct_days.to_string().into()),
         ("--keep-group-days", desired.retention.group_days.to_string().into()),
     ];
@@ -71,6 +67,7 @@ fn arguments(
         ("--recover", recovery.map(|recovery| recovery.from.to_string())),
         // A process that starts again finds the other cells by these; the rest it hears from them.
         ("--seeds", (!others.is_empty()).then(|| peer_list(&others))),
+        ("--log", log.map(str::to_owned)),
         ("--token-jwks", desired.tokens.jwks.clone()),
         ("--push", desired.push_file.clone()),
     ];
