@@ -45,4 +45,5 @@ pub use event::{ClientEvent, StopReason};
 pub use events::Events;
 pub use groups::{MembersPage, ReceiptsPage};
 pub use session::Sent;
+pub use shell::dial::dial;
 pub use target::SendTarget;

@@ -1,5 +1,6 @@
 //! The tokio shell of a session: one task that owns the session, its store and its socket.
 
+pub(crate) mod dial;
 mod perform;
 mod socket;
 mod stopped;

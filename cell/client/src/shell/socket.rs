@@ -14,6 +14,8 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
+use super::dial::dial;
+
 /// A message may carry several frames of a server.
 const MESSAGE_LEN_MAX: usize = 4 * SERVER_FRAME_LEN_MAX;
 
@@ -51,10 +53,7 @@ impl Socket {
         let uri = request.uri();
         let (Some("ws"), Some(host)) = (uri.scheme_str(), uri.host()) else { return Err(Error::Url(url)) };
         let address = format!("{host}:{}", uri.port_u16().unwrap_or(80));
-        let failed = |source| Error::Connect { address: address.clone(), source };
-        let stream = TcpStream::connect(&address).await.map_err(failed)?;
-        // Frames are collected before they are written, so waiting for more only costs time.
-        stream.set_nodelay(true).map_err(failed)?;
+        let stream = dial(&address).await.map_err(|source| Error::Connect { address: address.clone(), source })?;
         let config =
             WebSocketConfig::default().max_message_size(Some(MESSAGE_LEN_MAX)).max_frame_size(Some(MESSAGE_LEN_MAX));
         let (socket, _) = client_async_with_config(request, stream, Some(config)).await.map_err(Box::new)?;

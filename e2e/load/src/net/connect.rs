@@ -84,6 +84,10 @@ async fn open(url: &Url, buffers: Buffers) -> Result<Connection, Error> {
 }
 
 pub(super) async fn tcp(address: SocketAddr) -> std::io::Result<TcpStream> {
+    // Another machine may lose its power: then this is to feel what our own client would.
+    if !address.ip().is_loopback() {
+        return cell_client::dial(address).await;
+    }
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     if let Some(source) = source_for(address.ip()) {
         socket.bind(source)?;
@@ -96,7 +100,7 @@ pub(super) async fn tcp(address: SocketAddr) -> std::io::Result<TcpStream> {
 /// The first connections leave the choice to the kernel; later ones to loopback take an address for every few thousand.
 fn source_for(server: IpAddr) -> Option<SocketAddr> {
     static CONNECTIONS: AtomicU32 = AtomicU32::new(0);
-    if !server.is_loopback() || server.is_ipv6() {
+    if server.is_ipv6() {
         return None;
     }
     let block = CONNECTIONS.fetch_add(1, Ordering::Relaxed) / CONNECTIONS_PER_SOURCE;

@@ -1,0 +1,117 @@
+//! TCP to a cluster in which a machine may lose its power. It says no goodbye, and for up to a minute a load balancer still leads there.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
+use tokio::time::{Instant, sleep};
+
+/// From one attempt to the next while none is answered: the least that RFC 8305, section 5, recommends.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
+
+/// Where one machine of three is gone, all of so many lead there for one client of 729.
+const ATTEMPTS: usize = 6;
+
+/// What was sent may go without an acknowledgement of TCP for so long, and so many round trips more: it is sent three times or more
+/// meanwhile. A server that is only busy still acknowledges, because its kernel does that.
+const UNACKNOWLEDGED_MAX: Duration = Duration::from_millis(750);
+const ROUND_TRIPS_MAX: u32 = 16;
+
+/// Connects to whichever machine behind an address answers first. Has no time limit of its own. On Linux and Android the stream fails
+/// about a second after it was written to in vain; elsewhere only a session's pings find that out, after four.
+///
+/// # Errors
+/// If the name has no address, or each of them refuses.
+pub async fn dial(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
+    let addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
+    let attempt = |address| async move {
+        let began = Instant::now();
+        Ok((TcpStream::connect(address).await?, began.elapsed()))
+    };
+    let (stream, round_trip) = first_to_answer(&addresses, attempt).await?;
+    // Frames are collected before they are written, so waiting for more only costs time.
+    stream.set_nodelay(true)?;
+    give_up_after(&stream, UNACKNOWLEDGED_MAX + round_trip * ROUND_TRIPS_MAX)?;
+    Ok(stream)
+}
+
+/// Attempts overlap, as in Happy Eyeballs (RFC 8305); also those to one address, each of which may lead to another machine.
+async fn first_to_answer<T, F>(addresses: &[SocketAddr], attempt: impl Fn(SocketAddr) -> F) -> io::Result<T>
+where
+    F: Future<Output = io::Result<T>>,
+{
+    let mut under_way = FuturesUnordered::new();
+    let mut failure = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    for (made, address) in addresses.iter().cycle().take(ATTEMPTS.max(addresses.len())).enumerate() {
+        if made >= addresses.len() && under_way.is_empty() {
+            break;
+        }
+        under_way.push(attempt(*address));
+        tokio::select! {
+            biased;
+            Some(outcome) = under_way.next() => match outcome {
+                Ok(answered) => return Ok(answered),
+                Err(error) => failure = error,
+            },
+            () = sleep(ATTEMPT_DELAY) => {}
+        }
+    }
+    while let Some(outcome) = under_way.next().await {
+        match outcome {
+            Ok(answered) => return Ok(answered),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+#[cfg(any(target_os = "linux", target_os = "android"))]
+fn give_up_after(stream: &TcpStream, limit: Duration) -> io::Result<()> {
+    socket2::SockRef::from(stream).set_tcp_user_timeout(Some(limit))
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "android")))]
+fn give_up_after(_: &TcpStream, _: Duration) -> io::Result<()> {
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    const SILENT: (u64, bool) = (127_000, false);
+    const REFUSES: (u64, bool) = (1, false);
+
+    /// Each attempt ends after so many milliseconds, well or not. Says how it ends, when, and after how many attempts.
+    async fn race(addresses: usize, attempts: &[(u64, bool)]) -> (bool, u128, usize) {
+        let (made, began) = (Cell::new(0), Instant::now());
+        let attempt = |_| {
+            let (ms, is_taken) = attempts[made.replace(made.get() + 1)];
+            async move {
+                sleep(Duration::from_millis(ms)).await;
+                if is_taken { Ok(()) } else { Err(io::ErrorKind::ConnectionRefused.into()) }
+            }
+        };
+        let outcome = first_to_answer(&vec![SocketAddr::from(([127, 0, 0, 1], 1)); addresses], attempt).await;
+        (outcome.is_ok(), began.elapsed().as_millis(), made.get())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_machine_is_not_waited_for_and_a_far_one_is() {
+        assert_eq!(race(1, &[(5, true)]).await, (true, 5, 1));
+        assert_eq!(race(1, &[SILENT, SILENT, (5, true)]).await, (true, 205, 3));
+        assert_eq!(race(1, &[(900, true); ATTEMPTS]).await, (true, 900, ATTEMPTS));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_address_that_refuses_is_left_to_the_back_off() {
+        assert_eq!(race(1, &[REFUSES]).await, (false, 1, 1));
+        assert_eq!(race(2, &[REFUSES, (5, true)]).await, (true, 6, 2));
+        assert_eq!(race(0, &[]).await, (false, 0, 0));
+    }
+}
