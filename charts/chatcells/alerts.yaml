@@ -41,6 +41,12 @@
   labels: { severity: warning }
   annotations:
     summary: "the disk of {{ $labels.pod }} is too slow for what is written"
+- alert: ChatcellsVolumeFillsUp
+  expr: chatcells_volume_used_bytes / chatcells_volume_size_bytes > 0.85
+  for: 10m
+  labels: { severity: critical }
+  annotations:
+    summary: "the volume of {{ $labels.pod }} is nearly full and does not grow: its cell stops when most of its volumes are full"
 - alert: ChatcellsBacklogBetweenCells
   expr: sum by (namespace, chatcells_dev_cluster, cell) (chatcells_courier_waiting) > 10000
   for: 10m

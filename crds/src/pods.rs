@@ -40,6 +40,10 @@ pub struct Storage {
     /// The size of each volume; 10Gi by default. It can grow where the StorageClass allows it.
     #[cfg_attr(feature = "kube", schemars(length(max = 16), regex(pattern = "^[1-9][0-9]*(Mi|Gi|Ti)$")))]
     pub size: Option<String>,
+    /// The volumes of a cell grow by themselves when one is three quarters full, up to this; ten times `size` by default. With `size` or
+    /// less they do not.
+    #[cfg_attr(feature = "kube", schemars(length(max = 16), regex(pattern = "^[1-9][0-9]*(Mi|Gi|Ti)$")))]
+    pub size_max: Option<String>,
     pub when_deleted: Option<WhenDeleted>,
     pub when_scaled: Option<WhenScaled>,
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
-use cell_types::{Incarnation, KeyRange, Lifecycle, NodeId, ReplicaCount, Role};
+use cell_types::{Incarnation, KeyRange, Lifecycle, NodeId, ReplicaCount, Role, Space};
 
 use crate::model::{CellIdentity, Fence, Found, HandOver, OperatorTerm, SetVoters, Status};
 use crate::{ranges, wire};
@@ -76,7 +76,10 @@ impl From<Status> for wire::StatusResponse {
             committed_index: status.committed_index,
             applied_index: status.applied_index,
             durable_index: status.durable_index,
+            volume_size_bytes: status.space.map_or(0, |space| space.size_bytes),
+            volume_used_bytes: status.space.map_or(0, |space| space.used_bytes),
             serving: status.serving,
+            catching_up: status.catching_up,
             messages: status.messages,
             connections: status.connections,
             process: status.process,
@@ -115,7 +118,10 @@ impl TryFrom<wire::StatusResponse> for Status {
             committed_index: status.committed_index,
             applied_index: status.applied_index,
             durable_index: status.durable_index,
+            space: (status.volume_size_bytes > 0)
+                .then_some(Space { used_bytes: status.volume_used_bytes, size_bytes: status.volume_size_bytes }),
             serving: status.serving,
+            catching_up: status.catching_up,
             messages: status.messages,
             connections: status.connections,
             process: status.process,

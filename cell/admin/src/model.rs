@@ -5,7 +5,7 @@ use std::fmt;
 
 use cell_types::{
     ArrivedMove, CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, RangeLoad,
-    ReplicaCount, ReplicaName, Role, VolumeId,
+    ReplicaCount, ReplicaName, Role, Space, VolumeId,
 };
 
 /// Which cell a call is meant for, and which one a process belongs to.
@@ -91,8 +91,12 @@ pub struct Status {
     pub applied_index: u64,
     /// Applied and in a durable checkpoint.
     pub durable_index: u64,
+    /// How full its volume is, where that is known.
+    pub space: Option<Space>,
     /// Takes client connections and can serve them.
     pub serving: bool,
+    /// No leader has brought it up to date since it started: its cell cannot spare another replica yet.
+    pub catching_up: bool,
     /// For people: what is wrong, or what it waits for.
     pub messages: Vec<String>,
     pub connections: u32,

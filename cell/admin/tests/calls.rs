@@ -105,6 +105,8 @@ fn status() -> Status {
         committed_index: 9,
         applied_index: 8,
         durable_index: 7,
+        catching_up: true,
+        space: Some(cell_types::Space { used_bytes: 3, size_bytes: 4 }),
         serving: true,
         messages: vec!["all is well".into()],
         connections: 3,

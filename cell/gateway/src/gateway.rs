@@ -50,7 +50,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
-            connections_max: 50_000,
+            connections_max: cell_types::replica::CONNECTIONS_MAX as usize,
             handshakes_max: 10_000,
             site: None,
             origins: Origins::Any,

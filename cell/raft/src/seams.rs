@@ -7,7 +7,7 @@ use std::fmt;
 use std::io;
 
 use bytes::Bytes;
-use cell_types::{ReplicaName, Timestamp};
+use cell_types::{ReplicaName, Space, Timestamp};
 use futures_util::future::BoxFuture;
 use redb::StorageBackend;
 use tokio::sync::mpsc;
@@ -57,6 +57,11 @@ pub trait Volume: Send + Sync + 'static {
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     fn remove(&self, name: &str) -> io::Result<()>;
+
+    /// How full it is, where that is known.
+    fn space(&self) -> Option<Space> {
+        None
+    }
 }
 
 /// The machine's wall clock, which may jump.

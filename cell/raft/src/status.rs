@@ -44,6 +44,8 @@ pub struct Status {
     pub voter: bool,
     /// The founding of the cell is applied.
     pub founded: bool,
+    /// Since this process started, it has led, or a leader has brought its log up to date. Follows from numbers, and is no news.
+    pub has_caught_up: bool,
     pub term: u64,
     pub leader: Option<ReplicaName>,
     pub node: Option<NodeId>,
@@ -84,6 +86,7 @@ impl Status {
     /// More has changed than numbers.
     pub(crate) fn is_news_after(&self, known: &Self) -> bool {
         let with_own_numbers = Self {
+            has_caught_up: self.has_caught_up,
             last_log: self.last_log,
             committed: self.committed,
             applied: self.applied,

@@ -14,6 +14,7 @@ use cell_admin::{
 };
 use cell_core::view::Setting;
 use cell_core::{Command, Rejection, Reply};
+use cell_raft::seams::Volume;
 use cell_raft::{FoundingRecord, Replica, Unavailable};
 use cell_types::{KeyRange, Lifecycle, PlacementKey, ReplicaCount, ReplicaName, Role, VolumeId};
 
@@ -26,13 +27,14 @@ pub struct ReplicaAdmin {
     home: Arc<Home>,
     ranges: Ranges,
     moves: Arc<Progress>,
+    volume: Arc<dyn Volume>,
 }
 
 impl ReplicaAdmin {
     /// For the replica of this name, which `assembly` runs.
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
-        let Assembly { replica, health, home, ranges, moves, .. } = assembly.clone();
-        Self { identity, replica_name, replica, health, home, ranges, moves }
+        let Assembly { replica, health, home, ranges, moves, volume, .. } = assembly.clone();
+        Self { identity, replica_name, replica, health, home, ranges, moves, volume }
     }
 }
 
@@ -75,7 +77,9 @@ impl Admin for ReplicaAdmin {
             committed_index: status.committed,
             applied_index: status.applied,
             durable_index: status.durable,
+            space: self.volume.space(),
             serving: self.health.why_not_ready().is_none(),
+            catching_up: !status.has_caught_up,
             messages: status.messages.into_iter().chain(status.fatal).collect(),
             connections: self.health.connections(),
             process: process::id(),

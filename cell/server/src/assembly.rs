@@ -66,6 +66,7 @@ pub struct Assembly {
     /// How far ranges are that move out of this cell.
     pub moves: Arc<Progress>,
     pub(crate) courier: Arc<Courier>,
+    pub(crate) volume: Arc<dyn Volume>,
 }
 
 impl Assembly {
@@ -86,7 +87,8 @@ impl Assembly {
         // About twice what the log has when checkpoints keep up.
         let log_bytes_max = 2 * (options.checkpoint_bytes + options.log_tail_bytes) + ENTRY_LEN_MAX;
         let mesh = Mesh::new(wire, belonging);
-        let seams = Seams { volume, peers: mesh.clone(), clock: clock.clone(), entropy: entropy.clone() };
+        let seams =
+            Seams { volume: volume.clone(), peers: mesh.clone(), clock: clock.clone(), entropy: entropy.clone() };
         let slot = Arc::new(HomeSlot::default());
         let replica = Replica::start(options, seams, slot.clone()).await?;
         let (meters, board) = (Arc::new(Meters::default()), Arc::new(Board::default()));
@@ -118,7 +120,7 @@ impl Assembly {
         let health = ReplicaHealth::new(replica.clone());
         health.serves(&gateway);
         let ranges = Ranges::new(replica.clone());
-        Ok(Self { replica, gateway, home, health, meters, board, ranges, moves, courier })
+        Ok(Self { replica, gateway, home, health, meters, board, ranges, moves, courier, volume })
     }
 
     /// Ends within 10 s without anybody's noticing. The clients' port is closed already.

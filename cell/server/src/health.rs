@@ -14,18 +14,11 @@ pub struct ReplicaHealth {
     replica: Replica,
     gateway: OnceLock<Arc<Gateway>>,
     stopping: AtomicBool,
-    /// Since this process started, a leader has reached it and brought its log up to date.
-    has_caught_up: AtomicBool,
 }
 
 impl ReplicaHealth {
     pub fn new(replica: Replica) -> Arc<Self> {
-        Arc::new(Self {
-            replica,
-            gateway: OnceLock::new(),
-            stopping: AtomicBool::new(false),
-            has_caught_up: AtomicBool::new(false),
-        })
+        Arc::new(Self { replica, gateway: OnceLock::new(), stopping: AtomicBool::new(false) })
     }
 
     /// The gateway takes clients from here on.
@@ -72,10 +65,7 @@ impl Health for ReplicaHealth {
         self.why_not_ready().map_or(Ok(()), Err)?;
         // A disruption budget lets the next replica go on this word. A new pod has a new address, which its leader may need seconds
         // to learn: until then the cell cannot spare another one.
-        let status = self.replica.status().borrow().clone();
-        let is_level = status.committed > 0 && status.last_log >= status.committed;
-        let was_level = self.has_caught_up.fetch_or(is_level, Ordering::Relaxed);
-        if is_level || was_level {
+        if self.replica.status().borrow().has_caught_up {
             Ok(())
         } else {
             Err("no leader has brought this replica up to date since it started".into())

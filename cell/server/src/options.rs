@@ -80,7 +80,7 @@ pub struct Options {
     #[arg(long, requires = "tls_certificate")]
     pub tls_key: Option<PathBuf>,
     /// Connections that this process takes at most.
-    #[arg(long, default_value_t = 50_000)]
+    #[arg(long, default_value_t = cell_types::replica::CONNECTIONS_MAX as usize)]
     pub connections_max: usize,
     /// Connections of one user at one time.
     #[arg(long, default_value = "64")]

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
+/// Connections of clients that a replica takes unless it is told otherwise.
+pub const CONNECTIONS_MAX: u32 = 50_000;
+
 /// How many voters a cell has. Odd, because an even voter adds a machine to lose and no machine that may be lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]

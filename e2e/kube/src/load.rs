@@ -35,15 +35,15 @@ impl<'a> Load<'a> {
     /// # Errors
     /// If the pod does not start.
     pub async fn start(cluster: &'a Cluster, name: &str) -> anyhow::Result<Self> {
-        Self::at_rate(cluster, name, 200).await
+        Self::on(cluster, "demo", name, 200).await
     }
 
-    /// The same with so many messages a second.
+    /// The same on this `ChatCluster`, with so many messages a second.
     ///
     /// # Errors
     /// If the pod does not start.
-    pub async fn at_rate(cluster: &'a Cluster, name: &str, rate: u32) -> anyhow::Result<Self> {
-        let gateway = cluster.get("-n chat service demo").await?;
+    pub async fn on(cluster: &'a Cluster, chat: &str, name: &str, rate: u32) -> anyhow::Result<Self> {
+        let gateway = cluster.get(&format!("-n chat service {chat}")).await?;
         let address = gateway["spec"]["clusterIP"].as_str().context("the gateway has an address")?.to_owned();
         let pod = format!("load-{name}");
         let arguments = format!(
@@ -70,7 +70,7 @@ impl<'a> Load<'a> {
                     "securityContext": { "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } },
                     "volumeMounts": [{ "name": "keys", "mountPath": "/keys" }],
                 }],
-                "volumes": [{ "name": "keys", "secret": { "secretName": "demo-keys" } }],
+                "volumes": [{ "name": "keys", "secret": { "secretName": format!("{chat}-keys") } }],
             },
         });
         cluster.kubectl_with("apply -f -", &manifest.to_string()).await?;

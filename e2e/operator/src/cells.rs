@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::{CellIdentity, Found, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status};
 use cell_types::{
-    CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, NodeId, ReplicaCount, ReplicaName, Role, VolumeId,
+    CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, NodeId, ReplicaCount, ReplicaName, Role, Space,
+    VolumeId,
 };
 use operator_adapter::Call;
 use serde_json::{Value, json};
@@ -22,6 +23,10 @@ pub struct Cells {
     pub broken: Vec<String>,
     /// Volumes that are lost by no fault of the operator, by their claims' uids.
     pub destroyed: BTreeSet<String>,
+    /// What every replica says of its volume.
+    pub space: Option<Space>,
+    /// Replicas that run, and that their leader has not reached.
+    pub unreached: BTreeSet<ReplicaName>,
     term: u64,
 }
 
@@ -89,7 +94,15 @@ impl Default for Cells {
 impl Cells {
     /// A cluster that is still to be founded.
     pub fn of(cluster: ClusterId) -> Self {
-        Self { cluster, cells: BTreeMap::new(), broken: Vec::new(), destroyed: BTreeSet::new(), term: 0 }
+        Self {
+            cluster,
+            cells: BTreeMap::new(),
+            broken: Vec::new(),
+            destroyed: BTreeSet::new(),
+            space: None,
+            unreached: BTreeSet::new(),
+            term: 0,
+        }
     }
 
     /// Voters come back, leaders are elected, and what must never happen is noted.
@@ -198,7 +211,9 @@ impl Cells {
             committed_index: 0,
             applied_index: 0,
             durable_index: 0,
+            space: self.space,
             serving: is_voter && cell.leader.is_some(),
+            catching_up: self.unreached.contains(replica),
             messages: Vec::new(),
             connections: 0,
             process: 1,

@@ -20,6 +20,8 @@ pub struct Look {
     pub processes: BTreeMap<ReplicaName, Process>,
     /// Slots whose process no machine takes: why.
     pub unplaced: BTreeMap<ReplicaName, String>,
+    /// Slots whose process ends again and again: what it said last.
+    pub failures: BTreeMap<ReplicaName, String>,
     /// Slots whose process was asked to end, and may still answer.
     pub ending: BTreeSet<ReplicaName>,
     /// Slots whose process was started by older settings, or from an older image.
@@ -51,6 +53,7 @@ impl From<Look> for Observed {
                 volume_exists: look.volumes.contains(replica),
                 process: look.processes.get(replica).copied().unwrap_or_default(),
                 unplaced: look.unplaced.remove(replica),
+                failure: look.failures.remove(replica),
                 ending: look.ending.contains(replica),
                 outdated: look.outdated.contains(replica),
                 of_earlier_incarnation: look.of_earlier_incarnation.contains(replica),
@@ -92,7 +95,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         took_too_long: status.took_too_long,
         receives: status.receives,
         retired: status.retired,
-        serving: status.serving,
+        serving: status.serving && !status.catching_up,
         messages: status.messages,
     }
 }

@@ -2,6 +2,7 @@
 
 mod api_calls;
 mod backoff;
+mod clock;
 pub mod cluster;
 pub mod lease;
 pub mod ops;

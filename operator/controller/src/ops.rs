@@ -132,13 +132,16 @@ impl Meters {
         self.conditions.clear();
         for guarded in clusters.iter().flat_map(Store::state) {
             let status = guarded.0.as_ref().ok().and_then(|cluster| cluster.status.as_ref());
-            for condition in status.iter().flat_map(|status| &status.conditions) {
+            let said =
+                status.iter().flat_map(|status| &status.conditions).map(|one| (&*one.type_, one.status == "True"));
+            // With a spec that cannot be read the status is not at hand, and somebody must be told all the same.
+            for (condition, holds) in said.chain(guarded.0.is_err().then_some(("Blocked", true))) {
                 let of = OfCluster {
                     cluster_namespace: guarded.namespace().unwrap_or_default(),
                     cluster: guarded.name_any(),
-                    condition: condition.type_.clone(),
+                    condition: condition.to_owned(),
                 };
-                self.conditions.get_or_create(&of).set((condition.status == "True").into());
+                self.conditions.get_or_create(&of).set(holds.into());
             }
         }
         let mut text = String::new();

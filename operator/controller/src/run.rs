@@ -34,6 +34,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::api_calls::Counted;
 use crate::backoff::Backoff;
+use crate::clock::Clock;
 use crate::cluster::{self, CLUSTER_LABEL, Context, Error, Guarded};
 use crate::lease::{Candidate, Held};
 use crate::ops::{self, Meters, Outcome};
@@ -88,7 +89,8 @@ async fn serve(options: Options) -> anyhow::Result<()> {
     // It would ask again for minutes where a disruption budget says no, and meanwhile nobody looks. Who asked comes back anyway.
     config.default_retry = false;
     let client = ClientBuilder::try_from(config).context("failed to prepare for the API server")?;
-    let client = client.with_layer(&Counted(meters.clone())).build();
+    let clock = Arc::new(Clock::starting_at(Timestamp::now()));
+    let client = client.with_layer(&Counted(meters.clone(), clock.clone())).build();
     let listener = TcpListener::bind(options.metrics).await;
     let listener = listener.with_context(|| format!("failed to listen on {}", options.metrics))?;
     let served = ops::serve(listener, meters.clone());
@@ -101,12 +103,18 @@ async fn serve(options: Options) -> anyhow::Result<()> {
     };
     tokio::select! {
         served = served => served.context("failed to serve health and metrics"),
-        () = take_turns(&options, &client, &meters, asked_to_end) => Ok(()),
+        () = take_turns(&options, &client, &meters, &clock, asked_to_end) => Ok(()),
     }
 }
 
 /// Acts whenever it is this process's turn.
-async fn take_turns(options: &Options, client: &Client, meters: &Arc<Meters>, asked_to_end: impl Future<Output = ()>) {
+async fn take_turns(
+    options: &Options,
+    client: &Client,
+    meters: &Arc<Meters>,
+    clock: &Arc<Clock>,
+    asked_to_end: impl Future<Output = ()>,
+) {
     // People see which pod acts; the rest tells its processes apart.
     let identity = format!("{}.{}", options.pod, &secret()[..8]);
     let candidate = Candidate::new(client.clone(), &options.namespace, &options.lease, identity);
@@ -120,7 +128,7 @@ async fn take_turns(options: &Options, client: &Client, meters: &Arc<Meters>, as
             held = candidate.acquire() => held,
             () = &mut asked_to_end => return,
         };
-        let acting = act(options, client.clone(), meters.clone(), &held);
+        let acting = act(options, client.clone(), meters.clone(), clock.clone(), &held);
         let is_over = tokio::select! {
             // First: whoever may not act any more does not take another step.
             biased;
@@ -135,13 +143,19 @@ async fn take_turns(options: &Options, client: &Client, meters: &Arc<Meters>, as
     }
 }
 
-fn act(options: &Options, client: Client, meters: Arc<Meters>, held: &Held) -> impl Future<Output = ()> + use<> {
+fn act(
+    options: &Options,
+    client: Client,
+    meters: Arc<Meters>,
+    clock: Arc<Clock>,
+    held: &Held,
+) -> impl Future<Output = ()> + use<> {
     let context = Context {
         client: client.clone(),
         replicas: Arc::new(OverNetwork),
         leadership: held.transitions(),
         may_act: held.trust(),
-        now: Timestamp::now,
+        now: Box::new(move || clock.now()),
         secret,
         cell_image: options.cell_image.clone(),
         meters: meters.clone(),

@@ -11,6 +11,7 @@ const NO_SLOT: Slot = Slot {
     volume_exists: false,
     process: Process::Absent,
     unplaced: None,
+    failure: None,
     ending: false,
     outdated: false,
     of_earlier_incarnation: false,
@@ -69,6 +70,11 @@ impl<'a> Cell<'a> {
 
     pub(crate) fn runs(&self, replica: &ReplicaName) -> bool {
         self.status(replica).is_some_and(|status| status.lifecycle == Lifecycle::Running)
+    }
+
+    /// It runs, has caught up with a leader, and takes clients.
+    pub(crate) fn serves(&self, replica: &ReplicaName) -> bool {
+        self.runs(replica) && self.status(replica).is_some_and(|status| status.serving)
     }
 
     /// The founding is committed. One replica that has seen the cell alive is enough.

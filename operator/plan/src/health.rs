@@ -186,7 +186,7 @@ fn degraded(cells: &[Cell<'_>], actions: &[Action]) -> Condition {
 }
 
 fn unwell(cell: &Cell<'_>) -> Vec<ReplicaName> {
-    cell.slots_of(cell.desired.replicas).into_iter().filter(|replica| !cell.runs(replica)).collect()
+    cell.slots_of(cell.desired.replicas).into_iter().filter(|replica| !cell.serves(replica)).collect()
 }
 
 fn blocked(actions: &[Action]) -> Condition {

@@ -85,6 +85,8 @@ pub struct Slot {
     pub process: Process,
     /// No machine takes its process: why.
     pub unplaced: Option<String>,
+    /// Its process ends again and again: what it said last.
+    pub failure: Option<String>,
     /// Its process was asked to end, and may still answer.
     pub ending: bool,
     /// Its process was started by older settings than those wished for now, or from an older image.
@@ -136,6 +138,7 @@ pub struct ReplicaStatus {
     pub receives: Vec<KeyRange>,
     /// The cell has ended: it owns nothing and never will again.
     pub retired: bool,
+    /// It takes clients, and has caught up with its cell since it started.
     pub serving: bool,
     pub messages: Vec<String>,
 }

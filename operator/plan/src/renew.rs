@@ -1,7 +1,7 @@
 //! Renewing replicas that were started by older settings, or from an older image: one at a time in each cell, and only where
 //! the cell is well without it. The first cell goes alone, as a canary.
 
-use cell_types::{Lifecycle, ReplicaName};
+use cell_types::ReplicaName;
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
@@ -36,10 +36,7 @@ pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
 /// Every voter serves, so one of them can be missed. Those that are to join do not count: perhaps they wait for this very
 /// renewal, because the others were started without knowing them.
 fn is_well(cell: &Cell<'_>) -> bool {
-    let serves = |replica: &ReplicaName| {
-        let slot = cell.slot(replica);
-        !slot.ending && slot.status.as_ref().is_some_and(|at| at.lifecycle == Lifecycle::Running && at.serving)
-    };
+    let serves = |replica: &ReplicaName| !cell.slot(replica).ending && cell.serves(replica);
     // Of two, none can be missed.
     cell.serving_leader().is_some_and(|(_, leader)| leader.voters.len() != 2 && leader.voters.iter().all(serves))
 }

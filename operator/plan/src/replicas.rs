@@ -56,13 +56,11 @@ pub(crate) fn wait(cell: &Cell<'_>) -> Vec<Action> {
         let wait = |why| Action { verb: Verb::Wait { object: replica.to_string() }, why };
         match (slot.process, &slot.status) {
             _ if let Some(why) = &slot.unplaced => actions.push(wait(format!("no node takes {replica}: {why}"))),
+            (_, None) if let Some(why) = &slot.failure => actions.push(failed(&replica, why)),
             (Process::BackingOff, _) => actions.push(wait(format!("{replica} ended and is started again in a moment"))),
             (Process::Running, None) => actions.push(wait(format!("{replica} does not answer yet"))),
             (_, Some(status)) if status.lifecycle == Lifecycle::Failed => {
-                let why = format!("{replica} cannot go on: {}", status.messages.join("; "));
-                let clears = format!("Mend what it names, then restart {replica}");
-                let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: replica.to_string(), clears };
-                actions.push(Action { verb, why });
+                actions.push(failed(&replica, &status.messages.join("; ")));
             }
             (Process::Running, Some(status)) if status.lifecycle == Lifecycle::Joining => {
                 actions.push(wait(format!("{replica} is joining {}", cell.name)));
@@ -75,4 +73,10 @@ pub(crate) fn wait(cell: &Cell<'_>) -> Vec<Action> {
         }
     }
     actions
+}
+
+fn failed(replica: &ReplicaName, why: &str) -> Action {
+    let clears = format!("Mend what it names, then restart {replica}");
+    let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: replica.to_string(), clears };
+    Action { verb, why: format!("{replica} cannot go on: {why}") }
 }

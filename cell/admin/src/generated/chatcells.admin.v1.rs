@@ -152,6 +152,14 @@ pub struct StatusResponse {
     /// From the leader: owned ranges that could not be handed over in time lately, and are to be cut before they move.
     #[prost(message, repeated, tag = "28")]
     pub took_too_long: ::prost::alloc::vec::Vec<Range>,
+    /// Of the file system with the replica's files; 0 if unknown.
+    #[prost(uint64, tag = "29")]
+    pub volume_size_bytes: u64,
+    #[prost(uint64, tag = "30")]
+    pub volume_used_bytes: u64,
+    /// No leader has brought it up to date since it started: its cell cannot spare another replica yet.
+    #[prost(bool, tag = "31")]
+    pub catching_up: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Founder {

@@ -77,11 +77,13 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     let mut messages = inner.notes();
     messages.extend(why_not_ready(voter, role, &metrics));
     let (log_bytes, purged) = running.log.size();
+    let is_level = metrics.cluster_committed.is_some_and(|committed| metrics.last_log_index >= Some(committed.index));
     Status {
         lifecycle: Lifecycle::Running,
         role,
         voter,
         founded: running.machine.read(|state| state.identity().is_some()),
+        has_caught_up: is_level || role == Role::Leader || inner.status.borrow().has_caught_up,
         term: metrics.current_term,
         leader: metrics.current_leader.as_ref().and_then(slot),
         node: Some(running.node),

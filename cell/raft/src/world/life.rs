@@ -248,3 +248,21 @@ fn a_leader_with_a_clock_far_ahead_hands_over_and_log_time_stays_sane() {
         assert!(log_time <= now.plus(Duration::from_secs(6)), "{log_time:?} at {now:?}");
     });
 }
+
+#[test]
+fn a_restarted_replica_has_caught_up_once_a_leader_has_reached_it() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let follower = (world.leader().await + 1) % 3;
+        world.send().await;
+        world.agree().await;
+        assert!(world.replica(follower).checkpoint().await);
+        world.kill(follower);
+        world.net.hide(Some(world.slots[follower].name.clone()));
+        world.send().await;
+        world.start(follower).await;
+        assert!(!world.until(follower, "it is a voter", |status| status.is_ready()).await.has_caught_up);
+        world.net.hide(None);
+        world.until(follower, "it has caught up", |status| status.has_caught_up).await;
+    });
+}

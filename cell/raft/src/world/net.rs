@@ -22,6 +22,7 @@ struct State {
     /// How many more frames a bulk connection carries before it breaks, if it does.
     bulk_frames: Option<usize>,
     bulk_carried: usize,
+    hidden: Option<ReplicaName>,
 }
 
 #[derive(Clone)]
@@ -68,6 +69,11 @@ impl Net {
         }
         drop(state);
         self.has_changed();
+    }
+
+    /// Nobody can dial this replica, which itself can: as with a new address that the others have not learnt yet.
+    pub(crate) fn hide(&self, name: Option<ReplicaName>) {
+        self.state().hidden = name;
     }
 
     /// The next bulk connections break after so many frames in all.
@@ -142,7 +148,8 @@ impl Peers for Dialler {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_micros(500)).await;
             let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
-            if !self.net.is_open(&self.me, &to) || !self.net.is_open(&to, &self.me) {
+            let is_hidden = self.net.state().hidden.as_ref() == Some(&to);
+            if is_hidden || !self.net.is_open(&self.me, &to) || !self.net.is_open(&to, &self.me) {
                 return Err(refused());
             }
             let (process, replica) = self.net.state().replicas.get(&to).cloned().ok_or_else(refused)?;

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use cell_gateway::{CountersSnapshot, Gateway};
+use cell_raft::seams::Volume;
 use cell_raft::{Replica, Role, Status};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
@@ -24,10 +25,10 @@ pub struct Scrape {
 
 impl Scrape {
     pub fn new(meters: &Meters, assembly: &Assembly) -> Self {
-        let Assembly { gateway, home, replica, courier, .. } = assembly.clone();
+        let Assembly { gateway, home, replica, courier, volume, .. } = assembly.clone();
         let mut registry = Registry::with_prefix("chatcells");
         meters.register(&mut registry);
-        registry.register_collector(Box::new(Live { gateway, home, replica, courier }));
+        registry.register_collector(Box::new(Live { gateway, home, replica, courier, volume }));
         Self { registry }
     }
 
@@ -45,6 +46,7 @@ struct Live {
     home: Arc<Home>,
     replica: Replica,
     courier: Arc<Courier>,
+    volume: Arc<dyn Volume>,
 }
 
 impl fmt::Debug for Live {
@@ -67,6 +69,10 @@ impl Collector for Live {
             waiting,
         )?;
         write.replica(&self.replica.status().borrow())?;
+        if let Some(space) = self.volume.space() {
+            write.gauge("volume_size_bytes", "Size of the file system with this replica's files", space.size_bytes)?;
+            write.gauge("volume_used_bytes", "What is not free of it", space.used_bytes)?;
+        }
         let waiting =
             self.courier.backlog().into_iter().map(|(cell, waiting)| ([("cell", cell.to_string())], waiting as u64));
         write.gauges(

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cell_raft::seams::Volume;
+use cell_types::Space;
 use redb::StorageBackend;
 
 use super::file::VolumeFile;
@@ -78,6 +79,17 @@ impl Volume for FolderVolume {
         fs::remove_file(self.folder.join(name))?;
         self.sync_folder()
     }
+
+    fn space(&self) -> Option<Space> {
+        space(&self.folder)
+    }
+}
+
+/// Of the file system that a folder is in, or would be made in.
+pub fn space(folder: &Path) -> Option<Space> {
+    let found = folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok())?;
+    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+    Some(Space { used_bytes: bytes(found.f_blocks.saturating_sub(found.f_bavail)), size_bytes: bytes(found.f_blocks) })
 }
 
 #[cfg(test)]

@@ -82,6 +82,15 @@ fn cases() -> Vec<Case> {
             says: "the disk of demo-c0-0 is too slow for what is written",
         },
         Case {
+            alert: "ChatcellsVolumeFillsUp",
+            series: vec![
+                (cell("chatcells_volume_used_bytes", ""), "90x200"),
+                (cell("chatcells_volume_size_bytes", ""), "100x200"),
+            ],
+            labels: whole(&whole(&of_cell, of_pod.clone()), json!({ "severity": "critical" })),
+            says: "the volume of demo-c0-0 is nearly full and does not grow: its cell stops when most of its volumes are full",
+        },
+        Case {
             alert: "ChatcellsBacklogBetweenCells",
             series: vec![(cell("chatcells_courier_waiting", r#",cell="c1""#), "20000x200")],
             labels: whole(&whole(&of_cluster, json!({ "cell": "c1" })), warning.clone()),

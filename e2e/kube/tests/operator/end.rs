@@ -4,6 +4,7 @@ use anyhow::ensure;
 use e2e_kube::{Cluster, Load, until};
 use serde_json::Value;
 
+use crate::refusals::refusal;
 use crate::runbook::says;
 use crate::{HEAL_LIMIT, settles, wish};
 
@@ -22,10 +23,7 @@ async fn no_pods(cluster: &Cluster) -> anyhow::Result<bool> {
 pub(crate) async fn not_while_it_is_protected(cluster: &Cluster) -> anyhow::Result<()> {
     let protect = async |is_wished: bool| wish(cluster, &format!(r#"{{"deletionProtection":{is_wished}}}"#)).await;
     protect(true).await?;
-    let Err(refused) = cluster.kubectl("delete -n chat chatcluster demo").await else {
-        anyhow::bail!("a protected cluster was deleted");
-    };
-    ensure!(format!("{refused:#}").contains("set spec.deletionProtection to false first"), "{refused:#}");
+    refusal(cluster.kubectl("delete -n chat chatcluster demo").await, "set spec.deletionProtection to false first")?;
     protect(false).await?;
     settles(cluster).await?;
     Ok(())
@@ -72,18 +70,14 @@ async fn grown(cluster: &Cluster) -> anyhow::Result<()> {
 
 pub(crate) async fn of_everything(cluster: &Cluster) -> anyhow::Result<()> {
     wish(cluster, r#"{"storage":{"size":"11Gi","whenDeleted":"Delete"}}"#).await?;
-    let classes = cluster.get("storageclasses").await?;
-    if classes["items"][0]["allowVolumeExpansion"] == true {
+    if crate::volumes::can_grow(cluster).await? {
         grown(cluster).await?;
     } else {
         says(cluster, "Blocked", "VolumesFixed").await?;
         wish(cluster, r#"{"storage":{"size":"10Gi"}}"#).await?;
         settles(cluster).await?;
     }
-    let Err(refused) = wish(cluster, r#"{"storage":{"size":"9Gi"}}"#).await else {
-        anyhow::bail!("a volume was to shrink")
-    };
-    ensure!(format!("{refused:#}").contains("volumes can grow, and not shrink"), "{refused:#}");
+    refusal(wish(cluster, r#"{"storage":{"size":"9Gi"}}"#).await, "volumes can grow, and not shrink")?;
     cluster.kubectl("delete -n chat chatcluster demo").await?;
     until("no volume and no secret is left", HEAL_LIMIT, async || {
         let left = cluster.get("-n chat pvc,secrets,configmaps -l chatcells.dev/cluster=demo").await?;
@@ -97,4 +91,12 @@ pub(crate) async fn of_everything(cluster: &Cluster) -> anyhow::Result<()> {
     })
     .await?;
     Ok(())
+}
+
+/// The first day of somebody who never had an earlier chart.
+pub(crate) async fn and_a_fresh_install(cluster: &Cluster) -> anyhow::Result<()> {
+    cluster.kubectl("delete -f crds/generated/chatcells.yaml").await?;
+    cluster.helm("install chatcells charts/chatcells -n fresh --create-namespace").await?;
+    cluster.kubectl("apply -n fresh -f charts/chatcells/samples/small.yaml").await?;
+    cluster.kubectl("wait -n fresh --for=condition=Ready chatcluster/demo --timeout=60s").await.map(drop)
 }

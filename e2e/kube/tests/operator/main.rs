@@ -10,6 +10,7 @@ mod runbook;
 mod secured;
 mod sizes;
 mod upgrade;
+mod volumes;
 mod watched;
 
 use std::time::Duration;
@@ -31,10 +32,12 @@ async fn an_operator_looks_after_a_chat_cluster() -> anyhow::Result<()> {
 }
 
 async fn live(cluster: &Cluster) -> anyhow::Result<()> {
-    // For whoever works on one of them: SCENARIOS=upgrade,sizes. The first day is always needed.
+    // For whoever works on one of them: SCENARIOS=upgrade,power_cut, by files or functions. The first day is always needed.
     let chosen = std::env::var("SCENARIOS").unwrap_or_default();
     let is_chosen = |name: &str| {
-        chosen.is_empty() || name.starts_with("install") || chosen.split(',').any(|one| name.contains(one))
+        chosen.is_empty()
+            || name.starts_with("install")
+            || chosen.split(',').any(|one| name == one || name.split("::").any(|part| part == one))
     };
     macro_rules! scenario {
         ($($path:tt)+) => {if is_chosen(stringify!($($path)+)) {
@@ -65,6 +68,9 @@ async fn live(cluster: &Cluster) -> anyhow::Result<()> {
     scenario!(nodes::partitioned);
     scenario!(nodes::lost);
     scenario!(nodes::without_an_api_server);
+    scenario!(volumes::that_fill_up);
+    scenario!(runbook::a_founder_is_gone);
+    scenario!(runbook::a_field_of_a_later_version);
     scenario!(runbook::nobody_takes);
     scenario!(runbook::no_node_takes);
     scenario!(runbook::a_missing_secret);
@@ -77,13 +83,18 @@ async fn live(cluster: &Cluster) -> anyhow::Result<()> {
     scenario!(end::not_while_it_is_protected);
     scenario!(end::and_another_beginning);
     scenario!(end::of_everything);
+    scenario!(end::and_a_fresh_install);
     Ok(())
 }
 
 /// Changes a part of the spec, given as JSON without spaces.
 async fn wish(cluster: &Cluster, spec: &str) -> anyhow::Result<String> {
+    wish_of(cluster, "demo", spec).await
+}
+
+async fn wish_of(cluster: &Cluster, chat: &str, spec: &str) -> anyhow::Result<String> {
     let patch = format!(r#"{{"spec":{spec}}}"#);
-    cluster.kubectl(&format!("patch -n chat chatcluster demo --type=merge -p {patch}")).await
+    cluster.kubectl(&format!("patch -n chat chatcluster {chat} --type=merge -p {patch}")).await
 }
 
 /// As wished, with nothing left to do.

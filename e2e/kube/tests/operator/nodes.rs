@@ -8,6 +8,7 @@ use e2e_kube::{Cluster, Load, until};
 use tokio::time::sleep;
 
 use crate::deaths::kill_the_operator;
+use crate::refusals::refusal;
 use crate::runbook::says;
 use crate::{HEAL_LIMIT, is_settled, leader, settles, wish};
 
@@ -55,13 +56,13 @@ async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
 /// By Kubernetes, and by the operator.
 async fn is_missed(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     cluster.kubectl(&format!("wait node/{node} --for=condition=Ready=Unknown --timeout=60s")).await?;
-    says(cluster, "Degraded", "ReplicasDown").await.map(drop)
+    says(cluster, "Degraded", "ReplicasDown").await
 }
 
 async fn heals(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
     settles(cluster).await?;
     let outcome = load.end().await?;
-    ensure!(outcome.longest_gap < FAILOVER_MAX, "nobody was answered for {:?}", outcome.longest_gap);
+    ensure!(outcome.sender_gap < FAILOVER_MAX, "a sender waited for {:?}", outcome.sender_gap);
     Ok(())
 }
 
@@ -96,10 +97,7 @@ pub(crate) async fn drained(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "drain").await?;
     let drain = "drain --ignore-daemonsets --delete-emptydir-data";
     cluster.kubectl(&format!("{drain} n2 --timeout=60s")).await?;
-    let Err(refused) = cluster.kubectl(&format!("{drain} n3 --timeout=3s")).await else {
-        anyhow::bail!("two of three replicas were evicted");
-    };
-    ensure!(format!("{refused:#}").contains("disruption budget"), "{refused:#}");
+    refusal(cluster.kubectl(&format!("{drain} n3 --timeout=3s")).await, "disruption budget")?;
     kill_the_operator(cluster).await?;
     cluster.kubectl("uncordon n2 n3").await?;
     heals(cluster, load).await

@@ -56,7 +56,8 @@ pub(crate) fn chat_cluster(name: &str, spec: &str) -> String {
     )
 }
 
-fn refusal(outcome: anyhow::Result<String>, why: &str) -> anyhow::Result<String> {
+/// What was said, if it was refused with these words.
+pub(crate) fn refusal(outcome: anyhow::Result<String>, why: &str) -> anyhow::Result<String> {
     let said = format!("{:#}", outcome.err().with_context(|| format!("expected `{why}`, and it was taken"))?);
     ensure!(said.contains(why), "expected `{why}`: {said}");
     Ok(said)

@@ -1,14 +1,53 @@
 //! What needs a person, brought about on purpose, and ended as the runbook in `docs/kubernetes.md` says.
 
-use std::time::Duration;
+use std::sync::OnceLock;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, until};
 use serde_json::{Value, json};
 
-use crate::{HEAL_LIMIT, leader, settles, wish};
+use crate::refusals::chat_cluster;
+use crate::{HEAL_LIMIT, leader, settles, wish, wish_of};
 
 const VICTIMS: [&str; 2] = ["demo-c0-1", "demo-c0-2"];
+
+/// The definitions were upgraded and the operator was not. What it said before stays.
+pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Result<()> {
+    const FIELD: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/later";
+    let define = async |op: &str| {
+        let patch = json!([{ "op": op, "path": FIELD, "value": { "type": "boolean" } }]);
+        cluster.kubectl(&format!("patch crd chatclusters.chatcells.dev --type=json -p {patch}")).await
+    };
+    define("add").await?;
+    until("the field is taken", HEAL_LIMIT, async || {
+        wish(cluster, r#"{"later":true}"#).await?;
+        Ok(cluster.get("-n chat chatcluster demo").await?["spec"]["later"] == true)
+    })
+    .await?;
+    ensure!(says_of(cluster, "demo", "Blocked", "InvalidSpec").await?.contains("`later`"), "the field is not named");
+    says(cluster, "Available", "Serving").await?;
+    wish(cluster, r#"{"later":null}"#).await?;
+    define("remove").await?;
+    settles(cluster).await.map(drop)
+}
+
+/// A volume goes before its cell is known to be founded. That is a fraction of a second, so the record is put back to it.
+pub(crate) async fn a_founder_is_gone(cluster: &Cluster) -> anyhow::Result<()> {
+    let begin = async || {
+        cluster.kubectl_with("apply -n chat -f -", &chat_cluster("young", r#"{"replicas":1}"#)).await?;
+        says_of(cluster, "young", "Ready", "AsWished").await
+    };
+    begin().await?;
+    delete_with_volumes(cluster, &["young-c0-0"]).await?;
+    says_of(cluster, "young", "Blocked", "QuorumLost").await?;
+    cluster.kubectl(r#"patch -n chat configmap/young-cells --type=merge -p {"data":{"c0.founded":null}}"#).await?;
+    // The record is not watched.
+    wish_of(cluster, "young", r#"{"paused":false}"#).await?;
+    says_of(cluster, "young", "Blocked", "FoundingOnce").await?;
+    get_rid_of(cluster, "young").await?;
+    begin().await?;
+    get_rid_of(cluster, "young").await
+}
 
 /// Every cell is offline, and one would have to take what they have.
 pub(crate) async fn nobody_takes(cluster: &Cluster) -> anyhow::Result<()> {
@@ -153,12 +192,27 @@ async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Res
 }
 
 /// The operator names it within a minute.
-pub(crate) async fn says(cluster: &Cluster, kind: &str, reason: &str) -> anyhow::Result<Duration> {
+pub(crate) async fn says(cluster: &Cluster, kind: &str, reason: &str) -> anyhow::Result<()> {
+    says_of(cluster, "demo", kind, reason).await.map(drop)
+}
+
+/// Returns the condition's message.
+pub(crate) async fn says_of(cluster: &Cluster, chat: &str, kind: &str, reason: &str) -> anyhow::Result<String> {
+    let message = OnceLock::new();
     until(&format!("{kind} says {reason}"), HEAL_LIMIT, async || {
-        let chat = cluster.get("-n chat chatcluster demo").await?;
-        let conditions = chat["status"]["conditions"].as_array().cloned().unwrap_or_default();
-        let said = conditions.iter().find(|one| one["type"] == *kind && one["reason"] == *reason);
-        Ok(said.is_some_and(|one| one["status"] == "True"))
+        let chat = cluster.get(&format!("-n chat chatcluster {chat}")).await?;
+        let mut conditions = chat["status"]["conditions"].as_array().into_iter().flatten();
+        let said = conditions.find(|one| one["type"] == *kind && one["reason"] == *reason && one["status"] == "True");
+        Ok(said.is_some_and(|one| message.set(one["message"].to_string()).is_ok()))
     })
-    .await
+    .await?;
+    let message = message.into_inner().context("it was said")?;
+    println!("          {message}");
+    Ok(message)
+}
+
+/// Deletes a cluster with all that it keeps.
+pub(crate) async fn get_rid_of(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
+    cluster.kubectl(&format!("delete -n chat chatcluster {chat}")).await?;
+    cluster.kubectl(&format!("delete -n chat pvc,configmap,secret -l chatcells.dev/cluster={chat}")).await.map(drop)
 }

@@ -38,7 +38,7 @@ pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<(
 /// Out, half-way in, out again, and in; the operator dies while ranges move.
 pub(crate) async fn three_cells_and_second_thoughts(cluster: &Cluster) -> anyhow::Result<()> {
     // With 200 a second, nine replicas that are not optimised leave nothing of two cores to the operator.
-    let load = Load::at_rate(cluster, "three", 50).await?;
+    let load = Load::on(cluster, "demo", "three", 50).await?;
     begins_to_scale(cluster, 3).await?;
     kill_the_operator(cluster).await?;
     has_cells(cluster, 3).await?;
@@ -135,8 +135,6 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster) -> anyhow::Result<()> {
     println!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]);
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
-    let Err(refused) = wish("wanted", "c1", "Go").await else { anyhow::bail!("a move got another target") };
-    ensure!(format!("{refused:#}").contains("only its `state` may change"), "{refused:#}");
     wish("odd", "c9", "Go").await?;
     is_in("odd", "Refused").await?;
     cluster.kubectl("delete -n chat rangemove there wanted odd").await?;

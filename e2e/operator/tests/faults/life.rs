@@ -111,7 +111,7 @@ fn context(server: &Server, leadership: i64) -> Arc<Context> {
         replicas: Arc::new(server.clone()),
         leadership,
         may_act: Arc::new(|| true),
-        now: || NOW.get(),
+        now: Box::new(|| NOW.get()),
         secret: || "0123456789abcdef0123456789abcdef".into(),
         cell_image: "first".into(),
         meters: Arc::default(),

@@ -6,6 +6,7 @@
 
 mod bug;
 mod fault;
+mod filling;
 mod fixed;
 mod kubernetes;
 mod lease;

@@ -39,3 +39,26 @@ fn retained_volumes_of_a_cell_that_has_ended_stay_and_are_never_used_again() {
         assert_eq!((api.all("persistentvolumeclaims").len(), api.all("statefulsets").len()), (6, 1));
     });
 }
+
+/// From three replicas to five, restarts do not ask the disruption budget.
+#[test]
+fn none_is_restarted_while_another_one_has_not_caught_up() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Server::default());
+        let server = operator.server.clone();
+        let uids = || {
+            ["demo-c0-0", "demo-c0-1", "demo-c0-2"]
+                .map(|pod| Some(server.way().kubernetes.api.get("pods", pod)?["metadata"]["uid"].clone()))
+        };
+        operator.wish(r#"{"cells":1}"#);
+        operator.settle().await.unwrap();
+        let before = uids();
+        server.way().kubernetes.cells.unreached.insert("c0-2".parse().unwrap());
+        operator.wish(r#"{"cells":1,"replicas":5}"#);
+        operator.look_often(20).await;
+        assert_eq!(uids(), before);
+        server.way().kubernetes.cells.unreached.clear();
+        operator.settle().await.unwrap();
+        assert_ne!(uids(), before);
+    });
+}

@@ -226,7 +226,7 @@ impl Cluster {
             replicas: Arc::new(Pods { cluster: self.clone(), operator: operator.clone() }),
             leadership,
             may_act: Arc::new(|| true),
-            now,
+            now: Box::new(now),
             secret,
             cell_image: "first".into(),
             meters: Arc::default(),

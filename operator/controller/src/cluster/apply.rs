@@ -12,9 +12,10 @@ use kube::{Api, Client, ResourceExt};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::build::{Delete, Growth, Kind, Steps};
+use super::build::{Delete, Kind, Steps};
 use super::dereference::Found;
 use super::drift::{is_so, mark};
+use super::growth::{Cause, Growth};
 use super::names::{CLUSTER_LABEL, MANAGER, Names, RETAINED_LABEL};
 use super::objects::Owner;
 use super::record::Record;
@@ -247,10 +248,14 @@ fn is_for_ever(refusal: &Status) -> bool {
     refusal.code == 403 && refusal.message.contains("must support resize")
 }
 
-fn cannot_grow(Growth { claim, class, from, to, .. }: &Growth, why: &str) -> String {
+fn cannot_grow(Growth { claim, class, from, to, cause, .. }: &Growth, why: &str) -> String {
+    let instead = match cause {
+        Cause::Wished => format!("set spec.storage.size back to {from}"),
+        Cause::FillsUp => format!("add cells before it is full, and set spec.storage.sizeMax to {from}"),
+    };
     format!(
         "{claim} is to grow from {from} to {to}, and Kubernetes refuses: {why}. Allow it in the StorageClass `{class}` \
-         (allowVolumeExpansion: true), or set spec.storage.size back to {from}"
+         (allowVolumeExpansion: true), or {instead}"
     )
 }
 

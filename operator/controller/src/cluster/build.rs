@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use cell_types::{CellName, ReplicaName};
 use crds::pods::WhenScaled;
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use operator_adapter::{Call, number_after};
 use operator_plan::{Action, Observed, ObservedCell, Restart, Verb};
@@ -12,7 +11,7 @@ use serde_json::Value;
 
 use super::chat_cells::Recoveries;
 use super::dereference::Found;
-use super::drift::quantity;
+use super::growth::Growth;
 use super::names::Names;
 use super::objects::{self, CellSet, Owner};
 use super::observe::{cell_of, pods_of};
@@ -41,17 +40,6 @@ pub(crate) struct Delete {
     pub(crate) kind: Kind,
     pub(crate) name: String,
     pub(crate) uid: String,
-}
-
-/// A claim that is to ask for a larger volume.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Growth {
-    pub(crate) claim: String,
-    pub(crate) uid: String,
-    /// Empty: the cluster's default.
-    pub(crate) class: String,
-    pub(crate) from: String,
-    pub(crate) to: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -147,7 +135,6 @@ pub(crate) fn build(
     if found.cells.is_some() {
         steps.objects.extend(sets.iter().map(|set| objects::chat_cell(names, owner, &set.cell)));
     }
-    steps.growths = found.claims.iter().filter_map(|claim| growth(claim, &wish.pods.storage_size)).collect();
     steps
 }
 
@@ -167,18 +154,6 @@ fn seeds(names: &Names, sets: &[CellSet]) -> String {
         .take(SEED_CELLS_MAX)
         .flat_map(|set| (0..set.pods).map(|ordinal| objects::peer_address(names, &set.cell, ordinal)));
     addresses.collect::<Vec<String>>().join(",")
-}
-
-/// A StatefulSet makes volumes of the first size for ever. Those that are larger than wished stay so.
-fn growth(claim: &PersistentVolumeClaim, size: &str) -> Option<Growth> {
-    let is_going = claim.metadata.deletion_timestamp.is_some();
-    // Kubernetes refuses to change one that has no volume yet.
-    let is_pending = claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"));
-    let asked = claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?.get("storage")?;
-    let is_small = quantity(&asked.0)? < quantity(size)?;
-    let class = claim.spec.as_ref()?.storage_class_name.clone().unwrap_or_default();
-    let (claim, uid, from) = (claim.metadata.name.clone()?, claim.metadata.uid.clone()?, asked.0.clone());
-    (is_small && !is_going && !is_pending).then(|| Growth { claim, uid, class, from, to: size.to_owned() })
 }
 
 fn claim(names: &Names, found: &Found, replica: &ReplicaName) -> Option<Delete> {

@@ -23,7 +23,8 @@ pub struct Context {
     pub leadership: i64,
     /// Whether this process still may act.
     pub may_act: Arc<dyn Fn() -> bool + Send + Sync>,
-    pub now: fn() -> Timestamp,
+    /// What time it is at the API server.
+    pub now: Box<dyn Fn() -> Timestamp + Send + Sync>,
     /// A new secret text.
     pub secret: fn() -> String,
     /// For clusters that name none.

@@ -8,6 +8,7 @@ mod context;
 mod dereference;
 mod drift;
 mod events;
+mod growth;
 mod memory;
 mod names;
 mod objects;
@@ -29,6 +30,7 @@ use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use operator_plan::{Desired, Policy, Verb, plan};
+use tokio::time::Instant;
 
 pub use context::Context;
 pub use dereference::Guarded;
@@ -89,12 +91,9 @@ impl Error {
 /// # Errors
 /// When something could not be read or done; the next look tries again.
 pub async fn reconcile(cluster: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
-    let began = (context.now)();
-    let rest = |next: Duration| {
-        let took = (context.now)().duration_since(began);
-        Action::requeue(next.max(took.try_into().unwrap_or_default()))
-    };
-    if let Some(found) = context.memory.recall(&cluster, began)
+    let began = Instant::now();
+    let rest = |next: Duration| Action::requeue(next.max(began.elapsed()));
+    if let Some(found) = context.memory.recall(&cluster, (context.now)())
         && let Ok(next) = Box::pin(look(&context, Basis::Memory, (&cluster, found))).await
     {
         return Ok(rest(next));
@@ -172,6 +171,7 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     };
     addresses.values_mut().for_each(|address| address.fence.term = term);
 
+    let growths = growth::growths(&names, &wish.pods, &found, &statuses);
     let patience = Patience { now: (context.now)(), replace_after: wish.replace_after };
     let observed = observe::observe(&names, &found, &record, statuses, patience);
     let before = status::before(cluster);
@@ -184,6 +184,7 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     let (actions, asked) = asked::join((&wish.desired, &observed), &found.asked, planned, patience.now);
     let recoveries = chat_cells::recoveries(&found, &observed, &record);
     let steps = build::build((&names, &owner, &wish), (&found, &observed), (&record, &recoveries), &actions);
+    let steps = build::Steps { growths, ..steps };
     let outcome = match wish.paused {
         Paused::No => apply::apply(at, (&names, &owner, wish.when_deleted), &found, &steps).await?,
         Paused::Yes => Outcome::default(),

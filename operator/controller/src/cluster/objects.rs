@@ -1,5 +1,6 @@
 //! The objects of a cluster as they should be: its gateway, and for each cell a StatefulSet, a headless Service and a budget.
 
+use cell_types::replica::CONNECTIONS_MAX;
 use cell_types::{CellName, ReplicaName};
 use crds::pods::{Spread, WhenDeleted};
 use operator_plan::Recovery;
@@ -20,8 +21,8 @@ const USER: u32 = 65532;
 /// Beyond the time in which clients are sent away: up to 5 s around that, 10 s after SIGTERM, and the rest for a slow machine.
 const GRACE_S: u32 = 20;
 
-/// What a replica takes unless it is told otherwise.
-const CONNECTIONS_MAX: u32 = 50_000;
+/// The replica, among whatever others add to its pod.
+pub(crate) const CONTAINER: &str = "cell";
 
 const PEER_TOKEN_FLAG: &str = "--peer-token=/keys/peer-token";
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
@@ -180,7 +181,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
             "seccompProfile": { "type": "RuntimeDefault" },
         },
         "containers": [{
-            "name": "cell",
+            "name": CONTAINER,
             "image": image,
             "args": arguments(names, wish, set),
             "env": [
@@ -194,6 +195,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
                 { "name": "metrics", "containerPort": METRICS_PORT, "protocol": "TCP" },
             ],
             "lifecycle": { "preStop": { "exec": { "command": drain } } },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
             "readinessProbe": probe("/readyz", 1, 2),
             "livenessProbe": probe("/livez", 5, 3),
             "resources": { "requests": { "cpu": cpu, "memory": memory }, "limits": { "memory": memory } },

@@ -13,6 +13,7 @@ use operator_plan::{FIRST_INCARNATION, Observed, Process};
 
 use super::dereference::Found;
 use super::names::{CELL_LABEL, INCARNATION_LABEL, Names};
+use super::objects::CONTAINER;
 use super::record::Record;
 
 /// Kubernetes writes here by which template a pod was made.
@@ -69,6 +70,7 @@ pub(crate) fn observe(
             look.lost.insert(replica.clone());
         }
         look.unplaced.extend(unplaced(pod).map(|why| (replica.clone(), why.to_owned())));
+        look.failures.extend(last_words(pod).map(|words| (replica.clone(), words.to_owned())));
         if pod.metadata.deletion_timestamp.is_some() {
             look.ending.insert(replica.clone());
         }
@@ -119,6 +121,16 @@ fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
     let mut waits = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     let is_being_made = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
     unplaced(pod).is_some() || waits.any(|reason| is_outdated || !is_being_made(reason))
+}
+
+/// Why a process that was started anew has given up too, out of the end of its log. One that was killed has said nothing.
+pub(crate) fn last_words(pod: &Pod) -> Option<&str> {
+    let container = pod.status.as_ref()?.container_statuses.iter().flatten().find(|one| one.name == CONTAINER)?;
+    let state = container.state.as_ref().filter(|state| state.running.is_none() && container.restart_count > 0)?;
+    let ended = state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
+    // With a small letter where it does not understand its flags.
+    let mut lines = ended.message.as_deref()?.lines().rev();
+    lines.find_map(|line| line.strip_prefix("Error: ").or_else(|| line.strip_prefix("error: ")))
 }
 
 /// It was to end long ago: nobody on its node says that it has. A pod that only finds no node keeps its volume.

@@ -6,7 +6,7 @@ use cell_types::CellName;
 use crds::status::{Member, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{Patch, PatchParams};
+use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::{Api, Client, Resource, ResourceExt};
 use operator_plan::{ConditionKind, Desired, Health, Observed, assess, cells};
@@ -144,7 +144,8 @@ pub(crate) async fn refuse(
     (reason, why): (&'static str, String),
     now: Timestamp,
 ) -> kube::Result<()> {
-    let (before, generation) = (before(cluster), cluster.meta().generation);
+    let before = if cluster.0.is_ok() { before(cluster) } else { read_alone((client, namespace), cluster).await? };
+    let generation = cluster.meta().generation;
     let said = |kind, holds| condition(&before, generation, now, (kind, holds, reason, why.clone()));
     let mut conditions: Vec<Condition> = vec![said("Ready", false), said("Blocked", true)];
     let kept = before.conditions.iter().filter(|old| conditions.iter().all(|new| new.type_ != old.type_));
@@ -153,6 +154,14 @@ pub(crate) async fn refuse(
         return Ok(());
     }
     patch((client, namespace), cluster, json!({ "conditions": conditions, "observedGeneration": generation })).await
+}
+
+/// The status of an object whose spec cannot be read; an empty one if that cannot be read either.
+async fn read_alone((client, namespace): (&Client, &str), cluster: &Guarded) -> kube::Result<Status> {
+    let kind = ApiResource::erase::<crds::ChatClusterObject>(&());
+    let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &kind);
+    let mut object = api.get(&cluster.name_any()).await?;
+    Ok(serde_json::from_value(object.data["status"].take()).unwrap_or_default())
 }
 
 pub(crate) fn before(cluster: &Guarded) -> Status {

@@ -44,6 +44,7 @@ pub(crate) struct Pods {
     pub(crate) drain_rate: u32,
     pub(crate) storage_class: Option<String>,
     pub(crate) storage_size: String,
+    pub(crate) storage_size_max: Option<String>,
     pub(crate) cpu: String,
     pub(crate) memory: String,
     /// Any if there is none.
@@ -91,7 +92,7 @@ pub(crate) fn validate<'a>(
     if !windows.is_empty() && !windows.iter().any(|window| window.is_open(now.as_second())) {
         (desired.balance, desired.updates) = (Policy::Manual, Policy::Manual);
     }
-    let Storage { class, size, when_deleted, when_scaled } = storage.unwrap_or_default();
+    let Storage { class, size, size_max, when_deleted, when_scaled } = storage.unwrap_or_default();
     let Resources { cpu, memory } = resources.unwrap_or_default();
     let Placement { zones, node_selector, tolerations, spread } = placement.unwrap_or_default();
     let Gateway { r#type, annotations, tls_secret, drain_rate } = gateway.unwrap_or_default();
@@ -101,6 +102,7 @@ pub(crate) fn validate<'a>(
         drain_rate: drain_rate.map_or(DRAIN_RATE, NonZeroU32::get),
         storage_class: class,
         storage_size: size.unwrap_or_else(|| STORAGE_SIZE.to_owned()),
+        storage_size_max: size_max,
         cpu: cpu.unwrap_or_else(|| CPU.to_owned()),
         memory: memory.unwrap_or_else(|| MEMORY.to_owned()),
         zones: zones.unwrap_or_default(),

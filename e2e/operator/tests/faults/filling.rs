@@ -1,0 +1,31 @@
+//! Volumes fill up, and grow as far as they may.
+
+use cell_types::Space;
+use e2e_operator::text;
+
+use crate::fault::Server;
+use crate::life::{Operator, in_its_time};
+use crate::pairs::{Operation, destroy};
+
+/// What the claims ask for in the end, when replicas say that so many GiB of so many are used.
+async fn sizes_at(operator: &mut Operator, used: u64, size: u64) -> Vec<String> {
+    operator.server.way().kubernetes.cells.space = Some(Space { used_bytes: used << 30, size_bytes: size << 30 });
+    operator.settle().await.unwrap();
+    let claims = operator.server.way().kubernetes.api.all("persistentvolumeclaims");
+    claims.iter().map(|claim| text(&claim["spec"]["resources"]["requests"]["storage"]).to_owned()).collect()
+}
+
+#[test]
+fn volumes_grow_before_they_are_full() {
+    in_its_time(async {
+        let operator = &mut Operator::start(&Server::default());
+        operator.wish(r#"{"cells":1,"storage":{"sizeMax":"25Gi"}}"#);
+        assert_eq!(sizes_at(operator, 7, 10).await, ["10Gi"; 3]);
+        assert_eq!(sizes_at(operator, 450, 500).await, ["10Gi"; 3], "folders on their nodes' disks");
+        assert_eq!(sizes_at(operator, 8, 10).await, ["16Gi"; 3]);
+        assert_eq!(sizes_at(operator, 10, 10).await, ["16Gi"; 3], "they have not grown yet");
+        destroy(operator, Operation::VolumeLoss);
+        assert_eq!(sizes_at(operator, 1, 16).await, ["16Gi"; 3], "a new one is as large as the others");
+        assert_eq!(sizes_at(operator, 15, 16).await, ["25Gi"; 3]);
+    });
+}

@@ -1,0 +1,60 @@
+//! What time it is at the API server, whose time stamps say since when a pod is gone, and so when its volume is given up.
+//!
+//! This machine's wall clock counts only until the first answer: each has a `Date` (RFC 9110, 6.6.1), and the lease brings one every second.
+
+use std::sync::{Mutex, MutexGuard};
+
+use http::HeaderMap;
+use http::header::DATE;
+use k8s_openapi::jiff::fmt::rfc2822::DateTimeParser;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use tokio::time::Instant;
+
+/// A `Date` has whole seconds, and was on its way for a while.
+const SKEW_MAX: SignedDuration = SignedDuration::from_secs(2);
+
+/// A time, and when it was.
+pub(crate) struct Clock(Mutex<(Timestamp, Instant)>);
+
+impl Clock {
+    pub(crate) fn starting_at(now: Timestamp) -> Self {
+        Self(Mutex::new((now, Instant::now())))
+    }
+
+    fn known(&self) -> MutexGuard<'_, (Timestamp, Instant)> {
+        self.0.lock().expect("no panic happens under this lock")
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        let (time, when) = *self.known();
+        time.checked_add(when.elapsed()).unwrap_or(time)
+    }
+
+    /// Takes the headers of an answer.
+    pub(crate) fn hear(&self, headers: &HeaderMap) {
+        let said = headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+        if let Some(said) = said.filter(|said| said.duration_since(self.now()).abs() > SKEW_MAX) {
+            tracing::info!(ours = %self.now(), theirs = %said, "the API server has another time, which counts");
+            *self.known() = (said, Instant::now());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_api_server_says_what_time_it_is() {
+        let clock = Clock::starting_at("2026-12-25T09:00:00Z".parse().unwrap());
+        let after = |date: &str| {
+            clock.hear(&HeaderMap::from_iter([(DATE, date.parse().unwrap())]));
+            clock.now().to_string()
+        };
+        assert_eq!(after("Fri, 25 Dec 2026 08:59:59 GMT"), "2026-12-25T09:00:00Z");
+        assert_eq!(after("Fri, 25 Dec 2026 07:00:00 GMT"), "2026-12-25T07:00:00Z");
+        tokio::time::advance(std::time::Duration::from_secs(60)).await;
+        assert_eq!(after("soon"), "2026-12-25T07:01:00Z");
+        assert_eq!(after("Fri, 25 Dec 2026 08:00:00 GMT"), "2026-12-25T08:00:00Z");
+    }
+}

@@ -1,0 +1,115 @@
+//! Which volumes are to grow: those that are smaller than wished, and all of a cell when one of them fills up. Pure.
+//!
+//! A size follows from what is used, never from the size before: so a volume that takes its time to grow is not asked again and again.
+
+use std::collections::BTreeMap;
+
+use cell_admin::Status;
+use cell_types::{CellName, ReplicaName, Space};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+
+use super::dereference::Found;
+use super::drift::quantity;
+use super::names::Names;
+use super::observe::last_words;
+use super::validate::Pods;
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+
+/// `sizeMax` as a multiple of `size`, unless it is given.
+const TIMES_MAX: u64 = 10;
+
+/// A volume grows when so much of it is used, to twice that: some providers let it grow only a few times a day.
+const FULL_PERCENT: u64 = 75;
+
+/// A claim that is to ask for a larger volume.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Growth {
+    pub(crate) claim: String,
+    pub(crate) uid: String,
+    /// Empty: the cluster's default.
+    pub(crate) class: String,
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) cause: Cause,
+}
+
+/// Why it is to grow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Wished,
+    FillsUp,
+}
+
+/// A StatefulSet makes volumes of the first size for ever, also for a replica that has to hold as much as the others of its cell.
+pub(crate) fn growths(
+    names: &Names,
+    pods: &Pods,
+    found: &Found,
+    statuses: &BTreeMap<ReplicaName, Status>,
+) -> Vec<Growth> {
+    let wished = bytes(&pods.storage_size).unwrap_or_default();
+    let size_max = pods.storage_size_max.as_deref().and_then(bytes).unwrap_or(wished.saturating_mul(TIMES_MAX));
+    let of_ended =
+        |pod: &Pod| Some((names.replica(pod.metadata.name.as_deref()?)?, Space::mentioned_in(last_words(pod)?)?));
+    let mut spaces: BTreeMap<ReplicaName, Space> = found.pods.iter().filter_map(of_ended).collect();
+    spaces.extend(statuses.iter().filter_map(|(replica, status)| Some((replica.clone(), status.space?))));
+
+    let mut cells: BTreeMap<CellName, (u64, Vec<&PersistentVolumeClaim>)> = BTreeMap::new();
+    for claim in &found.claims {
+        let Some(replica) = claim.metadata.name.as_deref().and_then(|name| names.replica_of_claim(name)) else {
+            continue;
+        };
+        let Some((cell, asked)) = replica.cell().zip(asked(claim).and_then(bytes)) else { continue };
+        // Providers round up.
+        let size = granted(claim).unwrap_or_default().max(asked);
+        let (largest, claims) = cells.entry(cell).or_default();
+        *largest = spaces.get(&replica).and_then(|space| needed(*space, size)).unwrap_or(asked).max(*largest);
+        claims.push(claim);
+    }
+    let mut growths = Vec::new();
+    for (largest, claims) in cells.into_values() {
+        let to = largest.min(size_max).max(wished);
+        let cause = if to > wished { Cause::FillsUp } else { Cause::Wished };
+        growths.extend(claims.into_iter().filter_map(|claim| growth(claim, to, cause)));
+    }
+    growths
+}
+
+/// None if a volume of this size has room, or is a folder on a larger disk: then no claim changes how much there is.
+fn needed(Space { used_bytes, size_bytes }: Space, size: u64) -> Option<u64> {
+    let unit = if used_bytes < GIB { MIB } else { GIB };
+    let fills_up = size_bytes <= size && used_bytes >= size / 100 * FULL_PERCENT;
+    used_bytes.checked_mul(2)?.checked_next_multiple_of(unit).filter(|_| fills_up)
+}
+
+fn growth(claim: &PersistentVolumeClaim, to: u64, cause: Cause) -> Option<Growth> {
+    let is_going = claim.metadata.deletion_timestamp.is_some();
+    // Kubernetes refuses to change one that has no volume yet.
+    let is_pending = claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"));
+    let from = asked(claim)?;
+    if bytes(from)? >= to || is_going || is_pending {
+        return None;
+    }
+    Some(Growth {
+        claim: claim.metadata.name.clone()?,
+        uid: claim.metadata.uid.clone()?,
+        class: claim.spec.as_ref()?.storage_class_name.clone().unwrap_or_default(),
+        from: from.to_owned(),
+        to: if to.is_multiple_of(GIB) { format!("{}Gi", to / GIB) } else { format!("{}Mi", to.div_ceil(MIB)) },
+        cause,
+    })
+}
+
+fn asked(claim: &PersistentVolumeClaim) -> Option<&str> {
+    Some(&claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?.get("storage")?.0)
+}
+
+fn granted(claim: &PersistentVolumeClaim) -> Option<u64> {
+    bytes(&claim.status.as_ref()?.capacity.as_ref()?.get("storage")?.0)
+}
+
+fn bytes(text: &str) -> Option<u64> {
+    u64::try_from(quantity(text)? / 1000).ok()
+}
