@@ -325,6 +325,14 @@ spec:
                     nullable: true
                     pattern: ^[1-9][0-9]*(Mi|Gi|Ti)$
                     type: string
+                  sizeMax:
+                    description: |-
+                      The volumes of a cell grow by themselves when one is three quarters full, up to this; ten times `size` by default. With `size` or
+                      less they do not.
+                    maxLength: 16
+                    nullable: true
+                    pattern: ^[1-9][0-9]*(Mi|Gi|Ti)$
+                    type: string
                   whenDeleted:
                     description: What becomes of volumes when their `ChatCluster` is deleted.
                     enum:

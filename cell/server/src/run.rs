@@ -146,7 +146,7 @@ async fn serve(options: Options) -> anyhow::Result<()> {
         failed = status.wait_for(|status| status.fatal.is_some()) => {
             let why = failed.ok().and_then(|status| status.fatal.clone()).unwrap_or_else(|| "it has stopped".into());
             // Never retried: whoever started this process starts it again, from what is durable.
-            anyhow::bail!("this replica cannot go on: {why}")
+            anyhow::bail!(why)
         }
     }
 }

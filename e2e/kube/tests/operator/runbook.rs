@@ -24,7 +24,10 @@ pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Res
         Ok(cluster.get("-n chat chatcluster demo").await?["spec"]["later"] == true)
     })
     .await?;
-    ensure!(says_of(cluster, "demo", "Blocked", "InvalidSpec").await?.contains("`later`"), "the field is not named");
+    ensure!(
+        says_of(cluster, "demo", "Blocked", "InvalidSpec").await?.contains("field later"),
+        "the field is not named"
+    );
     says(cluster, "Available", "Serving").await?;
     wish(cluster, r#"{"later":null}"#).await?;
     define("remove").await?;
