@@ -20,7 +20,7 @@ async fn a_cluster_starts_is_looked_at_and_stops() {
     let mut up = folder.up(ANY_PORT).await;
 
     let (code, status) = folder.status().await;
-    assert_eq!((code, &status["ready"], &status["cluster"]), (0, &true.into(), &"local".into()));
+    assert_eq!((code, &status["ready"], &status["cluster"]), (0, &true.into(), &"local".into()), "{status}");
     let cell = &status["cells"][0];
     assert_eq!(cell["name"], "c0");
     assert!(cell["leader"].as_str().unwrap().starts_with("c0-"));

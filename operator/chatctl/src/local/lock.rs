@@ -28,7 +28,7 @@ fn holder(pid: Option<u32>) -> String {
 /// Held until dropped.
 #[derive(Debug)]
 pub(crate) struct Lock {
-    _file: File,
+    file: File,
 }
 
 impl Lock {
@@ -56,7 +56,16 @@ impl Lock {
             file.write_all(std::process::id().to_string().as_bytes())
         };
         write_pid().map_err(failed)?;
-        Ok(Self { _file: file })
+        Ok(Self { file })
+    }
+}
+
+impl Drop for Lock {
+    /// Closing the file is not enough: a child that is just being started has it open too.
+    fn drop(&mut self) {
+        if let Err(error) = self.file.unlock() {
+            eprintln!("failed to unlock the data folder, which is free when this process has ended: {error}");
+        }
     }
 }
 
