@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
 use http::{Request, Response};
+use tokio::time::Instant;
 use tower::{Layer, Service};
 
 use crate::clock::Clock;
@@ -42,8 +43,8 @@ where
 
     fn call(&mut self, request: Request<A>) -> Self::Future {
         let (method, meters) = (request.method().clone(), self.meters.clone());
-        let clock = self.clock.clone();
-        let answer = self.inner.call(request).inspect_ok(move |answer| clock.hear(answer.headers()));
+        let (clock, asked) = (self.clock.clone(), Instant::now());
+        let answer = self.inner.call(request).inspect_ok(move |answer| clock.hear(answer.headers(), asked));
         answer.inspect(move |answer| meters.asked(&method, answer.as_ref().ok().map(Response::status))).boxed()
     }
 }

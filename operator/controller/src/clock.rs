@@ -10,7 +10,7 @@ use k8s_openapi::jiff::fmt::rfc2822::DateTimeParser;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use tokio::time::Instant;
 
-/// A `Date` has whole seconds, and was on its way for a while.
+/// A `Date` has whole seconds, and so had the one that this clock was set by.
 const SKEW_MAX: SignedDuration = SignedDuration::from_secs(2);
 
 /// A time, and when it was.
@@ -30,10 +30,12 @@ impl Clock {
         time.checked_add(when.elapsed()).unwrap_or(time)
     }
 
-    /// Takes the headers of an answer.
-    pub(crate) fn hear(&self, headers: &HeaderMap) {
+    /// Takes the headers of an answer, which was made at some moment since it was asked for.
+    pub(crate) fn hear(&self, headers: &HeaderMap, asked: Instant) {
         let said = headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-        if let Some(said) = said.filter(|said| said.duration_since(self.now()).abs() > SKEW_MAX) {
+        let took = SignedDuration::try_from(asked.elapsed()).unwrap_or_default();
+        let ages = -SKEW_MAX..=took + SKEW_MAX;
+        if let Some(said) = said.filter(|said| !ages.contains(&self.now().duration_since(*said))) {
             tracing::info!(ours = %self.now(), theirs = %said, "the API server has another time, which counts");
             *self.known() = (said, Instant::now());
         }
@@ -47,13 +49,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_api_server_says_what_time_it_is() {
         let clock = Clock::starting_at("2026-12-25T09:00:00Z".parse().unwrap());
+        let asked = Instant::now();
         let after = |date: &str| {
-            clock.hear(&HeaderMap::from_iter([(DATE, date.parse().unwrap())]));
+            clock.hear(&HeaderMap::from_iter([(DATE, date.parse().unwrap())]), asked);
             clock.now().to_string()
         };
         assert_eq!(after("Fri, 25 Dec 2026 08:59:59 GMT"), "2026-12-25T09:00:00Z");
         assert_eq!(after("Fri, 25 Dec 2026 07:00:00 GMT"), "2026-12-25T07:00:00Z");
         tokio::time::advance(std::time::Duration::from_secs(60)).await;
+        assert_eq!(after("Fri, 25 Dec 2026 07:00:10 GMT"), "2026-12-25T07:01:00Z", "it was long on its way");
         assert_eq!(after("soon"), "2026-12-25T07:01:00Z");
         assert_eq!(after("Fri, 25 Dec 2026 08:00:00 GMT"), "2026-12-25T08:00:00Z");
     }
