@@ -59,8 +59,8 @@ async fn live(cluster: &Cluster) -> anyhow::Result<()> {
     scenario!(deaths::of_the_operator);
     scenario!(deaths::of_a_volume);
     // While there is little to move: these programs are not optimised.
-    scenario!(sizes::another_cell_and_back);
     scenario!(sizes::three_cells_and_second_thoughts);
+    scenario!(sizes::another_cell_and_back);
     scenario!(upgrade::one_replica_at_a_time);
     scenario!(upgrade::of_the_chart);
     scenario!(nodes::drained);
