@@ -7,6 +7,7 @@ use e2e_kube::{Cluster, Load, until};
 use serde_json::json;
 
 use crate::deaths::kill_the_operator;
+use crate::refusals::refusal;
 use crate::{HEAL_LIMIT, settles};
 
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
@@ -135,6 +136,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster) -> anyhow::Result<()> {
     println!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]);
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
+    refusal(wish("wanted", "c1", "Go").await, "only its `state` may change")?;
     wish("odd", "c9", "Go").await?;
     is_in("odd", "Refused").await?;
     cluster.kubectl("delete -n chat rangemove there wanted odd").await?;
