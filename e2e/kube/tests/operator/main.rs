@@ -15,6 +15,7 @@ mod watched;
 
 use std::time::Duration;
 
+use anyhow::Context;
 use e2e_kube::{Cluster, until};
 use tokio::time::Instant;
 
@@ -22,13 +23,15 @@ use tokio::time::Instant;
 const HEAL_LIMIT: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_looks_after_a_chat_cluster() -> anyhow::Result<()> {
-    let cluster = Cluster::up().await?;
+async fn an_operator_looks_after_a_chat_cluster() -> Result<(), String> {
+    // Without a backtrace, which would push the reason out of the end of a log.
+    let in_a_line = |error: anyhow::Error| format!("{error:#}");
+    let cluster = Cluster::up().await.map_err(in_a_line)?;
     let lived = Box::pin(live(&cluster)).await;
     if lived.is_err() {
         cluster.dump().await;
     }
-    lived
+    lived.map_err(in_a_line)
 }
 
 async fn live(cluster: &Cluster) -> anyhow::Result<()> {
@@ -43,7 +46,7 @@ async fn live(cluster: &Cluster) -> anyhow::Result<()> {
         ($($path:tt)+) => {if is_chosen(stringify!($($path)+)) {
             println!("\n{}", stringify!($($path)+));
             let began = Instant::now();
-            Box::pin($($path)+(cluster)).await?;
+            Box::pin($($path)+(cluster)).await.context(stringify!($($path)+))?;
             println!("{:>6.1} s  in all", began.elapsed().as_secs_f64());
         }};
     }

@@ -13,19 +13,17 @@ use crate::{HEAL_LIMIT, settles};
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "sizes").await?;
     cluster.kubectl("scale -n chat chatcluster/demo --replicas=2").await?;
-    until("the second cell owns something", HEAL_LIMIT, async || {
-        let chat = cluster.get("-n chat chatcluster demo").await?;
-        Ok(chat["status"]["members"][1]["ranges"].as_i64().is_some_and(|ranges| ranges > 0))
-    })
-    .await?;
+    has_cells(cluster, 2).await?;
+    // Names of cells that have ended are not given again.
+    let second = cluster.kubectl("get -n chat chatcluster demo -o jsonpath={.status.members[1].name}").await?;
+    a_range_goes_and_comes_back(cluster, &second).await?;
     settles(cluster).await?;
-    a_range_goes_and_comes_back(cluster).await?;
-    settles(cluster).await?;
-    offline_and_back(cluster).await?;
+    offline_and_back(cluster, &second).await?;
     an_even_load(cluster).await?;
     cluster.kubectl("chat scale 1 -n chat").await?;
     until("nothing is left of the second cell", HEAL_LIMIT, async || {
-        let left = cluster.get("-n chat statefulsets,pvc,services,pdb -l chatcells.dev/cell=c1").await?;
+        let left =
+            cluster.get(&format!("-n chat statefulsets,pvc,services,pdb -l chatcells.dev/cell={second}")).await?;
         Ok(left["items"].as_array().is_some_and(Vec::is_empty))
     })
     .await?;
@@ -81,15 +79,15 @@ async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
 }
 
 /// By the command of those who are on call.
-async fn offline_and_back(cluster: &Cluster) -> anyhow::Result<()> {
-    let said = cluster.kubectl("chat drain c1 -n chat").await?;
-    ensure!(said.contains("c1 is offline"), "{said}");
+async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
+    let said = cluster.kubectl(&format!("chat drain {cell} -n chat")).await?;
+    ensure!(said.contains(&format!("{cell} is offline")), "{said}");
     let status = cluster.kubectl("chat status -n chat").await?;
     println!("{status}");
-    ensure!(status.contains("cluster demo: ready") && status.contains("c1 (offline)"), "{status}");
-    cluster.kubectl("chat drain c1 --undo -n chat").await?;
+    ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
+    cluster.kubectl(&format!("chat drain {cell} --undo -n chat")).await?;
     until("the cell owns something again", HEAL_LIMIT, async || {
-        let cell = cluster.get("-n chat chatcell demo-c1").await?;
+        let cell = cluster.get(&format!("-n chat chatcell demo-{cell}")).await?;
         Ok(cell["status"]["ranges"].as_i64().is_some_and(|ranges| ranges > 0))
     })
     .await?;
@@ -111,7 +109,7 @@ async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// A move that somebody approves first, and then thinks better of.
-async fn a_range_goes_and_comes_back(cluster: &Cluster) -> anyhow::Result<()> {
+async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow::Result<()> {
     let wish = async |name: &str, to: &str, state: &str| {
         let object = json!({
             "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "metadata": { "name": name },
@@ -126,7 +124,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster) -> anyhow::Result<()> {
         })
         .await
     };
-    wish("there", "c1", "Go").await?;
+    wish("there", second, "Go").await?;
     is_in("there", "Done").await?;
     for (state, phase) in [("Hold", "Held"), ("Go", "Done"), ("Back", "WentBack")] {
         wish("wanted", "c0", state).await?;
@@ -136,8 +134,8 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster) -> anyhow::Result<()> {
     println!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]);
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
-    refusal(wish("wanted", "c1", "Go").await, "only its `state` may change")?;
-    wish("odd", "c9", "Go").await?;
+    refusal(wish("wanted", second, "Go").await, "only its `state` may change")?;
+    wish("odd", "c99", "Go").await?;
     is_in("odd", "Refused").await?;
     cluster.kubectl("delete -n chat rangemove there wanted odd").await?;
     Ok(())
