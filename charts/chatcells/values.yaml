@@ -17,11 +17,11 @@ cellImage:
 # One acts, the others take over when it is gone.
 replicas: 2
 
-# false: ChatClusters of the release's namespace. true: of all namespaces, with rights to match, but for Secrets.
+# false: ChatClusters of the release's namespace. true: of all namespaces, which it may look at, but not change.
 allNamespaces: false
 
-# With allNamespaces: where else the operator may make and read Secrets. A ChatCluster needs one for its keys, and is Blocked
-# until its namespace is named here.
+# With allNamespaces: where else the operator may change things, and so gets at Secrets. A ChatCluster is Blocked until its
+# namespace is named here.
 secretNamespaces: []
 
 # Have the API server refuse to delete ChatClusters with spec.deletionProtection. Takes the right to make admission policies.

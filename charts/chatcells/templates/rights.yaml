@@ -1,25 +1,16 @@
-# What the operator may do with the objects of ChatClusters, in one namespace or in all.
+# What the operator may look at and tell, in one namespace or in all.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ ternary "ClusterRole" "Role" .Values.allNamespaces }}
 metadata:
   name: {{ .Release.Name }}-operator{{ if .Values.allNamespaces }}-{{ .Release.Namespace }}{{ end }}
   labels: {{- include "chatcells.labels" . | nindent 4 }}
 rules:
-- { apiGroups: [chatcells.dev], resources: [chatclusters, rangemoves], verbs: [get, list, watch] }
-- { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [chatcells.dev], resources: [chatclusters/status, chatcells/status, rangemoves/status], verbs: [patch] }
-# To name a ChatCluster as an owner that waits for what it owns.
-- { apiGroups: [chatcells.dev], resources: [chatclusters/finalizers], verbs: [update] }
-- { apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [events.k8s.io], resources: [events], verbs: [create] }
-- { apiGroups: [""], resources: [services], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [""], resources: [serviceaccounts], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete] }
-- { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
-- { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, patch, delete] }
-- { apiGroups: [""], resources: [configmaps], verbs: [get, create, update, delete] }
+- { apiGroups: [chatcells.dev], resources: [chatclusters, chatcells, rangemoves], verbs: [get, list, watch] }
+- { apiGroups: [chatcells.dev], resources: [chatclusters/status], verbs: [patch] }
+- { apiGroups: [""], resources: [persistentvolumeclaims, pods, serviceaccounts, services], verbs: [get, list, watch] }
+- { apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch] }
+- { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, watch] }
+- { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ ternary "ClusterRoleBinding" "RoleBinding" .Values.allNamespaces }}
@@ -34,24 +25,36 @@ subjects:
 - { kind: ServiceAccount, name: {{ .Release.Name }}-operator, namespace: {{ .Release.Namespace }} }
 ---
 {{- range uniq (prepend (default list .Values.secretNamespaces) .Release.Namespace) }}
-# Secrets only where the operator is let in by name: one for each ChatCluster, made and read by name, never listed. Whoever makes
-# objects with an owner may have to be allowed to delete them.
+# What it may change, only where it is let in by name: whoever makes a StatefulSet gets at every Secret of its namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $.Release.Name }}-operator-{{ $.Release.Namespace }}-keys
+  name: {{ $.Release.Name }}-operator-{{ $.Release.Namespace }}-changes
   namespace: {{ quote . }}
   labels: {{- include "chatcells.labels" $ | nindent 4 }}
 rules:
-- { apiGroups: [""], resources: [secrets], verbs: [get, create, update, delete] }
+- { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
+- { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
+# To name a ChatCluster as an owner that waits for what it owns.
+- { apiGroups: [chatcells.dev], resources: [chatclusters/finalizers], verbs: [update] }
+# By name, never listed. Whoever makes objects with an owner may have to be allowed to delete them.
+- { apiGroups: [""], resources: [configmaps, secrets], verbs: [get, create, update, delete] }
+- { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [patch, delete] }
+- { apiGroups: [""], resources: [pods], verbs: [delete] }
+- { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
+- { apiGroups: [""], resources: [serviceaccounts, services], verbs: [create, patch, delete] }
+- { apiGroups: [apps], resources: [statefulsets], verbs: [create, patch, delete] }
+- { apiGroups: [events.k8s.io], resources: [events], verbs: [create] }
+- { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [create, patch, delete] }
+- { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [create, patch, delete] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $.Release.Name }}-operator-{{ $.Release.Namespace }}-keys
+  name: {{ $.Release.Name }}-operator-{{ $.Release.Namespace }}-changes
   namespace: {{ quote . }}
   labels: {{- include "chatcells.labels" $ | nindent 4 }}
-roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $.Release.Name }}-operator-{{ $.Release.Namespace }}-keys }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $.Release.Name }}-operator-{{ $.Release.Namespace }}-changes }
 subjects:
 - { kind: ServiceAccount, name: {{ $.Release.Name }}-operator, namespace: {{ $.Release.Namespace }} }
 ---

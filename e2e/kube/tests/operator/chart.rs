@@ -16,6 +16,11 @@ fn the_chart_renders_what_is_written_down() {
         let run = run.expect("helm is there: e2e/kube/cluster/build.sh makes it");
         let rendered = String::from_utf8_lossy(&run.stdout);
         let advice = format!("if it is meant: `helm template {line} >e2e/kube/tests/operator/golden/{file}`");
-        assert!(rendered == written, "{}{advice}\n{rendered}", String::from_utf8_lossy(&run.stderr));
+        assert!(lines(&rendered).eq(lines(written)), "{}{advice}\n{rendered}", String::from_utf8_lossy(&run.stderr));
     }
+}
+
+/// Versions of helm differ in the empty lines between objects.
+fn lines(yaml: &str) -> impl Iterator<Item = &str> {
+    yaml.lines().filter(|line| !line.is_empty())
 }

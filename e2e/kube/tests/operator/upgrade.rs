@@ -53,7 +53,9 @@ pub(crate) async fn of_the_chart(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("wait -n default --for=condition=Blocked chatcluster/other --timeout=60s").await?;
     cluster.helm(&format!("{UPGRADE}true,secretNamespaces={{default}}")).await?;
     cluster.kubectl("wait -n default --for=condition=Ready chatcluster/other --timeout=60s").await?;
-    ensure!(!may(cluster, "get secrets -n kube-system").await, "the operator reads Secrets where nobody let it");
+    for what in ["get secrets", "get configmaps", "create statefulsets.apps", "delete pods", "delete pvc"] {
+        ensure!(!may(cluster, &format!("{what} -n kube-system")).await, "the operator may {what} where nobody let it");
+    }
     let fields = "{.spec.nodeName},{.spec.serviceAccountName},{.spec.imagePullSecrets[0].name}";
     let pod = cluster.kubectl(&format!("get -n default pod other-c0-0 -o jsonpath={fields}")).await?;
     ensure!(pod == "n2,other-replicas,registry", "{pod}");

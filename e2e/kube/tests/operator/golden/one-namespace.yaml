@@ -28,10 +28,9 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
-
 ---
 # Source: chatcells/templates/rights.yaml
-# What the operator may do with the objects of ChatClusters, in one namespace or in all.
+# What the operator may look at and tell, in one namespace or in all.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -42,30 +41,19 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
 rules:
-- { apiGroups: [chatcells.dev], resources: [chatclusters, rangemoves], verbs: [get, list, watch] }
-- { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [chatcells.dev], resources: [chatclusters/status, chatcells/status, rangemoves/status], verbs: [patch] }
-# To name a ChatCluster as an owner that waits for what it owns.
-- { apiGroups: [chatcells.dev], resources: [chatclusters/finalizers], verbs: [update] }
-- { apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [events.k8s.io], resources: [events], verbs: [create] }
-- { apiGroups: [""], resources: [services], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [""], resources: [serviceaccounts], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, watch, create, patch, delete] }
-- { apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete] }
-- { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
-- { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, patch, delete] }
-- { apiGroups: [""], resources: [configmaps], verbs: [get, create, update, delete] }
-
+- { apiGroups: [chatcells.dev], resources: [chatclusters, chatcells, rangemoves], verbs: [get, list, watch] }
+- { apiGroups: [chatcells.dev], resources: [chatclusters/status], verbs: [patch] }
+- { apiGroups: [""], resources: [persistentvolumeclaims, pods, serviceaccounts, services], verbs: [get, list, watch] }
+- { apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch] }
+- { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, watch] }
+- { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch] }
 ---
 # Source: chatcells/templates/rights.yaml
-# Secrets only where the operator is let in by name: one for each ChatCluster, made and read by name, never listed. Whoever makes
-# objects with an owner may have to be allowed to delete them.
+# What it may change, only where it is let in by name: whoever makes a StatefulSet gets at every Secret of its namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: chatcells-operator-chat-keys
+  name: chatcells-operator-chat-changes
   namespace: "chat"
   labels:
     app.kubernetes.io/name: chatcells-operator
@@ -73,8 +61,20 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
 rules:
-- { apiGroups: [""], resources: [secrets], verbs: [get, create, update, delete] }
-
+- { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
+- { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
+# To name a ChatCluster as an owner that waits for what it owns.
+- { apiGroups: [chatcells.dev], resources: [chatclusters/finalizers], verbs: [update] }
+# By name, never listed. Whoever makes objects with an owner may have to be allowed to delete them.
+- { apiGroups: [""], resources: [configmaps, secrets], verbs: [get, create, update, delete] }
+- { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [patch, delete] }
+- { apiGroups: [""], resources: [pods], verbs: [delete] }
+- { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
+- { apiGroups: [""], resources: [serviceaccounts, services], verbs: [create, patch, delete] }
+- { apiGroups: [apps], resources: [statefulsets], verbs: [create, patch, delete] }
+- { apiGroups: [events.k8s.io], resources: [events], verbs: [create] }
+- { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [create, patch, delete] }
+- { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [create, patch, delete] }
 ---
 # Source: chatcells/templates/rights.yaml
 # Which of its processes acts.
@@ -89,7 +89,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
 - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
-
 ---
 # Source: chatcells/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -107,23 +106,21 @@ roleRef:
   name: chatcells-operator
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: chat }
-
 ---
 # Source: chatcells/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: chatcells-operator-chat-keys
+  name: chatcells-operator-chat-changes
   namespace: "chat"
   labels:
     app.kubernetes.io/name: chatcells-operator
     app.kubernetes.io/instance: "chatcells"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-keys }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: chat }
-
 ---
 # Source: chatcells/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -212,7 +209,6 @@ spec:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
           capabilities: { drop: [ALL] }
-
 ---
 # Source: chatcells/templates/lease.yaml
 # Held by the process that acts; here, so that it goes with the release. Its name is always the same: a second release in the
@@ -249,7 +245,6 @@ spec:
   validations:
   - expression: "!has(oldObject.spec) || !has(oldObject.spec.deletionProtection) || !oldObject.spec.deletionProtection"
     message: "it is protected: set spec.deletionProtection to false first"
-
 ---
 # Source: chatcells/templates/protection.yaml
 apiVersion: admissionregistration.k8s.io/v1
