@@ -56,6 +56,10 @@ pub(super) struct Copy<'a> {
     term: u64,
     source: CellName,
     progress: CopyProgress,
+    /// Mailbox entries per second that the range got when the copy began.
+    entries_per_s: u64,
+    /// How long the target took for the last message.
+    took: Duration,
     /// When the next chunk may go, by the rate.
     next_at: Instant,
     /// What is sent now goes at once, whatever the rate: the sooner it is there, the less changes meanwhile, and people wait for that.
@@ -99,6 +103,8 @@ impl<'a> Copy<'a> {
             term,
             source,
             progress: CopyProgress::default(),
+            entries_per_s: load(tools, outgoing) / 1_000,
+            took: Duration::ZERO,
             next_at: Instant::now(),
             hurries: false,
         }
@@ -120,8 +126,7 @@ impl<'a> Copy<'a> {
         let digest = run_blocking(move || RunningDigest::of(view, range)).await.map_err(unreadable)?;
         // All that can be done before people wait.
         self.tools.caller.board.expect(&self.outgoing.to);
-        let loads = self.tools.home.loads(&[(range, self.outgoing.epoch)]);
-        let load = loads.iter().map(|load| load.millimessages_per_s).sum();
+        let load = load(self.tools, self.outgoing);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
         Ok(Ready { progress: self.progress.clone(), digest, load })
     }
@@ -161,7 +166,7 @@ impl<'a> Copy<'a> {
         if self.progress.is_swept {
             return Ok(());
         }
-        let mut batch = read(tools, outgoing, self.progress.after.clone()).await?;
+        let mut batch = read(tools, outgoing, self.progress.after.clone(), self.chunks_at_once()).await?;
         loop {
             self.still_on()?;
             let (chunks, is_last) = batch;
@@ -179,7 +184,8 @@ impl<'a> Copy<'a> {
             if is_last {
                 return self.stage(line, staged).await;
             }
-            let (sent, next) = tokio::join!(self.stage(line, staged), read(tools, outgoing, progress.after));
+            let next = read(tools, outgoing, progress.after, self.chunks_at_once());
+            let (sent, next) = tokio::join!(self.stage(line, staged), next);
             sent?;
             batch = next?;
         }
@@ -252,7 +258,7 @@ impl<'a> Copy<'a> {
     /// Rows for one message, which the target's own users wait behind.
     async fn look_up<'k>(&self, looks: &mut impl Iterator<Item = &'k [Bytes]>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
-        while bytes < CHUNK_BYTES * chunks_at_once(self.tools)
+        while bytes < CHUNK_BYTES * self.chunks_at_once()
             && let Some(keys) = looks.next()
         {
             let found = self.tools.caller.replica.query(|state| state.rows(keys)).ok_or(Stop::Ended)?;
@@ -290,7 +296,8 @@ impl<'a> Copy<'a> {
             let sent = Instant::now();
             match line.call(commands.clone()).await.map(|mut told| told.pop()) {
                 Ok(Some(Told::Copied(progress))) if progress == last => {
-                    self.next_at = sent + self.tools.rate.interval(bytes, sent.elapsed());
+                    self.took = sent.elapsed();
+                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.entries_per_s);
                     self.tools.progress.add_bytes(attempt, bytes);
                     self.progress = progress;
                     return Ok(());
@@ -312,6 +319,12 @@ impl<'a> Copy<'a> {
         }
     }
 
+    fn chunks_at_once(&self) -> usize {
+        let rate = self.tools.rate;
+        let bytes = (rate.bytes_per_s() / MESSAGES_PER_S).max(rate.arrears(self.took, self.entries_per_s));
+        (bytes / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
+    }
+
     /// This replica still leads in the same term, and nobody has ended the move.
     fn still_on(&self) -> Result<(), Stop> {
         let is_on = self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some();
@@ -319,8 +332,9 @@ impl<'a> Copy<'a> {
     }
 }
 
-fn chunks_at_once(tools: &Tools) -> usize {
-    (tools.rate.bytes_per_s() / MESSAGES_PER_S / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
+/// Thousandths of a mailbox entry per second.
+fn load(tools: &Tools, outgoing: &Outgoing) -> u64 {
+    tools.home.loads(&[(outgoing.range, outgoing.epoch)]).iter().map(|load| load.millimessages_per_s).sum()
 }
 
 fn weigh((key, value): &StagedRow) -> usize {
@@ -368,9 +382,9 @@ async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
 }
 
 /// What comes after a key.
-async fn read(tools: &Tools, outgoing: &Outgoing, after: Vec<u8>) -> Result<Batch, Stop> {
+async fn read(tools: &Tools, outgoing: &Outgoing, after: Vec<u8>, chunks_max: usize) -> Result<Batch, Stop> {
     let reader = fresh_reader(tools, outgoing.attempt.get()).await?;
-    let (range, chunks_max) = (outgoing.range, chunks_at_once(tools));
+    let range = outgoing.range;
     let read = run_blocking(move || {
         let (mut after, mut chunks) = (after, Vec::new());
         for _ in 0..chunks_max {

@@ -11,12 +11,16 @@ use cell_types::{Attempt, CellName, Claim};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::MoveRate;
 use super::drive::Tools;
 
-/// Rows of one entry at most, which takes up to a millisecond, and the pause after it: others' commands wait behind it, and nobody
-/// waits for the end.
+/// Rows of one entry at most while the log is quick, which take up to a millisecond, and the pause after it: others' commands wait
+/// behind it.
 const ROWS_PER_ENTRY_MAX: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(10);
+
+/// The same where each entry takes long anyway: the cell's next move waits for the end.
+const ROWS_PER_SLOW_ENTRY_MAX: u64 = 500;
 
 /// About what a row has: rows are removed as fast as they may be copied.
 const ROW_BYTES: u64 = 200;
@@ -29,18 +33,20 @@ const STALE_AFTER: Duration = Duration::from_secs(90);
 
 /// Runs until the process ends.
 pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
-    let rows_max = rows_per_entry(tools.rate.bytes_per_s());
     spawn(async move {
+        let mut took = Duration::ZERO;
         let mut seen: BTreeMap<(CellName, Attempt), (CopyProgress, Instant)> = BTreeMap::new();
         loop {
             let leads = tools.term().is_some();
             let transfers = tools.caller.replica.read(|state| state.transfers().clone()).filter(|_| leads);
             let transfers = transfers.unwrap_or_default();
             if let Some(left) = transfers.leftovers.first() {
+                let (rows_max, began) = (rows_per_entry(tools.rate, took), Instant::now());
                 let forget = ForgetRows { range: left.range, epoch: left.epoch, rows_max };
                 if let Err(error) = tools.caller.replica.propose(Command::ForgetRows(forget)).await {
                     tracing::debug!(%error, "rows of a range that went were not removed now");
                 }
+                took = began.elapsed();
                 sleep(PAUSE).await;
                 continue;
             }
@@ -69,10 +75,11 @@ pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
     });
 }
 
-/// How many rows one entry removes where so many bytes are copied per second.
-fn rows_per_entry(rate: u64) -> u32 {
-    let bytes = u128::from(rate) * PAUSE.as_millis() / 1_000;
-    u32::try_from(bytes / u128::from(ROW_BYTES)).unwrap_or(u32::MAX).clamp(1, ROWS_PER_ENTRY_MAX)
+/// How many rows an entry removes if the last one took so long.
+fn rows_per_entry(rate: MoveRate, took: Duration) -> u32 {
+    let bytes = u128::from(rate.bytes_per_s()) * PAUSE.as_millis() / 1_000;
+    let usual = u32::try_from(bytes / u128::from(ROW_BYTES)).unwrap_or(u32::MAX).clamp(1, ROWS_PER_ENTRY_MAX);
+    usual.max((rate.arrears(took, 0) / ROW_BYTES).min(ROWS_PER_SLOW_ENTRY_MAX) as u32)
 }
 
 #[cfg(test)]
@@ -81,6 +88,13 @@ mod tests {
 
     #[test]
     fn rows_go_as_fast_as_they_are_copied_and_never_too_fast() {
-        assert_eq!([0, 20_000, 10_000_000, u64::MAX].map(rows_per_entry), [1, 1, 100, 100]);
+        let rows = |rate| rows_per_entry(MoveRate::Fixed(rate), Duration::ZERO);
+        assert_eq!([0, 20_000, 10_000_000, u64::MAX].map(rows), [1, 1, 100, 100]);
+    }
+
+    #[test]
+    fn slow_entries_remove_more() {
+        let rows = |ms| rows_per_entry(MoveRate::Considerate, Duration::from_millis(ms));
+        assert_eq!([2, 25, 5_000].map(rows), [100, 250, 500]);
     }
 }

@@ -11,10 +11,17 @@ const CONSIDERATE_MIN: u64 = 2_000_000;
 /// What is sent keeps the target busy for one part in so many of the time.
 const PARTS: u32 = 5;
 
+/// What a range grows by with each mailbox entry, for messages of some hundred bytes.
+const ENTRY_BYTES: u64 = 500;
+
+/// A copy is so many times as fast as its range grows: each round of changes then takes that part of the time of the one before.
+const LEAD: u64 = 5;
+
 /// How fast a range may be copied.
 #[derive(Debug, Clone, Copy)]
 pub enum MoveRate {
-    /// 10 MB/s, and down to 2 while the target takes long to answer: then people wait for the same disk and cores.
+    /// 10 MB/s, and down to 2 while the target takes long to answer: then people wait for the same disk and cores. Faster than
+    /// either if the range grows so fast that the copy would not catch up.
     Considerate,
     /// So many bytes per second, whatever others feel of it.
     Fixed(u64),
@@ -28,25 +35,55 @@ impl MoveRate {
         }
     }
 
-    /// From a message to the next, if the target took so long for it.
-    pub(super) fn interval(self, bytes: usize, took: Duration) -> Duration {
+    /// From a message to the next, if the target took so long for it and the range gets so many mailbox entries per second.
+    pub(super) fn interval(self, bytes: usize, took: Duration, entries_per_s: u64) -> Duration {
         let at = |rate: u64| Duration::from_secs_f64(bytes as f64 / rate as f64);
         match self {
-            Self::Considerate => at(CONSIDERATE).max((took * PARTS).min(at(CONSIDERATE_MIN))),
+            Self::Considerate => at(CONSIDERATE).max(took * PARTS).min(at(least(entries_per_s))),
             Self::Fixed(_) => at(self.bytes_per_s()),
         }
     }
+
+    /// Bytes that a step has to make up for if the last one took so long: steps of one size fall below the least rate where the
+    /// log is slow. A fixed rate has no least one.
+    pub(super) fn arrears(self, took: Duration, entries_per_s: u64) -> u64 {
+        match self {
+            Self::Considerate => (least(entries_per_s) as f64 * took.as_secs_f64()) as u64,
+            Self::Fixed(_) => 0,
+        }
+    }
+}
+
+/// Bytes per second.
+fn least(entries_per_s: u64) -> u64 {
+    CONSIDERATE_MIN.max(entries_per_s.saturating_mul(ENTRY_BYTES * LEAD))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// With a quick, a busy and a stuck target.
+    fn intervals(rate: MoveRate, entries_per_s: u64) -> [u128; 3] {
+        [1, 10, 60_000].map(|ms| rate.interval(200_000, Duration::from_millis(ms), entries_per_s).as_millis())
+    }
+
     #[test]
     fn a_considerate_copy_gives_way_to_a_busy_target_and_a_fixed_one_does_not() {
-        let intervals =
-            |rate: MoveRate| [1, 10, 60_000].map(|ms| rate.interval(200_000, Duration::from_millis(ms)).as_millis());
-        assert_eq!(intervals(MoveRate::Considerate), [20, 50, 100]);
-        assert_eq!(intervals(MoveRate::Fixed(10_000_000)), [20, 20, 20]);
+        assert_eq!(intervals(MoveRate::Considerate, 0), [20, 50, 100]);
+        assert_eq!(intervals(MoveRate::Fixed(10_000_000), 0), [20, 20, 20]);
+    }
+
+    #[test]
+    fn a_considerate_copy_outruns_a_busy_range_and_a_fixed_one_keeps_its_rate() {
+        assert_eq!(intervals(MoveRate::Considerate, 2_000), [20, 40, 40]);
+        assert_eq!(intervals(MoveRate::Considerate, 20_000), [4, 4, 4]);
+        assert_eq!(intervals(MoveRate::Fixed(10_000_000), 20_000), [20, 20, 20]);
+    }
+
+    #[test]
+    fn slow_steps_are_large_enough_for_the_least_rate() {
+        let arrears = |entries_per_s| MoveRate::Considerate.arrears(Duration::from_millis(250), entries_per_s);
+        assert_eq!([0, 2_000].map(arrears), [500_000, 1_250_000]);
     }
 }
