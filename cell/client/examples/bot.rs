@@ -8,16 +8,24 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (client, mut events) = Client::builder("bot".parse()?).url(url).token(token).connect().await?;
     let mut me = None;
     while let Some(event) = events.next().await {
+        let mut news = Vec::new();
         match event {
             ClientEvent::Connected { user } => me = Some(user),
-            // Two bots that answer answers would never stop.
-            ClientEvent::Message(m) if Some(&m.from) != me.as_ref() && m.re.is_none() => {
-                if let Some(text) = from_body::<String>(&m) {
-                    drop(client.reply(m.conversation, m.cseq, &text).await?);
+            // What was said before the bot came is no event: the newest of it is in the snapshot. An answer marks it as read.
+            ClientEvent::Reset { snapshot, .. } => {
+                for chat in snapshot.conversations {
+                    news.extend(chat.last.into_iter().filter(|m| m.cseq > chat.read));
                 }
             }
+            ClientEvent::Message(m) => news.push(m),
             ClientEvent::Stopped { why } => return Err(why.into()),
             _ => {}
+        }
+        // Two bots that answer answers would never stop.
+        for m in news.iter().filter(|m| Some(&m.from) != me.as_ref() && m.re.is_none()) {
+            if let Some(text) = from_body::<String>(m) {
+                drop(client.reply(m.conversation, m.cseq, &text).await?);
+            }
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_client::{Client, ClientEvent, UserId, from_body};
+use cell_client::{Client, ClientEvent, Cseq, Events, UserId, from_body};
 use e2e_faults::chatctl::Chatctl;
 use e2e_faults::{LocalCluster, Options};
 use tokio::process::Command;
@@ -21,23 +21,30 @@ async fn the_client_s_example_sends_a_message_and_sees_it_arrive() -> anyhow::Re
     cluster.finish().await
 }
 
+/// What was said before it came, and what is said afterwards.
 async fn the_bot_answers(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     let url = format!("ws://{}/v1/ws", cluster.follower().await?.client);
-    let mut bot = Command::new(env!("CARGO_BIN_EXE_bot"));
-    let _bot = bot.arg(&url).arg(token(cluster, "echo").await?).kill_on_drop(true).spawn()?;
-    let alice = Client::builder("laptop".parse()?).url(url).token(token(cluster, "alice").await?).connect().await?;
+    let alice = Client::builder("laptop".parse()?).url(&url).token(token(cluster, "alice").await?).connect().await?;
     let (client, mut events) = alice;
     let echo: UserId = "echo".parse()?;
-    let sent = client.send(echo.clone(), "anybody there?").await?;
+    let before = client.send(echo.clone(), "anybody there?").await?.await?;
+
+    let mut bot = Command::new(env!("CARGO_BIN_EXE_bot"));
+    let _bot = bot.arg(&url).arg(token(cluster, "echo").await?).kill_on_drop(true).spawn()?;
+    assert_eq!(next_answer(&mut events, &echo).await?, ("anybody there?".to_owned(), before.cseq));
+
+    let after = client.send(echo.clone(), "still there?").await?.await?;
+    assert_eq!(next_answer(&mut events, &echo).await?, ("still there?".to_owned(), after.cseq));
+    Ok(())
+}
+
+/// What somebody says next, and to which message.
+async fn next_answer(events: &mut Events, from: &UserId) -> anyhow::Result<(String, Cseq)> {
     while let Some(event) = events.next().await {
         if let ClientEvent::Message(message) = event
-            && message.from == echo
+            && message.from == *from
         {
-            assert_eq!(
-                (from_body::<String>(&message).as_deref(), message.re),
-                (Some("anybody there?"), Some(sent.await?.cseq))
-            );
-            return Ok(());
+            return from_body(&message).zip(message.re).with_context(|| format!("{message:?} is no answer"));
         }
     }
     anyhow::bail!("alice's client has ended")
