@@ -31,7 +31,8 @@ pub struct Options {
     pub election: (Duration, Duration),
     /// redb's page cache for the state file, in bytes.
     pub state_cache_bytes: usize,
-    /// Log entries kept in memory, in bytes: what followers and apply read without touching the file.
+    /// Log entries kept in memory, in bytes: what followers and apply read without touching the file. A second or two of
+    /// a cell at full load; a follower that is further behind is served from the file.
     pub log_cache_bytes: usize,
     /// A checkpoint is due after this many bytes of commands: replay after a crash reads about as much log.
     pub checkpoint_bytes: u64,
@@ -56,7 +57,7 @@ impl Options {
             heartbeat: Duration::from_millis(75),
             election: (Duration::from_millis(225), Duration::from_millis(450)),
             state_cache_bytes: 64 << 20,
-            log_cache_bytes: 64 << 20,
+            log_cache_bytes: 16 << 20,
             checkpoint_bytes: 32 << 20,
             log_tail_bytes: 32 << 20,
         }

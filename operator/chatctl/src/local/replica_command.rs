@@ -14,6 +14,10 @@ use super::{file, logs};
 /// The binary of this very process, also after a build has replaced the file.
 const OWN_BINARY: &str = "/proc/self/exe";
 
+/// How long the allocator keeps memory that was freed, in milliseconds: from one checkpoint of a busy cell to the next. After its
+/// default of one second the kernel clears the same hundred megabytes again for each, on cores that all replicas share.
+const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "30000");
+
 /// Ready to start.
 pub(crate) fn build(
     dir: &DataDir,
@@ -25,6 +29,8 @@ pub(crate) fn build(
     let output = logs::open(dir, replica)?;
     let errors = output.try_clone().map_err(|source| file::Error::new("open", &dir.log(replica), source))?;
     let mut command = Command::new(OWN_BINARY);
+    let (variable, millis) = PURGE_DELAY;
+    command.env(variable, std::env::var_os(variable).unwrap_or_else(|| millis.into()));
     command
         .arg0("chatctl")
         .args(arguments(dir, desired, cluster, replica, log))
