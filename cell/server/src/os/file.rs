@@ -1,27 +1,66 @@
 //! A file of a volume, as redb wants it.
+//!
+//! redb hands over the pages of a commit in the order of its cache, which scatters neighbours. They are gathered here, and written
+//! in the order of the file when it is synced (`docs/adr/0020-pages-are-written-in-the-order-of-the-file.md`). What was not synced
+//! may be lost with the process, as it may with the power.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
 
+use bytes::Bytes;
 use cell_raft::leisure::give_way;
 use redb::StorageBackend;
 
+use super::gathered::{Gathered, span};
+
 /// A checkpoint writes tens of megabytes. Left to its end, their sync would hold up the log's, which people wait for, on the
 /// same disk for as long as it takes.
-const UNSYNCED_BYTES_MAX: u64 = 256 << 10;
+const UNSYNCED_BYTES_MAX: usize = 256 << 10;
+
+/// More is written without waiting for a sync. Half as much again as redb holds back of the state file, and scatters at its end.
+const GATHERED_BYTES_MAX: usize = 48 << 20;
 
 /// Written in place. The volume's lock keeps other processes away, so the file itself takes no locks.
 #[derive(Debug)]
 pub(super) struct VolumeFile {
     file: File,
-    unsynced_bytes: AtomicU64,
+    /// Never held while the disk is waited for: readers need it.
+    gathered: Mutex<Gathered>,
+    /// Held by whoever changes something.
+    writing: Mutex<()>,
 }
 
 impl VolumeFile {
     pub(super) fn new(file: File) -> Self {
-        Self { file, unsynced_bytes: AtomicU64::new(0) }
+        Self { file, gathered: Mutex::default(), writing: Mutex::default() }
+    }
+
+    fn gathered(&self) -> MutexGuard<'_, Gathered> {
+        self.gathered.lock().expect("no panic happens under this lock")
+    }
+
+    fn writing(&self) -> MutexGuard<'_, ()> {
+        self.writing.lock().expect("no panic happens under this lock")
+    }
+
+    /// Makes all that is gathered durable. What it syncs too early does no harm: redb relies on the order of its own syncs only.
+    fn write_out(&self, _writing: &MutexGuard<'_, ()>) -> io::Result<()> {
+        let mut unsynced = 0;
+        loop {
+            let Some((offset, run)) = self.gathered().first_run(UNSYNCED_BYTES_MAX) else { break };
+            if unsynced >= UNSYNCED_BYTES_MAX {
+                self.file.sync_data()?;
+                unsynced = 0;
+            }
+            give_way();
+            self.file.write_all_at(&run, offset)?;
+            // Only now: readers find it in one place or the other.
+            self.gathered().forget(span(offset, &run));
+            unsynced += run.len();
+        }
+        self.file.sync_data()
     }
 }
 
@@ -31,26 +70,92 @@ impl StorageBackend for VolumeFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(out, offset)
+        // Before the file is read: afterwards they may be gone from here, and have come too late there.
+        let newer = self.gathered().within(span(offset, out));
+        if newer.iter().map(|(_, part)| part.len()).sum::<usize>() < out.len() {
+            self.file.read_exact_at(out, offset)?;
+        }
+        for (at, part) in newer {
+            out[(at - offset) as usize..][..part.len()].copy_from_slice(&part);
+        }
+        Ok(())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
+        let _writing = self.writing();
+        self.gathered().forget(len..u64::MAX);
         self.file.set_len(len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.unsynced_bytes.store(0, Ordering::Relaxed);
-        self.file.sync_data()
+        self.write_out(&self.writing())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         give_way();
-        self.file.write_all_at(data, offset)?;
-        let len = data.len() as u64;
-        if self.unsynced_bytes.fetch_add(len, Ordering::Relaxed) + len >= UNSYNCED_BYTES_MAX {
-            // What it syncs too early does no harm: redb relies on the order of its own syncs only.
-            self.sync_data()?;
+        let (writing, data) = (self.writing(), Bytes::copy_from_slice(data));
+        self.gathered().put(offset, data);
+        if self.gathered().bytes() >= GATHERED_BYTES_MAX { self.write_out(&writing) } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn file_of(len: u64) -> VolumeFile {
+        let file = VolumeFile::new(tempfile::tempfile().unwrap());
+        file.set_len(len).unwrap();
+        file
+    }
+
+    fn on_disk(file: &VolumeFile) -> Vec<u8> {
+        let mut bytes = vec![0; file.len().unwrap() as usize];
+        file.file.read_exact_at(&mut bytes, 0).unwrap();
+        bytes
+    }
+
+    #[test]
+    fn what_waits_for_a_sync_is_bounded() {
+        let file = file_of(GATHERED_BYTES_MAX as u64);
+        let page = [7; 1 << 20];
+        (0..GATHERED_BYTES_MAX).step_by(page.len()).for_each(|offset| file.write(offset as u64, &page).unwrap());
+        assert_eq!(file.gathered().bytes(), 0);
+        assert!(on_disk(&file).chunks(page.len()).all(|written| written == page));
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(64))]
+
+        #[test]
+        fn it_reads_like_a_file_and_is_one_after_a_sync(
+            steps in proptest::collection::vec((0..8_u8, 0..64_usize, 0..24_usize, 1..=255_u8), 1..60),
+        ) {
+            let (file, mut model) = (file_of(64), vec![0; 64]);
+            for (step, at, len, byte) in steps {
+                let place = at.min(model.len())..(at + len).min(model.len());
+                match step {
+                    0 => {
+                        file.sync_data().unwrap();
+                        prop_assert_eq!(&on_disk(&file), &model);
+                    }
+                    1 => {
+                        file.set_len((at + len) as u64).unwrap();
+                        model.resize(at + len, 0);
+                    }
+                    2 | 3 => {
+                        let mut read = vec![byte; place.len()];
+                        file.read(place.start as u64, &mut read).unwrap();
+                        prop_assert_eq!(&read, &model[place]);
+                    }
+                    _ => {
+                        model[place.clone()].fill(byte);
+                        file.write(place.start as u64, &model[place]).unwrap();
+                    }
+                }
+            }
         }
-        Ok(())
     }
 }

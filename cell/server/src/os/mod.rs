@@ -5,6 +5,7 @@ pub mod clock;
 pub mod drain;
 pub mod entropy;
 mod file;
+mod gathered;
 pub mod key_set;
 pub mod listen;
 pub mod process;

@@ -1,0 +1,107 @@
+//! What was written to a file and is still in memory, by offset: so that neighbours go to the disk together. Pure.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use bytes::Bytes;
+
+/// Pieces that do not overlap; the later write counts.
+#[derive(Debug, Default)]
+pub(super) struct Gathered {
+    pieces: BTreeMap<u64, Bytes>,
+    bytes: usize,
+}
+
+impl Gathered {
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn put(&mut self, offset: u64, data: Bytes) {
+        self.forget(span(offset, &data));
+        self.insert(offset, data);
+    }
+
+    /// The parts of pieces that are in a range, each with its offset.
+    pub(super) fn within(&self, range: Range<u64>) -> Vec<(u64, Bytes)> {
+        self.overlapping(range.clone()).map(|(offset, piece)| clip(*offset, piece, range.clone())).collect()
+    }
+
+    pub(super) fn forget(&mut self, range: Range<u64>) {
+        let offsets: Vec<u64> = self.overlapping(range.clone()).map(|(offset, _)| *offset).collect();
+        for offset in offsets {
+            let piece = self.pieces.remove(&offset).expect("it was just found");
+            self.bytes -= piece.len();
+            for stays in [0..range.start, range.end..u64::MAX] {
+                let (offset, part) = clip(offset, &piece, stays);
+                self.insert(offset, part);
+            }
+        }
+    }
+
+    /// The first piece with those that follow without a gap, until they have so many bytes.
+    pub(super) fn first_run(&self, bytes: usize) -> Option<(u64, Vec<u8>)> {
+        let (&start, _) = self.pieces.first_key_value()?;
+        let mut run = Vec::with_capacity(bytes.min(self.bytes));
+        for (offset, piece) in &self.pieces {
+            if *offset != span(start, &run).end || run.len() >= bytes {
+                break;
+            }
+            run.extend_from_slice(piece);
+        }
+        Some((start, run))
+    }
+
+    fn overlapping(&self, range: Range<u64>) -> impl Iterator<Item = (&u64, &Bytes)> {
+        self.pieces.range(..range.end).rev().take_while(move |(offset, piece)| span(**offset, piece).end > range.start)
+    }
+
+    fn insert(&mut self, offset: u64, piece: Bytes) {
+        if !piece.is_empty() {
+            self.bytes += piece.len();
+            self.pieces.insert(offset, piece);
+        }
+    }
+}
+
+/// Where bytes lie that begin at an offset.
+pub(super) fn span(offset: u64, data: &[u8]) -> Range<u64> {
+    offset..offset + data.len() as u64
+}
+
+fn clip(offset: u64, piece: &Bytes, to: Range<u64>) -> (u64, Bytes) {
+    let [start, end] = [to.start, to.end].map(|at| at.saturating_sub(offset).min(piece.len() as u64));
+    (offset + start, piece.slice(start as usize..end as usize))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(writes: &[(u64, &'static str)]) -> Gathered {
+        let mut gathered = Gathered::default();
+        writes.iter().for_each(|(offset, text)| gathered.put(*offset, Bytes::from(*text)));
+        gathered
+    }
+
+    #[test]
+    fn neighbours_go_together_in_whatever_order_they_came() {
+        let gathered = of(&[(4, "ef"), (9, "far"), (0, "ab"), (2, "cd")]);
+        assert_eq!(gathered.first_run(99), Some((0, b"abcdef".to_vec())));
+        assert_eq!(gathered.first_run(3), Some((0, b"abcd".to_vec())));
+    }
+
+    #[test]
+    fn the_later_write_counts_and_what_it_covers_takes_no_room() {
+        let gathered = of(&[(0, "aaaa"), (4, "bb"), (6, "cccc"), (3, "XXXX"), (8, "Y")]);
+        assert_eq!(gathered.first_run(99), Some((0, b"aaaXXXXcYc".to_vec())));
+        assert_eq!(gathered.bytes(), 10);
+    }
+
+    #[test]
+    fn a_reader_gets_only_what_is_in_its_range() {
+        let gathered = of(&[(0, "ab"), (2, "cde"), (7, "fgh"), (10, "i")]);
+        assert_eq!(gathered.within(3..9), [(7, Bytes::from("fg")), (3, Bytes::from("de"))]);
+        assert_eq!(gathered.within(5..7), []);
+    }
+}
