@@ -3,6 +3,8 @@
 //! Only a build for the simulation (`--cfg simulation`) can switch one on; in any other [`is_planted`] is a constant
 //! `false`, and the mistakes are not even compiled in.
 
+use std::cell::Cell;
+
 macro_rules! planted {
     ($($(#[doc = $what:literal])+ $name:ident = $text:literal,)*) => {
         /// A mistake. Where it is made, the code says `is_planted`.
@@ -114,33 +116,18 @@ planted! {
     WatchersStay = "watchers-stay",
 }
 
-#[cfg(simulation)]
-mod switch {
-    use std::cell::Cell;
-
-    use super::Planted;
-
-    thread_local! {
-        static PLANTED: Cell<Option<Planted>> = const { Cell::new(None) };
-    }
-
-    /// Makes everything that runs on this thread make this mistake from now on.
-    pub fn plant(bug: Option<Planted>) {
-        PLANTED.set(bug);
-    }
-
-    /// Whether this mistake is to be made.
-    pub fn is_planted(bug: Planted) -> bool {
-        PLANTED.get() == Some(bug)
-    }
+thread_local! {
+    static PLANTED: Cell<Option<Planted>> = const { Cell::new(None) };
 }
 
+/// Makes everything that runs on this thread make this mistake from now on.
 #[cfg(simulation)]
-pub use switch::{is_planted, plant};
+pub fn plant(bug: Option<Planted>) {
+    PLANTED.set(bug);
+}
 
-/// Whether this mistake is to be made: never.
-#[cfg(not(simulation))]
-#[inline(always)]
-pub const fn is_planted(_: Planted) -> bool {
-    false
+/// Whether this mistake is to be made: never, outside a build for the simulation.
+#[inline]
+pub fn is_planted(bug: Planted) -> bool {
+    cfg!(simulation) && PLANTED.get() == Some(bug)
 }

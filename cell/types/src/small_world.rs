@@ -2,31 +2,20 @@
 //!
 //! Only a build for the simulation (`--cfg simulation`) can do that; in any other they are what their owners say.
 
-#[cfg(simulation)]
-mod limits {
-    use std::cell::Cell;
+use std::cell::Cell;
 
-    thread_local! {
-        static INLINE_MEMBERS_MAX: Cell<Option<usize>> = const { Cell::new(None) };
-    }
-
-    /// Sets the limit of this thread's world, or takes it back.
-    pub fn set_inline_members_max(limit: Option<usize>) {
-        INLINE_MEMBERS_MAX.set(limit);
-    }
-
-    /// Members of a group who get every event of it.
-    pub fn inline_members_max(usual: usize) -> usize {
-        INLINE_MEMBERS_MAX.get().unwrap_or(usual)
-    }
+thread_local! {
+    static INLINE_MEMBERS_MAX: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
+/// Sets the limit of this thread's world, or takes it back.
 #[cfg(simulation)]
-pub use limits::{inline_members_max, set_inline_members_max};
+pub fn set_inline_members_max(limit: Option<usize>) {
+    INLINE_MEMBERS_MAX.set(limit);
+}
 
-/// Members of a group who get every event of it: as usual.
-#[cfg(not(simulation))]
-#[inline(always)]
-pub const fn inline_members_max(usual: usize) -> usize {
-    usual
+/// Members of a group who get every event of it.
+#[inline]
+pub fn inline_members_max(usual: usize) -> usize {
+    if cfg!(simulation) { INLINE_MEMBERS_MAX.get().unwrap_or(usual) } else { usual }
 }

@@ -61,12 +61,12 @@ where
         let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, || {
             seed_this_thread(seed.fork("getrandom", 0).0);
             install(Some(Rc::new(Hooks)));
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_time()
-                .start_paused(true)
-                .rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.fork("tokio", 0).0.to_le_bytes()))
-                .build()
-                .expect("a runtime without I/O needs nothing that can be missing");
+            let mut builder = tokio::runtime::Builder::new_current_thread();
+            builder.enable_time().start_paused(true);
+            // Only the lints go without this flag: they show that nothing else needs it.
+            #[cfg(tokio_unstable)]
+            builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.fork("tokio", 0).0.to_le_bytes()));
+            let runtime = builder.build().expect("a runtime without I/O needs nothing that can be missing");
             runtime.block_on(world())
         });
         let ended = thread.expect("the system gives a thread").join();
