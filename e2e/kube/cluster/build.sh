@@ -1,10 +1,13 @@
 #!/bin/bash
 # build.sh [NAME…]: builds the static binaries of the cluster from Go modules and links them into $BIN.
 # Kept in $CACHE/store by version, toolchain and content of the module files, so a second run only links.
+# PROGRAMS_FROM=conda-forge takes that channel's builds by micromamba: older versions, in seconds instead of 10 to 25 minutes.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 KWOK=${KWOK:-v0.8.0} KIND=${KIND:-v0.33.0} HELM=${HELM:-v4.3.1} LOCAL_PATH=${LOCAL_PATH:-v0.0.37}
 DEFAULT="etcd kube-scheduler kube-apiserver kube-controller-manager kubelet kube-proxy kubectl coredns pause helm"   # also: kwok kind kubeadm local-path-provisioner
+PROGRAMS_FROM=${PROGRAMS_FROM:-modules}
+CONDA_PACKAGES=(kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16 coredns=1.8.4)
 export GOGC=${GOGC:-400}                 # the compiler collects less garbage; there is memory for it
 NO_DWARF=-gcflags=all=-dwarf=false       # the linker would throw it away
 export CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS="-mod=readonly -buildvcs=false $NO_DWARF"
@@ -30,8 +33,21 @@ pause_c() { cc -static -Os -s -o "$out" "$HERE/pause.c"; }
 content() { cat "$@" | sha256sum | cut -c1-8; }
 
 mkdir -p "$BIN"
+case $PROGRAMS_FROM in
+  modules) prebuilt= ;;
+  conda-forge)
+    prebuilt=$CACHE/store/conda-forge/$(content <<< "${CONDA_PACKAGES[*]}")
+    if [ ! -e "$prebuilt/complete" ]; then
+      rm -rf "$prebuilt"
+      micromamba create --quiet --yes --prefix "$prebuilt" --override-channels --channel conda-forge "${CONDA_PACKAGES[@]}" ||
+        die "failed to install ${CONDA_PACKAGES[*]} from conda-forge; PROGRAMS_FROM=modules builds them with Go"
+      touch "$prebuilt/complete"
+    fi ;;
+  *) die "PROGRAMS_FROM is '$PROGRAMS_FROM': expected modules or conda-forge" ;;
+esac
 go=$(go env GOVERSION 2>/dev/null || echo nogo)
 for name in ${*:-$DEFAULT}; do
+  if [ -n "$prebuilt" ] && [ -x "$prebuilt/bin/$name" ]; then ln -sfn "$prebuilt/bin/$name" "$BIN/$name"; continue; fi
   case $name in
     kube*)
       v=$(required kubernetes k8s.io/kubernetes) minor=${v#v1.}; minor=${minor%%.*}

@@ -6,7 +6,7 @@ set -euo pipefail
 ENGINE=${ENGINE:-podman} image=${1:?NAME:TAG}
 PACKAGES=systemd,conntrack,iptables,nftables,iproute2,ethtool,util-linux,mount,kmod,containerd,runc,containernetworking-plugins,jq,procps,e2fsprogs,ca-certificates,curl,hostname
 
-"$HERE/build.sh" etcd kube-scheduler kube-apiserver kube-controller-manager kubelet kube-proxy kubectl kubeadm pause kind coredns local-path-provisioner
+PROGRAMS_FROM=modules "$HERE/build.sh" etcd kube-scheduler kube-apiserver kube-controller-manager kubelet kube-proxy kubectl kubeadm pause kind coredns local-path-provisioner
 version=$("$BIN/kubelet" --version | cut -d' ' -f2)
 t=$(mktemp -d); trap 'rm -rf --one-file-system "$t"' EXIT
 kind=$(cd "$t" && go mod download -json "sigs.k8s.io/kind@$("$BIN/kind" version -q | sed 's/^v*/v/')" | jq -r .Dir)
