@@ -2,32 +2,68 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command as Blocking, Stdio};
+use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use serde_json::Value;
+use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
 use crate::images;
 
-/// Taken down in every case, also when a test fails.
+/// As somebody sees it who works in one namespace: `kubectl` and `helm` mean that one unless they are told another.
 pub struct Cluster {
-    kubeconfig: PathBuf,
+    namespace: String,
+    kubeconfig: NamedTempFile,
+    nodes: Arc<Nodes>,
 }
 
+/// Taken down in every case, also when a test fails.
+struct Nodes;
+
 impl Cluster {
-    /// Brings it up, with our images on every node.
+    /// Brings it up, with our images on every node. The namespace is not made.
     ///
     /// # Errors
     /// If a program or an image is missing, or no node becomes ready.
-    pub async fn up() -> anyhow::Result<Self> {
+    pub async fn up(namespace: &str) -> anyhow::Result<Self> {
         let images = images::build().await?;
         script("down", &[]).await?;
         script("up", &[]).await?;
-        let cluster = Self { kubeconfig: script("kubeconfig", &[]).await?.trim().into() };
+        let nodes = Arc::new(Nodes);
         let images: Vec<&str> = images.iter().map(String::as_str).collect();
-        cluster.control("load", &images).await?;
+        script("load", &images).await?;
+        Self::of(nodes, namespace).await
+    }
+
+    /// The same Kubernetes for somebody who works in another namespace, which is not made.
+    ///
+    /// # Errors
+    /// If no kubeconfig can be written.
+    pub async fn within(&self, namespace: &str) -> anyhow::Result<Self> {
+        Self::of(Arc::clone(&self.nodes), namespace).await
+    }
+
+    async fn of(nodes: Arc<Nodes>, namespace: &str) -> anyhow::Result<Self> {
+        let kubeconfig = NamedTempFile::new()?;
+        std::fs::copy(script("kubeconfig", &[]).await?.trim(), &kubeconfig).context("failed to copy the kubeconfig")?;
+        let cluster = Self { namespace: namespace.to_owned(), kubeconfig, nodes };
+        cluster.kubectl(&format!("config set-context --current --namespace={namespace}")).await?;
         Ok(cluster)
+    }
+
+    /// The one that is meant.
+    pub fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    /// What a pod answers over HTTP, by way of the API server. `pod` is `[https:]NAME:PORT`.
+    ///
+    /// # Errors
+    /// With what `kubectl` says.
+    pub async fn ask(&self, pod: &str, path: &str) -> anyhow::Result<String> {
+        self.kubectl(&format!("get --raw /api/v1/namespaces/{}/pods/{pod}/proxy{path}", self.namespace)).await
     }
 
     /// Faults and parts: the verbs of `cluster.sh` and `kind.sh`.
@@ -70,7 +106,7 @@ impl Cluster {
 
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(binaries().join(program));
-        command.env("KUBECONFIG", &self.kubeconfig).current_dir(root());
+        command.env("KUBECONFIG", self.kubeconfig.path()).current_dir(root());
         // `kubectl chat` is found beside CHATCTL.
         let plugins = std::env::var("CHATCTL").ok().and_then(|chatctl| Some(Path::new(&chatctl).parent()?.to_owned()));
         let path = std::env::var_os("PATH").unwrap_or_default();
@@ -85,8 +121,8 @@ impl Cluster {
             "get chatclusters,statefulsets,pods,pvc,leases -A -o wide",
             "get chatclusters -A -o yaml",
             "get events -A --sort-by=.lastTimestamp",
-            "logs -n chat -l app.kubernetes.io/name=chatcells-operator --tail=60 --prefix",
-            "logs -n chat -l app.kubernetes.io/name=chatcells --tail=15 --prefix",
+            "logs -l app.kubernetes.io/name=chatcells-operator --tail=60 --prefix",
+            "logs -l app.kubernetes.io/name=chatcells --tail=15 --prefix",
         ] {
             let said = self.kubectl(line).await.unwrap_or_else(|error| format!("{error:#}"));
             eprintln!("$ kubectl {line}\n{said}");
@@ -94,7 +130,7 @@ impl Cluster {
     }
 }
 
-impl Drop for Cluster {
+impl Drop for Nodes {
     fn drop(&mut self) {
         let provider = provider();
         let ended = Blocking::new(&provider).arg("down").status();

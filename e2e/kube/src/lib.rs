@@ -3,8 +3,10 @@
 mod cluster;
 mod images;
 mod load;
+mod story;
 mod wait;
 
 pub use cluster::{Cluster, binaries, root};
 pub use load::{Load, Outcome};
+pub use story::{scenario, tell, tell_time};
 pub use wait::until;

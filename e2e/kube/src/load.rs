@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::{Cluster, until};
+use crate::{Cluster, tell, until};
 
 /// Reading the histories, and whatever is still on its way.
 const TAIL_MAX: Duration = Duration::from_secs(90);
@@ -35,24 +35,24 @@ impl<'a> Load<'a> {
     /// # Errors
     /// If the pod does not start.
     pub async fn start(cluster: &'a Cluster, name: &str) -> anyhow::Result<Self> {
-        Self::on(cluster, "demo", name, 200).await
+        Self::on(cluster, "demo", name).await
     }
 
-    /// The same on this `ChatCluster`, with so many messages a second.
+    /// The same on this `ChatCluster`.
     ///
     /// # Errors
     /// If the pod does not start.
-    pub async fn on(cluster: &'a Cluster, chat: &str, name: &str, rate: u32) -> anyhow::Result<Self> {
-        let gateway = cluster.get(&format!("-n chat service {chat}")).await?;
+    pub async fn on(cluster: &'a Cluster, chat: &str, name: &str) -> anyhow::Result<Self> {
+        let gateway = cluster.get(&format!("service {chat}")).await?;
         let address = gateway["spec"]["clusterIP"].as_str().context("the gateway has an address")?.to_owned();
         let pod = format!("load-{name}");
         let arguments = format!(
-            "chat --run {name} --url {address}:8080 --token-key /keys/token-key --pairs 10 --both --rate {rate} --seconds {SECONDS_MAX} --json"
+            "chat --run {name} --url {address}:8080 --token-key /keys/token-key --pairs 10 --both --rate 200 --seconds {SECONDS_MAX} --json"
         );
         let manifest = json!({
             "apiVersion": "v1",
             "kind": "Pod",
-            "metadata": { "name": pod, "namespace": "chat" },
+            "metadata": { "name": pod },
             "spec": {
                 "restartPolicy": "Never",
                 "automountServiceAccountToken": false,
@@ -84,7 +84,7 @@ impl<'a> Load<'a> {
     }
 
     async fn logs(&self) -> anyhow::Result<String> {
-        self.cluster.kubectl(&format!("logs -n chat {}", self.pod)).await
+        self.cluster.kubectl(&format!("logs {}", self.pod)).await
     }
 
     /// Ends the sending, and waits until everything has arrived and was checked.
@@ -92,8 +92,8 @@ impl<'a> Load<'a> {
     /// # Errors
     /// If a promise was broken: with what the checker says.
     pub async fn end(self) -> anyhow::Result<Outcome> {
-        self.cluster.control("container-kill", &["chat", &self.pod, "load", "SIGINT"]).await?;
-        let get = format!("-n chat pod {}", self.pod);
+        self.cluster.control("container-kill", &[self.cluster.namespace(), &self.pod, "load", "SIGINT"]).await?;
+        let get = format!("pod {}", self.pod);
         until(&format!("{} has ended", self.pod), TAIL_MAX, async || {
             let phase = self.cluster.get(&get).await?["status"]["phase"].clone();
             Ok(phase == "Succeeded" || phase == "Failed")
@@ -111,9 +111,9 @@ impl<'a> Load<'a> {
             longest_gap: milliseconds(&summary["longest_gap_ms"]),
             sender_gap: milliseconds(&summary["sender_gap_max_ms"]),
         };
-        println!("          {}: {outcome:?}, errors {}", self.pod, summary["errors"]);
+        tell(format!("{}: {outcome:?}, errors {}", self.pod, summary["errors"]));
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
-        self.cluster.kubectl(&format!("delete -n chat pod {} --wait=false", self.pod)).await?;
+        self.cluster.kubectl(&format!("delete pod {} --wait=false", self.pod)).await?;
         Ok(outcome)
     }
 }

@@ -5,7 +5,12 @@ use std::time::Duration;
 use anyhow::Context;
 use tokio::time::{Instant, sleep};
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
+use crate::tell_time;
+
+const BETWEEN_LOOKS_MIN: Duration = Duration::from_millis(200);
+
+/// A look that hung says nothing about the machine.
+const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(1);
 
 /// Looks until it is so; says how long that took.
 ///
@@ -18,9 +23,10 @@ pub async fn until(
 ) -> anyhow::Result<Duration> {
     let began = Instant::now();
     loop {
+        let asked = Instant::now();
         let looked = look().await;
         if matches!(looked, Ok(true)) {
-            println!("{:>6.1} s  {what}", began.elapsed().as_secs_f64());
+            tell_time(began.elapsed(), what);
             return Ok(began.elapsed());
         }
         if began.elapsed() > limit {
@@ -31,6 +37,7 @@ pub async fn until(
             })
             .context("waited in vain");
         }
-        sleep(BETWEEN_LOOKS).await;
+        // Each look starts a `kubectl`: on a busy machine they must not take the cores from what they wait for.
+        sleep((asked.elapsed() * 3).clamp(BETWEEN_LOOKS_MIN, BETWEEN_LOOKS_MAX)).await;
     }
 }

@@ -17,7 +17,7 @@ const TAKEOVER_MAX: Duration = Duration::from_secs(8);
 pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "leader").await?;
     let old = leader(cluster).await?;
-    cluster.control("container-kill", &["chat", &old]).await?;
+    cluster.control("container-kill", &[cluster.namespace(), &old]).await?;
     until("another replica leads", HEAL_LIMIT, async || Ok(leader(cluster).await? != old)).await?;
     settles(cluster).await?;
     let outcome = load.end().await?;
@@ -26,7 +26,7 @@ pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 async fn holder(cluster: &Cluster) -> anyhow::Result<String> {
-    let lease = cluster.get("-n chat lease chatcells-operator").await?;
+    let lease = cluster.get("lease chatcells-operator").await?;
     Ok(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
 }
 
@@ -37,7 +37,7 @@ pub(crate) async fn kill_the_operator(cluster: &Cluster) -> anyhow::Result<Durat
     until("the operator is killed", HEAL_LIMIT, async || {
         let old = holder(cluster).await?;
         let pod = old.rsplit_once('.').context("nobody acts")?.0.to_owned();
-        cluster.control("container-kill", &["chat", &pod]).await?;
+        cluster.control("container-kill", &[cluster.namespace(), &pod]).await?;
         Ok(killed.set((old, pod)).is_ok())
     })
     .await?;
@@ -48,7 +48,7 @@ pub(crate) async fn kill_the_operator(cluster: &Cluster) -> anyhow::Result<Durat
     })
     .await?;
     // A container that is killed again and again is started later each time.
-    cluster.kubectl(&format!("delete pod -n chat {pod} --ignore-not-found --wait=false")).await?;
+    cluster.kubectl(&format!("delete pod {pod} --ignore-not-found --wait=false")).await?;
     Ok(took)
 }
 
@@ -64,10 +64,10 @@ pub(crate) async fn of_a_volume(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "volume").await?;
     let leader = leader(cluster).await?;
     let victim = if leader == "demo-c0-2" { "demo-c0-1" } else { "demo-c0-2" };
-    let claim = format!("-n chat pvc data-{victim}");
+    let claim = format!("pvc data-{victim}");
     let old = cluster.get(&claim).await?["metadata"]["uid"].clone();
     cluster.kubectl(&format!("delete {claim} --wait=false")).await?;
-    cluster.kubectl(&format!("delete pod -n chat {victim} --wait=false")).await?;
+    cluster.kubectl(&format!("delete pod {victim} --wait=false")).await?;
     until("there is a new volume", HEAL_LIMIT, async || Ok(cluster.get(&claim).await?["metadata"]["uid"] != old))
         .await?;
     settles(cluster).await?;

@@ -9,13 +9,13 @@ use crate::runbook::says;
 use crate::{HEAL_LIMIT, settles, wish};
 
 async fn volumes(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
-    let claims = cluster.get("-n chat pvc").await?;
+    let claims = cluster.get("pvc").await?;
     let claims = claims["items"].as_array().cloned().unwrap_or_default();
     Ok(claims.iter().map(|claim| claim["metadata"]["uid"].clone()).collect())
 }
 
 async fn no_pods(cluster: &Cluster) -> anyhow::Result<bool> {
-    let pods = cluster.get("-n chat pods -l chatcells.dev/cluster=demo").await?;
+    let pods = cluster.get("pods -l chatcells.dev/cluster=demo").await?;
     Ok(pods["items"].as_array().is_some_and(Vec::is_empty))
 }
 
@@ -23,7 +23,7 @@ async fn no_pods(cluster: &Cluster) -> anyhow::Result<bool> {
 pub(crate) async fn not_while_it_is_protected(cluster: &Cluster) -> anyhow::Result<()> {
     let protect = async |is_wished: bool| wish(cluster, &format!(r#"{{"deletionProtection":{is_wished}}}"#)).await;
     protect(true).await?;
-    refusal(cluster.kubectl("delete -n chat chatcluster demo").await, "set spec.deletionProtection to false first")?;
+    refusal(cluster.kubectl("delete chatcluster demo").await, "set spec.deletionProtection to false first")?;
     protect(false).await?;
     settles(cluster).await?;
     Ok(())
@@ -32,10 +32,10 @@ pub(crate) async fn not_while_it_is_protected(cluster: &Cluster) -> anyhow::Resu
 /// Volumes stay, and a cluster of the same name goes on with them.
 pub(crate) async fn and_another_beginning(cluster: &Cluster) -> anyhow::Result<()> {
     let before = volumes(cluster).await?;
-    cluster.kubectl("delete -n chat chatcluster demo").await?;
+    cluster.kubectl("delete chatcluster demo").await?;
     until("no pod is left", HEAL_LIMIT, async || no_pods(cluster).await).await?;
     ensure!(volumes(cluster).await? == before, "the volumes are not what they were");
-    cluster.kubectl("apply -n chat -f charts/chatcells/samples/small.yaml").await?;
+    cluster.kubectl("apply -f charts/chatcells/samples/small.yaml").await?;
     settles(cluster).await?;
     ensure!(volumes(cluster).await? == before, "the cluster went on with other volumes");
     Load::start(cluster, "again").await?.end().await?;
@@ -47,10 +47,10 @@ async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
     const USER: &str = "again-0a";
     let folder = tempfile::tempdir()?;
     let file = |name: &str| folder.path().join(name).display().to_string();
-    let export = async |file: &str| cluster.kubectl(&format!("chat users export {USER} --out {file} -n chat")).await;
+    let export = async |file: &str| cluster.kubectl(&format!("chat users export {USER} --out {file}")).await;
     let exported = export(&file("before")).await?;
     ensure!(exported.contains(" 1 conversation, ") && !exported.contains(" 0 messages"), "{exported}");
-    let erased = cluster.kubectl(&format!("chat users erase {USER} --yes -n chat")).await?;
+    let erased = cluster.kubectl(&format!("chat users erase {USER} --yes")).await?;
     ensure!(erased.contains("an export of again-0a is empty now"), "{erased}");
     let exported = export(&file("after")).await?;
     ensure!(exported.contains("0 devices, 0 conversations, 0 messages"), "{exported}");
@@ -60,7 +60,7 @@ async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
 async fn grown(cluster: &Cluster) -> anyhow::Result<()> {
     settles(cluster).await?;
     until("every volume has grown", HEAL_LIMIT, async || {
-        let claims = cluster.get("-n chat pvc").await?;
+        let claims = cluster.get("pvc").await?;
         let mut claims = claims["items"].as_array().into_iter().flatten();
         Ok(claims.all(|claim| claim["status"]["capacity"]["storage"] == "11Gi"))
     })
@@ -78,25 +78,33 @@ pub(crate) async fn of_everything(cluster: &Cluster) -> anyhow::Result<()> {
         settles(cluster).await?;
     }
     refusal(wish(cluster, r#"{"storage":{"size":"9Gi"}}"#).await, "volumes can grow, and not shrink")?;
-    cluster.kubectl("delete -n chat chatcluster demo").await?;
+    cluster.kubectl("delete chatcluster demo").await?;
     until("no volume and no secret is left", HEAL_LIMIT, async || {
-        let left = cluster.get("-n chat pvc,secrets,configmaps -l chatcells.dev/cluster=demo").await?;
+        let left = cluster.get("pvc,secrets,configmaps -l chatcells.dev/cluster=demo").await?;
         Ok(no_pods(cluster).await? && left["items"].as_array().is_some_and(Vec::is_empty))
     })
     .await?;
-    cluster.helm("uninstall chatcells -n chat --wait --timeout 60s").await?;
+    cluster.helm("uninstall chatcells --wait --timeout 60s").await?;
     until("nothing is left", HEAL_LIMIT, async || {
-        let left = cluster.get("-n chat all,pvc,pdb,networkpolicies,leases,roles,rolebindings").await?;
+        let left = cluster.get("all,pvc,pdb,networkpolicies,leases,roles,rolebindings").await?;
         Ok(left["items"].as_array().is_some_and(Vec::is_empty))
     })
     .await?;
     Ok(())
 }
 
+/// Makes room for the scenarios that need all of Kubernetes.
+pub(crate) async fn of_another_team(cluster: &Cluster) -> anyhow::Result<()> {
+    cluster.kubectl("delete chatcluster demo").await?;
+    cluster.helm("uninstall chatcells").await?;
+    until("no pod is left", HEAL_LIMIT, async || no_pods(cluster).await).await?;
+    cluster.kubectl(&format!("delete namespace {} --wait=false", cluster.namespace())).await.map(drop)
+}
+
 /// The first day of somebody who never had an earlier chart.
 pub(crate) async fn and_a_fresh_install(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("delete -f crds/generated/chatcells.yaml").await?;
-    cluster.helm("install chatcells charts/chatcells -n fresh --create-namespace").await?;
-    cluster.kubectl("apply -n fresh -f charts/chatcells/samples/small.yaml").await?;
-    cluster.kubectl("wait -n fresh --for=condition=Ready chatcluster/demo --timeout=60s").await.map(drop)
+    cluster.helm("install chatcells charts/chatcells --create-namespace").await?;
+    cluster.kubectl("apply -f charts/chatcells/samples/small.yaml").await?;
+    cluster.kubectl("wait --for=condition=Ready chatcluster/demo --timeout=60s").await.map(drop)
 }

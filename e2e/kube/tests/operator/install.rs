@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load};
+use e2e_kube::{Cluster, Load, tell_time};
+use serde_json::json;
 use tokio::time::Instant;
 
+use crate::refusals::chat_cluster;
 use crate::{is_settled, settles};
 
 /// From `apply` to `Ready`, with the images on the nodes.
@@ -16,32 +18,47 @@ const PREVIOUS_CHART: &str = "e2e/kube/tests/operator/chatcells-0.1.0.tgz";
 
 /// By way of the previous chart, as `docs/kubernetes.md` says that one upgrades.
 pub(crate) async fn the_operator(cluster: &Cluster) -> anyhow::Result<()> {
-    let namespace = r#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"chat","labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}"#;
-    cluster.kubectl_with("apply -f -", namespace).await?;
-    cluster.helm(&format!("install chatcells {PREVIOUS_CHART} -n chat")).await?;
+    make_namespace(cluster).await?;
+    cluster.helm(&format!("install chatcells {PREVIOUS_CHART}")).await?;
     cluster.kubectl("apply --server-side --force-conflicts -f crds/generated/chatcells.yaml").await?;
-    cluster.helm("upgrade chatcells charts/chatcells -n chat --wait --timeout 60s").await?;
+    cluster.helm("upgrade chatcells charts/chatcells --wait --timeout 60s").await?;
     Ok(())
+}
+
+/// Another team's operator and chat, in a namespace of their own.
+pub(crate) async fn for_another_team(cluster: &Cluster) -> anyhow::Result<()> {
+    make_namespace(cluster).await?;
+    cluster.helm("install chatcells charts/chatcells --set replicas=1").await?;
+    // With the usual half of a core for each replica, the nodes have room for one team.
+    cluster.kubectl_with("apply -f -", &chat_cluster("demo", r#"{"resources":{"cpu":"50m"}}"#)).await?;
+    settles(cluster).await.map(drop)
+}
+
+async fn make_namespace(cluster: &Cluster) -> anyhow::Result<String> {
+    let metadata =
+        json!({ "name": cluster.namespace(), "labels": { "pod-security.kubernetes.io/enforce": "restricted" } });
+    let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": metadata });
+    cluster.kubectl_with("apply -f -", &namespace.to_string()).await
 }
 
 /// Whether the operator has a right.
 pub(crate) async fn may(cluster: &Cluster, what: &str) -> bool {
-    let asked = format!("auth can-i {what} --as=system:serviceaccount:chat:chatcells-operator");
+    let asked = format!("auth can-i {what} --as=system:serviceaccount:{}:chatcells-operator", cluster.namespace());
     cluster.kubectl(&asked).await.is_ok_and(|said| said.trim() == "yes")
 }
 
 /// What it needs, and no more.
 pub(crate) async fn few_rights(cluster: &Cluster) -> anyhow::Result<()> {
-    for what in ["patch statefulsets.apps -n chat", "get secrets -n chat"] {
+    for what in ["patch statefulsets.apps", "get secrets"] {
         ensure!(may(cluster, what).await, "the operator may not {what}");
     }
     for what in [
-        "list secrets -n chat",
+        "list secrets",
         "get secrets -n default",
-        "create pods -n chat",
-        "create pods --subresource=exec -n chat",
-        "create rolebindings.rbac.authorization.k8s.io -n chat",
-        "delete chatclusters.chatcells.dev -n chat",
+        "create pods",
+        "create pods --subresource=exec",
+        "create rolebindings.rbac.authorization.k8s.io",
+        "delete chatclusters.chatcells.dev",
         "list nodes",
     ] {
         ensure!(!may(cluster, what).await, "the operator may {what}");
@@ -51,10 +68,10 @@ pub(crate) async fn few_rights(cluster: &Cluster) -> anyhow::Result<()> {
 
 pub(crate) async fn a_small_cluster(cluster: &Cluster) -> anyhow::Result<()> {
     let began = Instant::now();
-    cluster.kubectl("apply -n chat -f charts/chatcells/samples/small.yaml").await?;
-    cluster.kubectl("wait -n chat --for=condition=Ready chatcluster/demo --timeout=60s").await?;
+    cluster.kubectl("apply -f charts/chatcells/samples/small.yaml").await?;
+    cluster.kubectl("wait --for=condition=Ready chatcluster/demo --timeout=60s").await?;
     let took = began.elapsed();
-    println!("{:>6.1} s  from apply to Ready", took.as_secs_f64());
+    tell_time(took, "from apply to Ready");
     ensure!(took < READY_MAX, "it took {took:?} to be ready");
     settles(cluster).await?;
     Load::start(cluster, "first").await?.end().await?;

@@ -1,4 +1,4 @@
-//! A platform team's weeks in some minutes: install, chat, failures, upgrades, other sizes, the end. One cluster for all of it.
+//! A platform team's weeks in some minutes: install, chat, failures, upgrades, other sizes, the end. One Kubernetes for all of it.
 
 mod chart;
 mod deaths;
@@ -13,81 +13,108 @@ mod upgrade;
 mod volumes;
 mod watched;
 
+use std::pin::Pin;
 use std::time::Duration;
 
-use anyhow::Context;
-use e2e_kube::{Cluster, until};
-use tokio::time::Instant;
+use e2e_kube::{Cluster, scenario, until};
 
 /// For what the operator does by itself.
 const HEAL_LIMIT: Duration = Duration::from_secs(90);
 
+/// A name, and what happens.
+type Scenario = (&'static str, for<'a> fn(&'a Cluster) -> Pin<Box<dyn Future<Output = anyhow::Result<()>> + 'a>>);
+
+macro_rules! scenarios {
+    ($($file:ident::$name:ident),+ $(,)?) => {
+        &[$((concat!(stringify!($file), "::", stringify!($name)), |cluster| Box::pin($file::$name(cluster)))),+]
+    };
+}
+
+const FIRST_DAY: &[Scenario] = scenarios![install::the_operator, install::few_rights, install::a_small_cluster];
+
+/// These measure how long people wait, so nothing runs beside them.
+const TIMED: &[Scenario] = scenarios![deaths::of_the_leader, deaths::of_the_operator, upgrade::one_replica_at_a_time];
+
+/// These stay within their namespace, so another team lives through [`NEXT_DOOR`] meanwhile. A third one would be too much for two cores.
+const AT_HOME: &[Scenario] = scenarios![
+    watched::by_events,
+    watched::by_alerts,
+    watched::by_a_helper,
+    watched::while_nothing_happens,
+    refusals::by_every_rule,
+    deaths::of_a_volume,
+    sizes::five_replicas_and_three_again,
+    sizes::three_cells_and_second_thoughts,
+];
+
+const NEXT_DOOR: &[Scenario] =
+    scenarios![sizes::another_cell_and_back, volumes::that_fill_up, secured::by_tls_and_published_keys];
+
+/// Nodes and definitions are everybody's.
+const ALONE: &[Scenario] = scenarios![
+    upgrade::of_the_chart,
+    nodes::drained,
+    nodes::power_cut,
+    nodes::partitioned,
+    nodes::lost,
+    runbook::a_founder_is_gone,
+    runbook::a_field_of_a_later_version,
+    runbook::nobody_takes,
+    runbook::no_node_takes,
+    runbook::a_missing_secret,
+    runbook::what_is_kept_is_spoiled,
+    runbook::kubernetes_refuses,
+    runbook::most_volumes_are_gone,
+    runbook::most_volumes_are_lost,
+    end::not_while_it_is_protected,
+    end::and_another_beginning,
+    end::of_everything,
+];
+
+/// In a new namespace, both or none. The outage comes last: after it kubelets wait up to a minute before they ask again.
+const LAST_DAY: &[Scenario] = scenarios![end::and_a_fresh_install, nodes::without_an_api_server];
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_looks_after_a_chat_cluster() -> Result<(), String> {
     // Without a backtrace, which would push the reason out of the end of a log.
-    let in_a_line = |error: anyhow::Error| format!("{error:#}");
-    let cluster = Cluster::up().await.map_err(in_a_line)?;
-    let lived = Box::pin(live(&cluster)).await;
-    if lived.is_err() {
-        cluster.dump().await;
-    }
-    lived.map_err(in_a_line)
+    live().await.map_err(|error| format!("{error:#}"))
 }
 
-async fn live(cluster: &Cluster) -> anyhow::Result<()> {
-    // For whoever works on one of them: SCENARIOS=upgrade,power_cut, by files or functions. The first day is always needed.
-    let chosen = std::env::var("SCENARIOS").unwrap_or_default();
-    let is_chosen = |name: &str| {
-        chosen.is_empty()
-            || name.starts_with("install")
-            || chosen.split(',').any(|one| name == one || name.split("::").any(|part| part == one))
-    };
-    macro_rules! scenario {
-        ($($path:tt)+) => {if is_chosen(stringify!($($path)+)) {
-            println!("\n{}", stringify!($($path)+));
-            let began = Instant::now();
-            Box::pin($($path)+(cluster)).await.context(stringify!($($path)+))?;
-            println!("{:>6.1} s  in all", began.elapsed().as_secs_f64());
-        }};
+async fn live() -> anyhow::Result<()> {
+    let cluster = Cluster::up("chat").await?;
+    run(&cluster, FIRST_DAY).await?;
+    run(&cluster, &chosen(TIMED)).await?;
+    let (at_home, next_door) = (chosen(AT_HOME), chosen(NEXT_DOOR));
+    tokio::try_join!(run(&cluster, &at_home), run_as_another_team(&cluster, &next_door))?;
+    run(&cluster, &chosen(ALONE)).await?;
+    if chosen(LAST_DAY).is_empty() { Ok(()) } else { run(&cluster.within("fresh").await?, LAST_DAY).await }
+}
+
+/// For whoever works on some of them: `SCENARIOS=upgrade,power_cut`, by files or functions.
+fn chosen(scenarios: &[Scenario]) -> Vec<Scenario> {
+    let wanted = std::env::var("SCENARIOS").unwrap_or_default();
+    let is_wanted = |name: &str| wanted.split(',').any(|one| name == one || name.split("::").any(|part| part == one));
+    scenarios.iter().filter(|(name, _)| wanted.is_empty() || is_wanted(name)).copied().collect()
+}
+
+async fn run(cluster: &Cluster, scenarios: &[Scenario]) -> anyhow::Result<()> {
+    for (name, steps) in scenarios {
+        if let Err(error) = scenario(name, steps(cluster)).await {
+            cluster.dump().await;
+            return Err(error);
+        }
     }
-    scenario!(install::the_operator);
-    scenario!(install::few_rights);
-    scenario!(install::a_small_cluster);
-    scenario!(watched::by_events);
-    scenario!(watched::by_alerts);
-    scenario!(watched::by_a_helper);
-    scenario!(watched::while_nothing_happens);
-    scenario!(refusals::by_every_rule);
-    scenario!(deaths::of_the_leader);
-    scenario!(deaths::of_the_operator);
-    scenario!(deaths::of_a_volume);
-    // While there is little to move: these programs are not optimised.
-    scenario!(sizes::three_cells_and_second_thoughts);
-    scenario!(sizes::another_cell_and_back);
-    scenario!(upgrade::one_replica_at_a_time);
-    scenario!(upgrade::of_the_chart);
-    scenario!(nodes::drained);
-    scenario!(nodes::power_cut);
-    scenario!(nodes::partitioned);
-    scenario!(nodes::lost);
-    scenario!(nodes::without_an_api_server);
-    scenario!(volumes::that_fill_up);
-    scenario!(runbook::a_founder_is_gone);
-    scenario!(runbook::a_field_of_a_later_version);
-    scenario!(runbook::nobody_takes);
-    scenario!(runbook::no_node_takes);
-    scenario!(runbook::a_missing_secret);
-    scenario!(runbook::what_is_kept_is_spoiled);
-    scenario!(runbook::kubernetes_refuses);
-    scenario!(runbook::most_volumes_are_gone);
-    scenario!(runbook::most_volumes_are_lost);
-    scenario!(sizes::five_replicas_and_three_again);
-    scenario!(secured::by_tls_and_published_keys);
-    scenario!(end::not_while_it_is_protected);
-    scenario!(end::and_another_beginning);
-    scenario!(end::of_everything);
-    scenario!(end::and_a_fresh_install);
     Ok(())
+}
+
+async fn run_as_another_team(cluster: &Cluster, scenarios: &[Scenario]) -> anyhow::Result<()> {
+    if scenarios.is_empty() {
+        return Ok(());
+    }
+    let cluster = cluster.within("next-door").await?;
+    run(&cluster, scenarios![install::for_another_team]).await?;
+    run(&cluster, scenarios).await?;
+    run(&cluster, scenarios![end::of_another_team]).await
 }
 
 /// Changes a part of the spec, given as JSON without spaces.
@@ -97,12 +124,12 @@ async fn wish(cluster: &Cluster, spec: &str) -> anyhow::Result<String> {
 
 async fn wish_of(cluster: &Cluster, chat: &str, spec: &str) -> anyhow::Result<String> {
     let patch = format!(r#"{{"spec":{spec}}}"#);
-    cluster.kubectl(&format!("patch -n chat chatcluster {chat} --type=merge -p {patch}")).await
+    cluster.kubectl(&format!("patch chatcluster {chat} --type=merge -p {patch}")).await
 }
 
 /// As wished, with nothing left to do.
 async fn is_settled(cluster: &Cluster) -> anyhow::Result<bool> {
-    let chat = cluster.get("-n chat chatcluster demo").await?;
+    let chat = cluster.get("chatcluster demo").await?;
     let status = &chat["status"];
     let is = |kind: &str, wanted: &str| {
         let conditions = status["conditions"].as_array();
@@ -116,8 +143,7 @@ async fn is_settled(cluster: &Cluster) -> anyhow::Result<bool> {
 /// And every pod is ready: the next scenario may take one away.
 async fn settles(cluster: &Cluster) -> anyhow::Result<Duration> {
     until("the cluster is as wished", HEAL_LIMIT, async || {
-        let ready =
-            "get -n chat pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].status.containerStatuses[0].ready}";
+        let ready = "get pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].status.containerStatuses[0].ready}";
         Ok(is_settled(cluster).await? && !cluster.kubectl(ready).await?.contains("false"))
     })
     .await
@@ -125,7 +151,7 @@ async fn settles(cluster: &Cluster) -> anyhow::Result<Duration> {
 
 /// The replica that leads c0, as a pod's name.
 async fn leader(cluster: &Cluster) -> anyhow::Result<String> {
-    let chat = cluster.get("-n chat chatcluster demo").await?;
+    let chat = cluster.get("chatcluster demo").await?;
     let leader = chat["status"]["members"][0]["leader"].as_str().unwrap_or_default().to_owned();
     anyhow::ensure!(!leader.is_empty(), "c0 has no leader: {}", chat["status"]);
     Ok(format!("demo-{leader}"))

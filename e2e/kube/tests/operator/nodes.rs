@@ -43,11 +43,11 @@ pub(crate) async fn partitioned(cluster: &Cluster) -> anyhow::Result<()> {
 async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
     for _ in 0..3 {
         let pod = leader(cluster).await?;
-        let node = cluster.kubectl(&format!("get -n chat pod {pod} -o jsonpath={{.spec.nodeName}}")).await?;
+        let node = cluster.kubectl(&format!("get pod {pod} -o jsonpath={{.spec.nodeName}}")).await?;
         if node != "n1" {
             return Ok(node);
         }
-        cluster.kubectl(&format!("delete -n chat pod {pod}")).await?;
+        cluster.kubectl(&format!("delete pod {pod}")).await?;
         settles(cluster).await?;
     }
     anyhow::bail!("the leader is on n1 again and again")
@@ -69,18 +69,18 @@ async fn heals(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
 /// A node that never comes back, with its volume. Kubernetes gives its pod up after five minutes; here somebody does it at once.
 pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
     let volumes = async || {
-        let claims = cluster.get("-n chat pvc").await?;
+        let claims = cluster.get("pvc").await?;
         let uids = claims["items"].as_array().into_iter().flatten().map(|claim| claim["metadata"]["uid"].to_string());
         anyhow::Ok(uids.collect::<BTreeSet<String>>())
     };
     wish(cluster, r#"{"replaceAfterS":10}"#).await?;
     settles(cluster).await?;
     let before = volumes().await?;
-    let pods = cluster.get("-n chat pods -l chatcells.dev/cell=c0 --field-selector=spec.nodeName=n3").await?;
+    let pods = cluster.get("pods -l chatcells.dev/cell=c0 --field-selector=spec.nodeName=n3").await?;
     let pod = pods["items"][0]["metadata"]["name"].as_str().context("no replica is on n3")?;
     let load = Load::start(cluster, "lost").await?;
     cluster.control("node-kill", &["n3"]).await?;
-    cluster.kubectl(&format!("delete -n chat pod {pod} --grace-period=1 --wait=false")).await?;
+    cluster.kubectl(&format!("delete pod {pod} --grace-period=1 --wait=false")).await?;
     until("another replica has taken its place", HEAL_LIMIT, async || {
         Ok(volumes().await?.difference(&before).count() == 1 && is_settled(cluster).await?)
     })
@@ -108,12 +108,10 @@ pub(crate) async fn without_an_api_server(cluster: &Cluster) -> anyhow::Result<(
     cluster.control("stop", &["apiserver"]).await?;
     sleep(OUTAGE).await;
     cluster.control("start", &["apiserver"]).await?;
+    // Only an operator that acts again says that it has seen this.
+    until("a wish is taken", HEAL_LIMIT, async || wish(cluster, r#"{"replaceAfterS":599}"#).await.map(|_| true))
+        .await?;
     settles(cluster).await?;
-    // They wait up to a minute before they ask again, and the next scenario for them.
-    for part in ["kcm", "scheduler"] {
-        cluster.control("stop", &[part]).await?;
-        cluster.control("start", &[part]).await?;
-    }
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < Duration::from_secs(1), "nobody was answered for {:?}", outcome.longest_gap);
     Ok(())

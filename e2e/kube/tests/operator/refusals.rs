@@ -34,14 +34,14 @@ const HELD: &str = r#"{"apiVersion":"chatcells.dev/v1alpha1","kind":"RangeMove",
 pub(crate) async fn by_every_rule(cluster: &Cluster) -> anyhow::Result<()> {
     let mut said = String::new();
     for (name, spec, why) in NEW {
-        said += &refusal(cluster.kubectl_with("create -n chat -f -", &chat_cluster(name, spec)).await, why)?;
+        said += &refusal(cluster.kubectl_with("create -f -", &chat_cluster(name, spec)).await, why)?;
     }
-    cluster.kubectl_with("create -n chat -f -", HELD).await?;
+    cluster.kubectl_with("create -f -", HELD).await?;
     for (object, spec, why) in CHANGED {
-        let patch = format!(r#"patch -n chat {object} --type=merge -p {{"spec":{spec}}}"#);
+        let patch = format!(r#"patch {object} --type=merge -p {{"spec":{spec}}}"#);
         said += &refusal(cluster.kubectl(&patch).await, why)?;
     }
-    cluster.kubectl("delete -n chat rangemove/held").await?;
+    cluster.kubectl("delete rangemove/held").await?;
 
     let definitions = cluster.get("-f crds/generated/chatcells.yaml").await?;
     let (tried, untried): (Vec<_>, Vec<_>) =

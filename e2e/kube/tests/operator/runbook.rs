@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use anyhow::{Context, ensure};
-use e2e_kube::{Cluster, Load, until};
+use e2e_kube::{Cluster, Load, tell, until};
 use serde_json::{Value, json};
 
 use crate::refusals::chat_cluster;
@@ -21,7 +21,7 @@ pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Res
     define("add").await?;
     until("the field is taken", HEAL_LIMIT, async || {
         wish(cluster, r#"{"later":true}"#).await?;
-        Ok(cluster.get("-n chat chatcluster demo").await?["spec"]["later"] == true)
+        Ok(cluster.get("chatcluster demo").await?["spec"]["later"] == true)
     })
     .await?;
     ensure!(
@@ -37,13 +37,13 @@ pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Res
 /// A volume goes before its cell is known to be founded. That is a fraction of a second, so the record is put back to it.
 pub(crate) async fn a_founder_is_gone(cluster: &Cluster) -> anyhow::Result<()> {
     let begin = async || {
-        cluster.kubectl_with("apply -n chat -f -", &chat_cluster("young", r#"{"replicas":1}"#)).await?;
+        cluster.kubectl_with("apply -f -", &chat_cluster("young", r#"{"replicas":1}"#)).await?;
         says_of(cluster, "young", "Ready", "AsWished").await
     };
     begin().await?;
     delete_with_volumes(cluster, &["young-c0-0"]).await?;
     says_of(cluster, "young", "Blocked", "QuorumLost").await?;
-    cluster.kubectl(r#"patch -n chat configmap/young-cells --type=merge -p {"data":{"c0.founded":null}}"#).await?;
+    cluster.kubectl(r#"patch configmap/young-cells --type=merge -p {"data":{"c0.founded":null}}"#).await?;
     // The record is not watched.
     wish_of(cluster, "young", r#"{"paused":false}"#).await?;
     says_of(cluster, "young", "Blocked", "FoundingOnce").await?;
@@ -86,13 +86,11 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
     for (object, key, reason) in
         [("configmap/demo-cells", "nextCell", "RecordDamaged"), ("secret/demo-keys", "peer-token", "KeysUnusable")]
     {
-        let good = cluster.get(&format!("-n chat {object}")).await?["data"][key].clone();
+        let good = cluster.get(object).await?["data"][key].clone();
         let write = async |value: Value, mark: &str| {
-            cluster
-                .kubectl(&format!("patch -n chat {object} --type=merge -p {}", json!({ "data": { key: value } })))
-                .await?;
+            cluster.kubectl(&format!("patch {object} --type=merge -p {}", json!({ "data": { key: value } }))).await?;
             // Neither is watched: this has them read now, not within ten minutes.
-            cluster.kubectl(&format!("annotate -n chat chatcluster/demo --overwrite tried={mark}")).await
+            cluster.kubectl(&format!("annotate chatcluster/demo --overwrite tried={mark}")).await
         };
         write(json!("junk"), "spoiled").await?;
         says(cluster, "Blocked", reason).await?;
@@ -104,11 +102,11 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
 
 /// A quota does not allow what is wished.
 pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> {
-    cluster.kubectl("create -n chat quota ports --hard=services.nodeports=0").await?;
-    cluster.kubectl("wait -n chat quota/ports --for=jsonpath={.status.hard} --timeout=60s").await?;
+    cluster.kubectl("create quota ports --hard=services.nodeports=0").await?;
+    cluster.kubectl("wait quota/ports --for=jsonpath={.status.hard} --timeout=60s").await?;
     wish(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
     says(cluster, "Progressing", "Failing").await?;
-    cluster.kubectl("delete -n chat quota/ports").await?;
+    cluster.kubectl("delete quota/ports").await?;
     settles(cluster).await?;
     wish(cluster, r#"{"gateway":null}"#).await?;
     settles(cluster).await.map(drop)
@@ -119,7 +117,7 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
     let load = Load::start(cluster, "volumes").await?;
     let mut volumes = Vec::new();
     for victim in VICTIMS {
-        let claim = cluster.get(&format!("-n chat pvc data-{victim}")).await?;
+        let claim = cluster.get(&format!("pvc data-{victim}")).await?;
         let volume = claim["spec"]["volumeName"].as_str().context("the claim has a volume")?.to_owned();
         let keep = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
         cluster.kubectl(&format!("patch pv {volume} --type=merge -p {keep}")).await?;
@@ -141,7 +139,7 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
     says(cluster, "Blocked", "QuorumLost").await?;
 
     for (victim, volume) in &volumes {
-        let claim = format!(r#"{{"namespace":"chat","name":"data-{victim}"}}"#);
+        let claim = json!({ "namespace": cluster.namespace(), "name": format!("data-{victim}") });
         let patch = format!(r#"[{{"op":"replace","path":"/spec/claimRef","value":{claim}}}]"#);
         cluster.kubectl(&format!("patch pv {volume} --type=json -p {patch}")).await?;
     }
@@ -149,7 +147,7 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
     until("the claims have the volumes that were kept", HEAL_LIMIT, async || {
         let mut bound = 0;
         for (victim, volume) in &volumes {
-            let claim = cluster.get(&format!("-n chat pvc data-{victim}")).await?;
+            let claim = cluster.get(&format!("pvc data-{victim}")).await?;
             bound += usize::from(claim["spec"]["volumeName"] == **volume && claim["status"]["phase"] == "Bound");
         }
         Ok(bound == volumes.len())
@@ -168,7 +166,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     let claims = async || {
         let mut uids = Vec::new();
         for victim in &lost {
-            let claim = cluster.kubectl(&format!("get -n chat pvc data-{victim} --ignore-not-found -o json")).await?;
+            let claim = cluster.kubectl(&format!("get pvc data-{victim} --ignore-not-found -o json")).await?;
             uids.push(serde_json::from_str::<Value>(&claim).unwrap_or_default()["metadata"]["uid"].clone());
         }
         anyhow::Ok(uids)
@@ -182,7 +180,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     .await?;
     cluster.kubectl("uncordon n1 n2 n3").await?;
     says(cluster, "Blocked", "QuorumLost").await?;
-    cluster.kubectl("chat recover c0 --accept-loss -n chat").await?;
+    cluster.kubectl("chat recover c0 --accept-loss").await?;
     settles(cluster).await?;
     Load::start(cluster, "recovered").await?.end().await?;
     Ok(())
@@ -190,7 +188,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
 
 async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Result<()> {
     let objects: Vec<String> = victims.iter().map(|victim| format!("pvc/data-{victim} pod/{victim}")).collect();
-    cluster.kubectl(&format!("delete -n chat {} --wait=false", objects.join(" "))).await?;
+    cluster.kubectl(&format!("delete {} --wait=false", objects.join(" "))).await?;
     Ok(())
 }
 
@@ -203,19 +201,19 @@ pub(crate) async fn says(cluster: &Cluster, kind: &str, reason: &str) -> anyhow:
 pub(crate) async fn says_of(cluster: &Cluster, chat: &str, kind: &str, reason: &str) -> anyhow::Result<String> {
     let message = OnceLock::new();
     until(&format!("{kind} says {reason}"), HEAL_LIMIT, async || {
-        let chat = cluster.get(&format!("-n chat chatcluster {chat}")).await?;
+        let chat = cluster.get(&format!("chatcluster {chat}")).await?;
         let mut conditions = chat["status"]["conditions"].as_array().into_iter().flatten();
         let said = conditions.find(|one| one["type"] == *kind && one["reason"] == *reason && one["status"] == "True");
         Ok(said.is_some_and(|one| message.set(one["message"].to_string()).is_ok()))
     })
     .await?;
     let message = message.into_inner().context("it was said")?;
-    println!("          {message}");
+    tell(&message);
     Ok(message)
 }
 
 /// Deletes a cluster with all that it keeps.
 pub(crate) async fn get_rid_of(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
-    cluster.kubectl(&format!("delete -n chat chatcluster {chat}")).await?;
-    cluster.kubectl(&format!("delete -n chat pvc,configmap,secret -l chatcells.dev/cluster={chat}")).await.map(drop)
+    cluster.kubectl(&format!("delete chatcluster {chat}")).await?;
+    cluster.kubectl(&format!("delete pvc,configmap,secret -l chatcells.dev/cluster={chat}")).await.map(drop)
 }

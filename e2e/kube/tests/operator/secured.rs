@@ -22,25 +22,23 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
         "data": { "jwks.json": format!(r#"{{"keys":[{KEY}]}}"#) },
     });
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": [secret, keys] });
-    cluster.kubectl_with("apply -n chat -f -", &list.to_string()).await?;
+    cluster.kubectl_with("apply -f -", &list.to_string()).await?;
     wish(cluster, r#"{"gateway":{"tlsSecret":"chat-tls"},"tokens":{"jwksConfigMap":"chat-keys"}}"#).await?;
     settles(cluster).await?;
 
-    let ask = async |scheme: &str| {
-        cluster.kubectl(&format!("get --raw /api/v1/namespaces/chat/pods/{scheme}demo-c0-0:8080/proxy/")).await
-    };
+    let ask = async |scheme: &str| cluster.ask(&format!("{scheme}demo-c0-0:8080"), "/").await;
     let (secured, plain) = (ask("https:").await, ask("").await);
     let is_page = |answer: &anyhow::Result<String>| answer.as_ref().is_ok_and(|page| page.contains("page.js"));
     ensure!(is_page(&secured), "there is no chat page by TLS: {secured:?}");
     ensure!(!is_page(&plain), "the clients' port speaks without TLS: {plain:?}");
     until("the replica knows the published key", HEAL_LIMIT, async || {
-        let logs = cluster.kubectl("logs -n chat demo-c0-0").await?;
+        let logs = cluster.kubectl("logs demo-c0-0").await?;
         Ok(logs.contains("users' tokens are checked with these keys"))
     })
     .await?;
 
     wish(cluster, r#"{"gateway":null,"tokens":null}"#).await?;
     settles(cluster).await?;
-    cluster.kubectl("delete -n chat secret/chat-tls configmap/chat-keys").await?;
+    cluster.kubectl("delete secret/chat-tls configmap/chat-keys").await?;
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, until};
+use e2e_kube::{Cluster, Load, tell, until};
 use serde_json::json;
 
 use crate::deaths::kill_the_operator;
@@ -12,32 +12,30 @@ use crate::{HEAL_LIMIT, settles};
 
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "sizes").await?;
-    cluster.kubectl("scale -n chat chatcluster/demo --replicas=2").await?;
+    cluster.kubectl("scale chatcluster/demo --replicas=2").await?;
     has_cells(cluster, 2).await?;
     // Names of cells that have ended are not given again.
-    let second = cluster.kubectl("get -n chat chatcluster demo -o jsonpath={.status.members[1].name}").await?;
+    let second = cluster.kubectl("get chatcluster demo -o jsonpath={.status.members[1].name}").await?;
     a_range_goes_and_comes_back(cluster, &second).await?;
     settles(cluster).await?;
     offline_and_back(cluster, &second).await?;
     an_even_load(cluster).await?;
-    cluster.kubectl("chat scale 1 -n chat").await?;
+    cluster.kubectl("chat scale 1").await?;
     until("nothing is left of the second cell", HEAL_LIMIT, async || {
-        let left =
-            cluster.get(&format!("-n chat statefulsets,pvc,services,pdb -l chatcells.dev/cell={second}")).await?;
+        let left = cluster.get(&format!("statefulsets,pvc,services,pdb -l chatcells.dev/cell={second}")).await?;
         Ok(left["items"].as_array().is_some_and(Vec::is_empty))
     })
     .await?;
     settles(cluster).await?;
     load.end().await?;
-    let claims = cluster.get("-n chat pvc").await?;
+    let claims = cluster.get("pvc").await?;
     ensure!(claims["items"].as_array().is_some_and(|claims| claims.len() == 3), "volumes are left");
     Ok(())
 }
 
 /// Out, half-way in, out again, and in; the operator dies while ranges move.
 pub(crate) async fn three_cells_and_second_thoughts(cluster: &Cluster) -> anyhow::Result<()> {
-    // With 200 a second, nine replicas that are not optimised leave nothing of two cores to the operator.
-    let load = Load::on(cluster, "demo", "three", 50).await?;
+    let load = Load::start(cluster, "three").await?;
     begins_to_scale(cluster, 3).await?;
     kill_the_operator(cluster).await?;
     has_cells(cluster, 3).await?;
@@ -54,7 +52,7 @@ pub(crate) async fn three_cells_and_second_thoughts(cluster: &Cluster) -> anyhow
 /// Returns when the first range has set out.
 async fn begins_to_scale(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
     let begun = async || {
-        let logs = cluster.kubectl("logs -n chat -l chatcells.dev/cluster=demo --tail=-1").await?;
+        let logs = cluster.kubectl("logs -l chatcells.dev/cluster=demo --tail=-1").await?;
         anyhow::Ok(
             logs.lines()
                 .filter(|line| line.contains("a range begins to move"))
@@ -63,14 +61,14 @@ async fn begins_to_scale(cluster: &Cluster, cells: usize) -> anyhow::Result<()> 
         )
     };
     let before = begun().await?;
-    cluster.kubectl(&format!("scale -n chat chatcluster/demo --replicas={cells}")).await?;
+    cluster.kubectl(&format!("scale chatcluster/demo --replicas={cells}")).await?;
     until("a range begins to move", HEAL_LIMIT, async || Ok(!begun().await?.is_subset(&before))).await?;
     Ok(())
 }
 
 async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
     until(&format!("{cells} cells own ranges, and no others are there"), HEAL_LIMIT, async || {
-        let all = cluster.get("-n chat chatcells").await?;
+        let all = cluster.get("chatcells").await?;
         let all = all["items"].as_array().cloned().unwrap_or_default();
         Ok(all.len() == cells && all.iter().all(|cell| cell["status"]["ranges"].as_i64() > Some(0)))
     })
@@ -80,14 +78,14 @@ async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
 
 /// By the command of those who are on call.
 async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
-    let said = cluster.kubectl(&format!("chat drain {cell} -n chat")).await?;
+    let said = cluster.kubectl(&format!("chat drain {cell}")).await?;
     ensure!(said.contains(&format!("{cell} is offline")), "{said}");
-    let status = cluster.kubectl("chat status -n chat").await?;
-    println!("{status}");
+    let status = cluster.kubectl(&format!("chat status -n {}", cluster.namespace())).await?;
+    tell(&status);
     ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
-    cluster.kubectl(&format!("chat drain {cell} --undo -n chat")).await?;
+    cluster.kubectl(&format!("chat drain {cell} --undo")).await?;
     until("the cell owns something again", HEAL_LIMIT, async || {
-        let cell = cluster.get(&format!("-n chat chatcell demo-{cell}")).await?;
+        let cell = cluster.get(&format!("chatcell demo-{cell}")).await?;
         Ok(cell["status"]["ranges"].as_i64().is_some_and(|ranges| ranges > 0))
     })
     .await?;
@@ -98,8 +96,8 @@ async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
 async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
     crate::wish(cluster, r#"{"balance":"manual"}"#).await?;
     for options in ["--dry-run", ""] {
-        println!("{}", cluster.kubectl(&format!("chat rebalance {options} -n chat")).await?);
-        let chat = cluster.get("-n chat chatcluster demo").await?;
+        tell(cluster.kubectl(&format!("chat rebalance {options}")).await?);
+        let chat = cluster.get("chatcluster demo").await?;
         let answer = &chat["status"]["rebalance"];
         let asked = answer["asked"].as_str().unwrap_or_default();
         ensure!(answer["done"] == true && asked.starts_with("dry-run") != options.is_empty(), "{answer}");
@@ -115,11 +113,11 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
             "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "metadata": { "name": name },
             "spec": { "cluster": "demo", "range": "0-1000000000000000", "to": to, "state": state },
         });
-        cluster.kubectl_with("apply -n chat -f -", &object.to_string()).await
+        cluster.kubectl_with("apply -f -", &object.to_string()).await
     };
     let is_in = async |name: &str, phase: &str| {
         until(&format!("the RangeMove {name} is {phase}"), HEAL_LIMIT, async || {
-            let asked = cluster.get(&format!("-n chat rangemove {name}")).await?;
+            let asked = cluster.get(&format!("rangemove {name}")).await?;
             Ok(asked["status"]["phase"] == *phase)
         })
         .await
@@ -130,14 +128,14 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
         wish("wanted", "c0", state).await?;
         is_in("wanted", phase).await?;
     }
-    let status = &cluster.get("-n chat rangemove wanted").await?["status"];
-    println!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]);
+    let status = &cluster.get("rangemove wanted").await?["status"];
+    tell(format!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]));
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
     refusal(wish("wanted", second, "Go").await, "only its `state` may change")?;
     wish("odd", "c99", "Go").await?;
     is_in("odd", "Refused").await?;
-    cluster.kubectl("delete -n chat rangemove there wanted odd").await?;
+    cluster.kubectl("delete rangemove there wanted odd").await?;
     Ok(())
 }
 
@@ -147,9 +145,9 @@ pub(crate) async fn five_replicas_and_three_again(cluster: &Cluster) -> anyhow::
     for replicas in [5, 3] {
         crate::wish(cluster, &format!(r#"{{"replicas":{replicas}}}"#)).await?;
         until(&format!("{replicas} replicas serve, and no others are there"), HEAL_LIMIT, async || {
-            let chat = cluster.get("-n chat chatcluster demo").await?;
-            let pods = cluster.get("-n chat pods -l chatcells.dev/cell=c0").await?;
-            let claims = cluster.get("-n chat pvc -l chatcells.dev/cell=c0").await?;
+            let chat = cluster.get("chatcluster demo").await?;
+            let pods = cluster.get("pods -l chatcells.dev/cell=c0").await?;
+            let claims = cluster.get("pvc -l chatcells.dev/cell=c0").await?;
             let count = |list: &serde_json::Value| list["items"].as_array().map_or(0, Vec::len);
             let serve = chat["status"]["replicas"] == format!("{replicas}/{replicas}");
             Ok(serve && (count(&pods), count(&claims)) == (replicas, replicas))

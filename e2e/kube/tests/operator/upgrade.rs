@@ -19,7 +19,7 @@ pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<(
     let load = Load::start(cluster, "upgrade").await?;
     let renewed = async || {
         let images = cluster
-            .kubectl("get -n chat pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].spec.containers[0].image}")
+            .kubectl("get pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].spec.containers[0].image}")
             .await?;
         anyhow::Ok(images.matches(NEXT).count())
     };
@@ -30,19 +30,18 @@ pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<(
     settles(cluster).await?;
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < PAUSE_MAX, "nobody was answered for {:?}", outcome.longest_gap);
-    let failed = cluster.kubectl("get -n chat events --field-selector=reason=FailedPreStopHook").await?;
+    let failed = cluster.kubectl("get events --field-selector=reason=FailedPreStopHook").await?;
     ensure!(failed.is_empty(), "a replica was not drained: {failed}");
     Ok(())
 }
 
 /// Back to the previous chart, whose rights are too few for this operator, and on to all namespaces. No replica notices.
 pub(crate) async fn of_the_chart(cluster: &Cluster) -> anyhow::Result<()> {
-    const UPGRADE: &str = "upgrade chatcells charts/chatcells -n chat --wait --timeout 90s --set allNamespaces=";
-    let pods = async || {
-        cluster.kubectl("get -n chat pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].metadata.uid}").await
-    };
+    const UPGRADE: &str = "upgrade chatcells charts/chatcells --wait --timeout 90s --set allNamespaces=";
+    let pods =
+        async || cluster.kubectl("get pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].metadata.uid}").await;
     let (before, load) = (pods().await?, Load::start(cluster, "chart").await?);
-    cluster.helm("rollback chatcells 1 -n chat").await?;
+    cluster.helm("rollback chatcells 1").await?;
     wish(cluster, r#"{"paused":false}"#).await?;
     says(cluster, "Blocked", "Forbidden").await?;
     cluster.helm(&format!("{UPGRADE}true")).await?;

@@ -1,7 +1,7 @@
 //! Volumes that have a real size, and too little of it.
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, until};
+use e2e_kube::{Cluster, Load, tell, until};
 
 use crate::refusals::chat_cluster;
 use crate::runbook::{get_rid_of, says_of};
@@ -17,13 +17,13 @@ pub(crate) async fn can_grow(cluster: &Cluster) -> anyhow::Result<bool> {
 /// A cell of one, so that nobody else can say how full it is: it stops at its limit, and goes on when that is raised.
 pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
     if !can_grow(cluster).await? {
-        println!("          not tried: the volumes of this Kubernetes have no size");
+        tell("not tried: the volumes of this Kubernetes have no size");
         return Ok(());
     }
-    let spec = r#"{"replicas":1,"storage":{"size":"64Mi","sizeMax":"80Mi"}}"#;
-    cluster.kubectl_with("apply -n chat -f -", &chat_cluster(CHAT, spec)).await?;
+    let spec = r#"{"replicas":1,"resources":{"cpu":"50m"},"storage":{"size":"64Mi","sizeMax":"80Mi"}}"#;
+    cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, spec)).await?;
     says_of(cluster, CHAT, "Ready", "AsWished").await?;
-    let load = Load::on(cluster, CHAT, "tight", 200).await?;
+    let load = Load::on(cluster, CHAT, "tight").await?;
 
     allow_growth(cluster, false).await?;
     fill(cluster, "80").await?;
@@ -36,7 +36,7 @@ pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
     ensure!(why.contains("No space left"), "the replica's own words are missing");
     wish_of(cluster, CHAT, r#"{"storage":{"sizeMax":"150Mi"}}"#).await?;
     grows_to(cluster, "150Mi").await?;
-    cluster.kubectl("delete -n chat pod tight-c0-0").await?;
+    cluster.kubectl("delete pod tight-c0-0").await?;
     says_of(cluster, CHAT, "Ready", "AsWished").await?;
     load.end().await?;
     get_rid_of(cluster, CHAT).await
@@ -47,14 +47,14 @@ async fn allow_growth(cluster: &Cluster, is_allowed: bool) -> anyhow::Result<Str
 }
 
 async fn fill(cluster: &Cluster, percent: &str) -> anyhow::Result<String> {
-    let node = cluster.kubectl("get -n chat pod tight-c0-0 -o jsonpath={.spec.nodeName}").await?;
-    let volume = cluster.kubectl("get -n chat pvc data-tight-c0-0 -o jsonpath={.spec.volumeName}").await?;
+    let node = cluster.kubectl("get pod tight-c0-0 -o jsonpath={.spec.nodeName}").await?;
+    let volume = cluster.kubectl("get pvc data-tight-c0-0 -o jsonpath={.spec.volumeName}").await?;
     cluster.control("volume-fill", &[&node, &volume, percent]).await
 }
 
 async fn grows_to(cluster: &Cluster, size: &str) -> anyhow::Result<()> {
     until(&format!("the volume has {size}"), HEAL_LIMIT, async || {
-        Ok(cluster.get("-n chat pvc data-tight-c0-0").await?["status"]["capacity"]["storage"] == *size)
+        Ok(cluster.get("pvc data-tight-c0-0").await?["status"]["capacity"]["storage"] == *size)
     })
     .await
     .map(drop)

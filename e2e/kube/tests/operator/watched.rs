@@ -11,7 +11,7 @@ const QUIET: Duration = Duration::from_secs(17);
 
 /// Each change of a condition is an event of its `ChatCluster`.
 pub(crate) async fn by_events(cluster: &Cluster) -> anyhow::Result<()> {
-    let events = cluster.get("-n chat events.v1.events.k8s.io --field-selector=regarding.kind=ChatCluster").await?;
+    let events = cluster.get("events.v1.events.k8s.io --field-selector=regarding.kind=ChatCluster").await?;
     let reasons: BTreeSet<&str> =
         events["items"].as_array().into_iter().flatten().filter_map(|event| event["reason"].as_str()).collect();
     ensure!(reasons.contains("AsWished"), "nobody was told that the cluster is ready: {reasons:?}");
@@ -21,15 +21,14 @@ pub(crate) async fn by_events(cluster: &Cluster) -> anyhow::Result<()> {
 /// An alert on a metric that nobody writes never fires, and a panel stays empty.
 pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.helm("lint --strict charts/chatcells").await?;
-    let chart = cluster.helm("template chatcells charts/chatcells -n chat --set monitoring=true").await?;
+    let chart = cluster.helm("template chatcells charts/chatcells --set monitoring=true").await?;
     ensure!(chart.contains("kind: PodMonitor") && chart.contains("kind: PrometheusRule"), "{chart}");
     let mut written = BTreeSet::new();
     for label in ["chatcells", "chatcells-operator"] {
-        let pods = cluster.get(&format!("-n chat pods -l app.kubernetes.io/name={label}")).await?;
+        let pods = cluster.get(&format!("pods -l app.kubernetes.io/name={label}")).await?;
         for pod in pods["items"].as_array().into_iter().flatten() {
             let name = pod["metadata"]["name"].as_str().unwrap_or_default();
-            let path = format!("get --raw /api/v1/namespaces/chat/pods/{name}:9090/proxy/metrics");
-            written.extend(metrics(&cluster.kubectl(&path).await?));
+            written.extend(metrics(&cluster.ask(&format!("{name}:9090"), "/metrics").await?));
         }
     }
     let alerts = metrics(include_str!("../../../../charts/chatcells/alerts.yaml"));
@@ -44,7 +43,7 @@ pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
 /// For somebody who is to help: everything but secrets.
 pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
     let folder = std::env::temp_dir().join(format!("chat-bundle-{}", std::process::id()));
-    cluster.kubectl(&format!("chat bundle {} -n chat", folder.display())).await?;
+    cluster.kubectl(&format!("chat bundle {}", folder.display())).await?;
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).with_context(|| format!("no {name}"));
     for (name, expected) in [
         ("chatcluster.json", "observedGeneration"),
@@ -56,7 +55,7 @@ pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
     ] {
         ensure!(read(name)?.contains(expected), "{name} does not say `{expected}`");
     }
-    let keys = cluster.get("-n chat secret demo-keys").await?;
+    let keys = cluster.get("secret demo-keys").await?;
     let keys: Vec<&str> = keys["data"].as_object().into_iter().flatten().filter_map(|(_, key)| key.as_str()).collect();
     for file in std::fs::read_dir(&folder)? {
         let text = std::fs::read_to_string(file?.path())?;
@@ -79,11 +78,10 @@ pub(crate) async fn while_nothing_happens(cluster: &Cluster) -> anyhow::Result<(
 /// What the process of the operator that acts has read so far. The other one looks at the lease.
 async fn reads(cluster: &Cluster) -> anyhow::Result<f64> {
     let mut sum = 0.0;
-    let pods = cluster.get("-n chat pods -l app.kubernetes.io/name=chatcells-operator").await?;
+    let pods = cluster.get("pods -l app.kubernetes.io/name=chatcells-operator").await?;
     for pod in pods["items"].as_array().into_iter().flatten() {
         let name = pod["metadata"]["name"].as_str().unwrap_or_default();
-        let text =
-            cluster.kubectl(&format!("get --raw /api/v1/namespaces/chat/pods/{name}:9090/proxy/metrics")).await?;
+        let text = cluster.ask(&format!("{name}:9090"), "/metrics").await?;
         if !text.lines().any(|line| line == "chatcells_operator_leads 1") {
             continue;
         }
