@@ -15,7 +15,7 @@ use crate::process::Pid;
 /// Pairs of users, both of which send; each user has two devices.
 const PAIRS: u32 = 40;
 
-/// 240 messages a second in all: on two cores, up to six replicas that are not optimised have room for what the test does to them.
+/// 240 messages a second in all: on two cores, three clusters at a time have room for what the tests do to them.
 const PER_SENDER_PER_S: f64 = 3.0;
 
 /// Sends of one user on their way: an outage leaves some pipelined ones behind, which is where order is lost.

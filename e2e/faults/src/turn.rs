@@ -2,8 +2,8 @@
 
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
 
-/// More than two clusters with their chats would slow each other down beyond the limits of the tests.
-const CLUSTERS_MAX: u32 = 2;
+/// More than three clusters with their chats would slow each other down beyond the limits of the tests.
+const CLUSTERS_MAX: u32 = 3;
 
 static CLUSTERS: Semaphore = Semaphore::const_new(CLUSTERS_MAX as usize);
 

@@ -7,7 +7,7 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, Status};
 /// From the wish to the first range on its way: a cell is founded before.
 const MOVE_LIMIT: Duration = Duration::from_secs(60);
 
-/// Of 80 users: some 30 MB, half of which take seconds to copy at the default rate, or with binaries that are not optimised.
+/// Of 80 users: some 30 MB, half of which take seconds to copy at the default rate.
 const MESSAGES_PER_USER: u32 = 400;
 
 /// A planned move is felt by nobody; the rest is for a machine on which four cells and the chat share two cores.
