@@ -47,6 +47,7 @@ const AT_HOME: &[Scenario] = scenarios![
     sizes::three_cells_and_second_thoughts,
 ];
 
+/// `that_fill_up` also keeps the StorageClass from growing volumes for a while: nothing at home may need that.
 const NEXT_DOOR: &[Scenario] =
     scenarios![sizes::another_cell_and_back, volumes::that_fill_up, secured::by_tls_and_published_keys];
 
