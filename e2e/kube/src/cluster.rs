@@ -104,6 +104,15 @@ impl Cluster {
         run(command, line, "").await
     }
 
+    /// # Errors
+    /// With what `chatctl` says.
+    pub async fn chatctl(&self, line: &str) -> anyhow::Result<String> {
+        let mut command = self.command(&std::env::var("CHATCTL").context("CHATCTL names no `chatctl`")?);
+        command.args(line.split_whitespace());
+        run(command, line, "").await
+    }
+
+    /// One of Kubernetes' programs by its name, or any by its whole path.
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(binaries().join(program));
         command.env("KUBECONFIG", self.kubeconfig.path()).current_dir(root());

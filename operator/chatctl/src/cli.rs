@@ -13,6 +13,9 @@ use crate::duration;
 /// A chat cluster on this machine.
 #[derive(Debug, Parser)]
 #[command(name = "chatctl", version, about, arg_required_else_help = true)]
+#[command(
+    after_help = "With -n NAMESPACE or --context CONTEXT a command is about a cluster on Kubernetes, as `kubectl chat`."
+)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,

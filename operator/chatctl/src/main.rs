@@ -18,7 +18,13 @@ use cli::{Cli, Command};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    match run(Cli::parse().command) {
+    let arguments: Vec<_> = std::env::args_os().skip(1).collect();
+    let outcome = match Cli::try_parse() {
+        Ok(cli) => run(cli.command),
+        Err(_) if command::kubernetes::is_meant(&arguments) => command::kubernetes::run(&arguments),
+        Err(error) => error.exit(),
+    };
+    match outcome {
         Ok(code) => code,
         Err(error) => {
             eprintln!("chatctl: {}", in_words(&error));

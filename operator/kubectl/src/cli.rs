@@ -32,8 +32,9 @@ pub(crate) struct PlaceArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Shows how the cluster is, and the load of each cell: exit code 0 when ready, 3 when not
-    #[command(visible_alias = "top")]
     Status(StatusArgs),
+    /// Shows the same again every second; Ctrl-C ends
+    Top,
     /// Changes the number of cells while people chat
     Scale(ScaleArgs),
     /// Empties a cell, which then takes no users until that is undone
@@ -61,7 +62,7 @@ pub(crate) struct StatusArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ScaleArgs {
     /// How many there are to be
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) cells: u32,
     /// Does not wait for the end
     #[arg(long)]

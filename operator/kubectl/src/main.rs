@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use cli::{Cli, Command};
+use cli::{Cli, Command, StatusArgs};
 use place::Place;
 
 #[tokio::main(flavor = "current_thread")]
@@ -28,6 +28,7 @@ async fn run(place: &cli::PlaceArgs, command: Command) -> anyhow::Result<ExitCod
     let place = Place::find(place).await?;
     match command {
         Command::Status(args) => command::status::run(&place, &args).await,
+        Command::Top => command::status::run(&place, &StatusArgs { watch: true }).await,
         Command::Scale(args) => command::scale::run(&place, &args).await,
         Command::Recover(args) => command::recover::run(&place, &args).await,
         Command::Drain(args) => command::drain::run(&place, &args).await,

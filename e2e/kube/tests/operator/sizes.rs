@@ -80,7 +80,7 @@ async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
 async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
     let said = cluster.kubectl(&format!("chat drain {cell}")).await?;
     ensure!(said.contains(&format!("{cell} is offline")), "{said}");
-    let status = cluster.kubectl(&format!("chat status -n {}", cluster.namespace())).await?;
+    let status = cluster.chatctl(&format!("status -n {}", cluster.namespace())).await?;
     tell(&status);
     ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
     cluster.kubectl(&format!("chat drain {cell} --undo")).await?;

@@ -4,6 +4,7 @@ mod asking;
 pub(crate) mod chat;
 pub(crate) mod down;
 pub(crate) mod drain;
+pub(crate) mod kubernetes;
 pub(crate) mod move_range;
 pub(crate) mod rebalance;
 pub(crate) mod recover;

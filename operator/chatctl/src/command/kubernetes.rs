@@ -1,0 +1,52 @@
+//! Any command with `-n` or `--context`: it is about a cluster on Kubernetes, and `kubectl-chat` takes this process over (ADR 0014).
+
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitCode};
+
+use anyhow::{Context, bail};
+
+const PLUGIN: &str = "kubectl-chat";
+
+/// Whether these arguments name a namespace or a context.
+pub(crate) fn is_meant(arguments: &[OsString]) -> bool {
+    arguments.iter().filter_map(|argument| argument.to_str()).take_while(|argument| *argument != "--").any(|argument| {
+        let option = argument.split_once('=').map_or(argument, |(option, _)| option);
+        option.starts_with("-n") || option == "--namespace" || option == "--context"
+    })
+}
+
+/// Returns only if the plugin cannot be run. One that lies beside this program goes before that of the `PATH`.
+pub(crate) fn run(arguments: &[OsString]) -> anyhow::Result<ExitCode> {
+    let beside = std::env::current_exe().context("failed to find this program's own folder")?.with_file_name(PLUGIN);
+    let plugin = if beside.exists() { beside } else { PLUGIN.into() };
+    let error = Command::new(&plugin).args(arguments).exec();
+    if error.kind() == io::ErrorKind::NotFound {
+        bail!("a cluster on Kubernetes needs `{PLUGIN}`: install it with `cargo install --path operator/kubectl`");
+    }
+    Err(error).with_context(|| format!("failed to run {}", plugin.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn means_kubernetes(line: &str) -> bool {
+        is_meant(&line.split(' ').map(OsString::from).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn a_namespace_or_a_context_means_kubernetes_in_any_spelling() {
+        for line in ["status -n chat", "-nchat top", "scale 3 --namespace=chat", "--context prod bundle"] {
+            assert!(means_kubernetes(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn other_mistakes_are_those_of_a_local_command() {
+        for line in ["scale --no-wait", "status --contexts prod", "token -- -n"] {
+            assert!(!means_kubernetes(line), "{line}");
+        }
+    }
+}
