@@ -1,5 +1,6 @@
 //! Chat as a pod: it connects to the gateway's Service like any client, and checks every promise about messages.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -45,6 +46,9 @@ impl<'a> Load<'a> {
     pub async fn on(cluster: &'a Cluster, chat: &str, name: &str) -> anyhow::Result<Self> {
         let gateway = cluster.get(&format!("service {chat}")).await?;
         let address = gateway["spec"]["clusterIP"].as_str().context("the gateway has an address")?.to_owned();
+        // A scenario may run again: its users are new ones then.
+        static STARTED: AtomicU32 = AtomicU32::new(0);
+        let name = format!("{name}-{}", STARTED.fetch_add(1, Ordering::Relaxed));
         let pod = format!("load-{name}");
         let arguments = format!(
             "chat --run {name} --url {address}:8080 --token-key /keys/token-key --pairs 10 --both --rate 200 --seconds {SECONDS_MAX} --json"
@@ -75,7 +79,6 @@ impl<'a> Load<'a> {
         });
         cluster.kubectl_with("apply -f -", &manifest.to_string()).await?;
         let load = Self { cluster, pod };
-        // After an outage of the API server the scheduler comes back with a back-off.
         until(&format!("{} chats", load.pod), Duration::from_secs(90), async || {
             Ok(load.logs().await?.lines().any(|line| line.contains("acked") && !line.contains("acked       0/s")))
         })

@@ -91,11 +91,13 @@ async fn live() -> anyhow::Result<()> {
     if chosen(LAST_DAY).is_empty() { Ok(()) } else { run(&cluster.within("fresh").await?, LAST_DAY).await }
 }
 
-/// For whoever works on some of them: `SCENARIOS=upgrade,power_cut`, by files or functions.
+/// For whoever works on some of them: `SCENARIOS=upgrade,power_cut`, by files or functions. One that is named several times
+/// runs as often.
 fn chosen(scenarios: &[Scenario]) -> Vec<Scenario> {
     let wanted = std::env::var("SCENARIOS").unwrap_or_default();
-    let is_wanted = |name: &str| wanted.split(',').any(|one| name == one || name.split("::").any(|part| part == one));
-    scenarios.iter().filter(|(name, _)| wanted.is_empty() || is_wanted(name)).copied().collect()
+    let means = |one: &str, name: &str| wanted.is_empty() || name == one || name.split("::").any(|part| part == one);
+    let times = |name: &str| wanted.split(',').filter(|one| means(one, name)).count();
+    scenarios.iter().flat_map(|scenario| vec![*scenario; times(scenario.0)]).collect()
 }
 
 async fn run(cluster: &Cluster, scenarios: &[Scenario]) -> anyhow::Result<()> {
