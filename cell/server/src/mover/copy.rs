@@ -12,6 +12,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use super::drive::Tools;
+use super::moment::{Aim, Rounds};
 use crate::calls::{Line, Told};
 
 /// Bytes of one log entry at the target, which others' commands wait behind.
@@ -24,24 +25,6 @@ const CHUNKS_MAX: usize = 4;
 
 /// Rows that changed are looked up under the lock, so many at a time.
 const ROWS_PER_LOOK: usize = 50;
-
-/// So few changed rows go over within some milliseconds: then the range may be frozen.
-const FEW_ROWS: usize = 100;
-
-/// A round in which more than this part of the rows of the last one changed is as short as rounds get.
-const SHORTER: f64 = 0.7;
-
-/// After so long the range is frozen with whatever changes then: somebody waits for the move to end.
-const GOOD_MOMENT_WITHIN: Duration = Duration::from_secs(5);
-
-/// Where more changes during every round, so many show how much it is when both cells are quick. Then the range waits for such a moment.
-const ROUNDS_TO_LEARN: usize = 10;
-
-/// A round with up to this part of the rows of the smallest one is such a moment.
-const NEARLY: f64 = 1.2;
-
-/// The hand-over is one more round, for which people wait: after a longer one than this it would be too long.
-const CALM: Duration = Duration::from_millis(25);
 
 /// A target that cannot take the range in this time is given up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -199,14 +182,14 @@ impl<'a> Copy<'a> {
         u32::try_from(done).unwrap_or(1_000)
     }
 
-    /// Sends what has changed, round after round, until little changes during one or rounds do not get shorter; with a digest, which
-    /// comes before the freeze, until one is among the shortest and both cells are quick.
+    /// Sends what has changed, round after round. With a digest the freeze comes next.
     async fn follow_changes(
         &mut self,
         line: &mut Line,
         mut digest: Option<RunningDigest>,
     ) -> Result<Option<RunningDigest>, Stop> {
-        let (mut last_count, mut smallest, began) = (usize::MAX, usize::MAX, Instant::now());
+        let aim = if digest.is_some() { Aim::Freeze } else { Aim::CatchUp };
+        let (mut rounds, began) = (Rounds::new(aim), Instant::now());
         for round in 0.. {
             self.still_on()?;
             let round_began = Instant::now();
@@ -230,16 +213,7 @@ impl<'a> Copy<'a> {
                     self.stage(line, message).await?;
                 }
             }
-            let is_short = match &digest {
-                None => count as f64 > SHORTER * last_count as f64,
-                Some(_) => round >= ROUNDS_TO_LEARN && count as f64 <= NEARLY * smallest as f64,
-            };
-            // No change may mean that nobody writes, or that this cell is stuck: an entry of its own tells which.
-            let is_good = match count {
-                0 => last_count == 0,
-                _ => (is_short || count <= FEW_ROWS) && (digest.is_none() || round_began.elapsed() <= CALM),
-            };
-            if is_good || (round >= ROUNDS_TO_LEARN && began.elapsed() > GOOD_MOMENT_WITHIN) {
+            if rounds.end_with(count, round_began.elapsed(), began.elapsed()) {
                 break;
             }
             // Only memory depends on what becomes of it.
@@ -248,9 +222,7 @@ impl<'a> Copy<'a> {
                 drop(self.tools.caller.replica.propose(note).await);
             } else {
                 self.tools.caller.replica.submit(note, drop);
-                smallest = smallest.min(count);
             }
-            last_count = count;
         }
         Ok(digest)
     }
