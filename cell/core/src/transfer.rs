@@ -2,6 +2,7 @@
 
 mod changes;
 mod digest;
+mod patch;
 mod reader;
 
 use cell_types::planted::{Planted, is_planted};
@@ -12,6 +13,7 @@ use crate::store::codec::postcard_row;
 
 pub(crate) use changes::Changes;
 pub use digest::{RangeDigest, RunningDigest};
+pub(crate) use patch::restore;
 pub use reader::{RangeReader, StagedRow};
 
 /// Moves out of a cell at one time, and into it: each holds rows and memory.

@@ -13,7 +13,7 @@ use crate::record::*;
 use crate::test_cell::*;
 use crate::transfer::{CopyProgress, RangeDigest, RunningDigest};
 use crate::view::{Opening, Why};
-use crate::{Due, DueKey, DueKind, KnownGroup, Rejection, Reply, State};
+use crate::{Command, Due, DueKey, DueKind, KnownGroup, Rejection, Reply, State};
 
 mod erasing;
 
@@ -125,7 +125,7 @@ impl Two {
         let keys: Vec<Bytes> = state.changed_rows(attempt, progress.as_of).unwrap();
         let rows = state.rows(&keys).unwrap();
         let mut digest = RunningDigest::of(reader, range).unwrap();
-        digest.change(&rows).unwrap();
+        let rows = digest.change(&rows).unwrap();
         let digest = digest.digest();
         let (as_of, log_time) = (state.applied().0.unwrap().index, state.log_time());
         let next = CopyProgress { next: progress.next + 1, as_of, ..progress };
@@ -182,7 +182,7 @@ fn what_is_due_is_noted_though_a_move_begins_and_ends_in_the_same_entry() {
     let start = StartMove { range: home.state.ranges()[0].0, to: "c9".parse().unwrap() };
     let attempt = Attempt::new(home.log.last().unwrap().0.index + 1);
     let end = TakeBack { attempt, is_refused: false };
-    home.try_apply(vec![crate::Command::Send(first), start.into(), crate::Command::Send(second), end.into()]).unwrap();
+    home.try_apply(vec![Command::Send(first), start.into(), Command::Send(second), end.into()]).unwrap();
     assert_eq!(home.state.due_len(), 1);
     two.deliver(0);
 }
@@ -208,7 +208,7 @@ fn marks_travel_back() {
 fn a_range_moves_with_everything_while_people_chat() {
     let mut two = Two::new();
     let first = two.home(direct("alice", "bob").home()).message("alice", "bob", "before");
-    two.home(direct("alice", "bob").home()).apply(crate::Command::Send(first.clone()));
+    two.home(direct("alice", "bob").home()).apply(Command::Send(first.clone()));
     for n in 0..40 {
         two.send("carol", "alice", &n.to_string());
     }
@@ -222,7 +222,7 @@ fn a_range_moves_with_everything_while_people_chat() {
     two.deliver(0);
     let home = &mut two.cells[1];
     assert_eq!(home.ranges(), [halves()[0].clone() + " 2", halves()[1].clone() + " 1"]);
-    assert_eq!(sent_again(1), home.apply(crate::Command::Send(first)), "a repeat is known in the new home");
+    assert_eq!(sent_again(1), home.apply(Command::Send(first)), "a repeat is known in the new home");
     let before = home.mailbox("alice").len() as u64;
     home.send("carol", "alice", "after");
     assert_eq!(home.mailbox("alice").last().unwrap(), &format!("{}: message 42 after", before + 1));
@@ -231,6 +231,25 @@ fn a_range_moves_with_everything_while_people_chat() {
     // Rows of the cell itself begin with 0.
     let left: Vec<_> = two.cells[0].dump().into_iter().filter(|(key, _)| key[0] == 1).collect();
     assert!(left.is_empty(), "{} rows are left behind", left.len());
+}
+
+#[test]
+fn what_was_copied_of_a_row_is_not_sent_again_when_the_row_grows() {
+    let (mut two, long) = (Two::new(), "x".repeat(5_000));
+    let mut ids = ["alice", "bob", "carol", "dave"];
+    ids.sort_by_key(|id| user(id).placement());
+    let [moves, moves_too, ..] = ids;
+    two.send(moves, moves_too, &long);
+    let mut copied = 0;
+    let moved = two.hand_over(&halves()[0], 0, |two| {
+        copied = two.cells[1].log.len();
+        two.send(moves, moves_too, "short");
+    });
+    assert_eq!(moved, Reply::Installed);
+    let frozen: u64 =
+        two.cells[1].log[copied..].iter().flat_map(|(_, batch)| &batch.commands).map(Command::weight).sum();
+    assert!(frozen < 5_000, "{frozen} bytes went while people waited");
+    assert_eq!(two.cells[1].messages(moves, moves_too), [format!("1 {long}"), "2 short".to_owned()]);
 }
 
 #[test]
@@ -302,11 +321,11 @@ fn an_install_that_differs_from_its_source_is_rejected() {
 #[test]
 fn only_an_empty_cell_ends_and_then_takes_nothing_more() {
     let mut two = Two::new();
-    assert_eq!(two.cells[0].apply(crate::Command::RetireCell), rejected(Rejection::CellInUse));
+    assert_eq!(two.cells[0].apply(Command::RetireCell), rejected(Rejection::CellInUse));
     two.hand_over(&halves()[0], 0, |_| {});
-    assert_eq!(two.cells[0].apply(crate::Command::RetireCell), rejected(Rejection::CellInUse), "rows are left");
+    assert_eq!(two.cells[0].apply(Command::RetireCell), rejected(Rejection::CellInUse), "rows are left");
     two.forget_all(0);
-    assert_eq!(two.cells[0].apply(crate::Command::RetireCell), Reply::Done);
+    assert_eq!(two.cells[0].apply(Command::RetireCell), Reply::Done);
     let offer = OfferRange {
         source: "c1".parse().unwrap(),
         attempt: Attempt::new(9),
@@ -346,7 +365,7 @@ fn a_group_over_two_cells_has_one_order_for_everybody() {
     for (n, from) in ["alice", "bob", "carol", "dave"].iter().enumerate() {
         let home = two.home(id.home());
         let message = home.message(from, from, &n.to_string());
-        home.apply(crate::Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
     }
     two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &["bob"]));
     two.deliver(2);
@@ -375,7 +394,7 @@ fn whoever_has_left_a_group_hears_of_that_and_of_nothing_later() {
         two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &gone));
         let home = two.home(id.home());
         let message = home.message("alice", "alice", "later");
-        home.apply(crate::Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
         two.deliver(2);
         for name in gone {
             let mailbox = two.home(user(name).placement()).mailbox(name);
@@ -398,7 +417,7 @@ fn whom_a_change_in_a_big_group_concerns_hears_of_it_wherever_they_are_at_home()
     let say = |two: &mut Two, text: &str| {
         let home = two.home(id.home());
         let message = home.message("alice", "alice", text);
-        home.apply(crate::Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
     };
     for name in ["bob", "carol", "dave"] {
         say(&mut two, "before");

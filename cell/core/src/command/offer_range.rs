@@ -8,7 +8,7 @@ use crate::row::{BucketKey, PushKey};
 use crate::store::key::moves;
 use crate::store::{Entity, RowKey};
 use crate::tables::Tables;
-use crate::transfer::{CopyProgress, Incoming, RangeDigest, TRANSFERS_MAX};
+use crate::transfer::{CopyProgress, Incoming, RangeDigest, TRANSFERS_MAX, restore};
 use crate::{Effect, Error, Rejection, Reply};
 
 /// Answers how far the copy is. Void if the range has had a later owner since it was made.
@@ -83,13 +83,15 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
     if !is_next && !is_planted(Planted::ChunkOfEarlierAttempt) {
         return Ok(Reply::Copied(incoming.progress));
     }
-    for (key, value) in &stage.rows {
+    for (key, sent) in &stage.rows {
         // Until everything was copied once, no row comes a second time.
-        if incoming.progress.is_swept
-            && let Some(before) = tables.row_bytes(key)?
-        {
-            incoming.digest.remove(key, &before);
+        let before = if incoming.progress.is_swept { tables.row_bytes(key)? } else { None };
+        if let Some(before) = &before {
+            incoming.digest.remove(key, before);
         }
+        // A patch that does not fit is no row, as little as one without bytes.
+        let before = before.unwrap_or_default();
+        let value = sent.as_ref().map(|sent| restore(&before, sent).unwrap_or_default());
         let is_left_behind = (value.is_none() && is_planted(Planted::MergeForgetsTombstone))
             || (is_planted(Planted::DedupeLeftBehind) && BucketKey::from_bytes(key).is_some())
             || (is_planted(Planted::PushLeftBehind) && PushKey::from_bytes(key).is_some());
@@ -103,7 +105,7 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
             break;
         }
         if let Some(value) = value {
-            incoming.digest.add(key, value);
+            incoming.digest.add(key, &value);
         }
         if is_planted(Planted::UseqRestartedAtTarget)
             && let Some(key) = UserKey::from_bytes(key)

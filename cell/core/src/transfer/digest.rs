@@ -7,8 +7,12 @@ use cell_types::KeyRange;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use super::patch::{KEPT_MIN, shorten};
 use super::reader::{RangeReader, StagedRow};
 use crate::Error;
+
+/// Bytes of changed rows that are kept, to send only what is new of them. Rows beyond these go whole.
+const KEPT_BYTES_MAX: usize = 32 << 20;
 
 /// Does not depend on the order of the rows, so that both sides can keep it as rows come and change.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,38 +51,55 @@ fn hash(key: &[u8], value: &[u8]) -> u64 {
 pub struct RunningDigest {
     view: RangeReader,
     digest: RangeDigest,
-    /// Hashes of the rows that changed after the view, as they were last; none of those that are gone.
-    changed: HashMap<Bytes, Option<u64>>,
+    /// The rows that changed after the view, as they were last; nothing of those that are gone.
+    changed: HashMap<Bytes, Option<Known>>,
+    kept_bytes: usize,
+}
+
+struct Known {
+    hash: u64,
+    /// Empty if not kept.
+    value: Bytes,
 }
 
 impl RunningDigest {
     /// Blocks: about a second for a gigabyte.
     pub fn of(view: RangeReader, range: KeyRange) -> Result<Self, Error> {
         let (digest, _) = view.digest(range)?;
-        Ok(Self { view, digest, changed: HashMap::new() })
+        Ok(Self { view, digest, changed: HashMap::new(), kept_bytes: 0 })
     }
 
-    /// Takes in rows as they are now. Returns those that are not as it knew them: many came and went in between. Blocks a few
-    /// microseconds for each.
+    /// Takes in rows as they are now. Returns what a target needs that has them as they were known here: nothing of the many that
+    /// came and went in between, and patches of those that have grown. Blocks a few microseconds for each.
     pub fn change(&mut self, rows: &[StagedRow]) -> Result<Vec<StagedRow>, Error> {
         let mut different = Vec::with_capacity(rows.len());
         for (key, value) in rows {
-            let now = value.as_ref().map(|value| hash(key, value));
-            let before = match self.changed.insert(key.clone(), now) {
-                Some(before) => before,
-                None => self.view.row(key)?.map(|value| hash(key, &value)),
-            };
-            if before != now {
-                different.push((key.clone(), value.clone()));
+            let before = self.take(key)?;
+            let now = value.as_ref().map(|value| self.add(key, value));
+            if before.as_ref().map(|known| known.hash) != now.as_ref().map(|known| known.hash) {
+                let before = before.map(|known| known.value).unwrap_or_default();
+                different.push((key.clone(), value.as_ref().map(|value| shorten(&before, value))));
             }
-            if let Some(before) = before {
-                self.digest.remove_hash(before);
-            }
-            if let Some(now) = now {
-                self.digest.add_hash(now);
-            }
+            self.changed.insert(key.clone(), now);
         }
         Ok(different)
+    }
+
+    /// Takes a row out of the sum.
+    fn take(&mut self, key: &[u8]) -> Result<Option<Known>, Error> {
+        let known = match self.changed.remove(key) {
+            Some(known) => known.inspect(|known| self.kept_bytes -= known.value.len()),
+            None => self.view.row(key)?.map(|value| Known { hash: hash(key, &value), value: value.into() }),
+        };
+        Ok(known.inspect(|known| self.digest.remove_hash(known.hash)))
+    }
+
+    fn add(&mut self, key: &[u8], value: &Bytes) -> Known {
+        let is_kept = value.len() > KEPT_MIN && self.kept_bytes + value.len() <= KEPT_BYTES_MAX;
+        let known = Known { hash: hash(key, value), value: if is_kept { value.clone() } else { Bytes::new() } };
+        self.kept_bytes += known.value.len();
+        self.digest.add_hash(known.hash);
+        known
     }
 
     pub fn digest(&self) -> RangeDigest {

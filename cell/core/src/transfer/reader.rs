@@ -11,7 +11,7 @@ use crate::store::disk::{Disk, Part};
 use crate::store::key::moves;
 use crate::{Error, LogPosition};
 
-/// A row as it is stored; without a value it is gone.
+/// A row as it is stored, or a patch that makes it of what the target has; without a value it is gone.
 pub type StagedRow = (Bytes, Option<Bytes>);
 
 /// A view that does not change. The state file cannot use freed pages again meanwhile, so drop it soon.

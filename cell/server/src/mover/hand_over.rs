@@ -39,9 +39,10 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
     };
     let read = began.elapsed();
     let rows: usize = messages.iter().flatten().map(rows_of).sum();
+    let bytes: u64 = messages.iter().flatten().map(Command::weight).sum();
     let installed = timeout(HAND_OVER_MAX, bring(line, messages)).await;
     let [freeze_ms, read_ms, target_ms] = [frozen, read - frozen, began.elapsed() - read].map(|part| part.as_millis());
-    tracing::info!(range = %outgoing.range, freeze_ms, read_ms, target_ms, rows, "the parts of a hand-over");
+    tracing::info!(range = %outgoing.range, freeze_ms, read_ms, target_ms, rows, bytes, "the parts of a hand-over");
     if installed.is_err() {
         tools.progress.take_too_long(outgoing.range);
     }
