@@ -11,7 +11,8 @@ use super::patch::{KEPT_MIN, shorten};
 use super::reader::{RangeReader, StagedRow};
 use crate::Error;
 
-/// Bytes of changed rows that are kept, to send only what is new of them. Rows beyond these go whole.
+/// Bytes of changed rows that are kept, to send only what is new of them. Beyond it all are forgotten, and go whole once
+/// more: most are full blocks by then, which change no more.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 
 /// Does not depend on the order of the rows, so that both sides can keep it as rows come and change.
@@ -95,7 +96,11 @@ impl RunningDigest {
     }
 
     fn add(&mut self, key: &[u8], value: &Bytes) -> Known {
-        let is_kept = value.len() > KEPT_MIN && self.kept_bytes + value.len() <= KEPT_BYTES_MAX;
+        if self.kept_bytes > KEPT_BYTES_MAX {
+            self.changed.values_mut().flatten().for_each(|known| known.value = Bytes::new());
+            self.kept_bytes = 0;
+        }
+        let is_kept = value.len() > KEPT_MIN;
         let known = Known { hash: hash(key, value), value: if is_kept { value.clone() } else { Bytes::new() } };
         self.kept_bytes += known.value.len();
         self.digest.add_hash(known.hash);

@@ -23,8 +23,10 @@ const MESSAGES_PER_S: u64 = 20;
 /// A chunk may end with a row of 1 MiB, and a frame between processes has 8.
 const CHUNKS_MAX: usize = 4;
 
-/// Rows that changed are looked up under the lock, so many at a time.
+/// Rows that changed are looked up under the lock, so many at a time; and as many more for each millisecond that this process was
+/// busy with others after the last look, or a busy range would change faster than it is looked at.
 const ROWS_PER_LOOK: usize = 50;
+const ROWS_PER_LOOK_MAX: usize = 500;
 
 /// A target that cannot take the range in this time is given up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -197,9 +199,9 @@ impl<'a> Copy<'a> {
             let count = keys.len();
             // The first round with a digest has what changed while that was computed, which may be much.
             self.hurries = digest.is_some() && round > 0;
-            let mut looks = keys.chunks(ROWS_PER_LOOK).peekable();
-            while looks.peek().is_some() {
-                let mut rows = self.look_up(&mut looks).await?;
+            let (mut left, mut unsent) = (keys.as_slice(), Vec::new());
+            while !left.is_empty() {
+                let mut rows = self.look_up(&mut left).await?;
                 if let Some(before) = digest.take() {
                     let (after, different) = take_in(before, rows.clone()).await?;
                     digest = Some(after);
@@ -208,8 +210,13 @@ impl<'a> Copy<'a> {
                         rows = different;
                     }
                 }
-                let as_of = if looks.peek().is_none() { as_of } else { self.progress.as_of };
-                for message in messages(rows, &self.progress, as_of) {
+                unsent.append(&mut rows);
+                // Patches are small, and each message waits for the target's log.
+                if !left.is_empty() && unsent.iter().map(weigh).sum::<usize>() < CHUNK_BYTES {
+                    continue;
+                }
+                let as_of = if left.is_empty() { as_of } else { self.progress.as_of };
+                for message in messages(std::mem::take(&mut unsent), &self.progress, as_of) {
                     self.stage(line, message).await?;
                 }
             }
@@ -227,16 +234,18 @@ impl<'a> Copy<'a> {
         Ok(digest)
     }
 
-    /// Rows for one message, which the target's own users wait behind.
-    async fn look_up<'k>(&self, looks: &mut impl Iterator<Item = &'k [Bytes]>) -> Result<Vec<StagedRow>, Stop> {
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        while bytes < CHUNK_BYTES * self.chunks_at_once()
-            && let Some(keys) = looks.next()
-        {
+    /// Rows for one message, which the target's own users wait behind. Their keys are not left afterwards.
+    async fn look_up(&self, left: &mut &[Bytes]) -> Result<Vec<StagedRow>, Stop> {
+        let (mut rows, mut bytes, mut at_once) = (Vec::new(), 0, ROWS_PER_LOOK);
+        while bytes < CHUNK_BYTES * self.chunks_at_once() && !left.is_empty() {
+            let keys;
+            (keys, *left) = left.split_at(at_once.min(left.len()));
             let found = self.tools.caller.replica.query(|state| state.rows(keys)).ok_or(Stop::Ended)?;
             bytes += found.iter().map(weigh).sum::<usize>();
             rows.extend(found);
+            let since = Instant::now();
             yield_now().await;
+            at_once = rows_per_look(since.elapsed());
         }
         Ok(rows)
     }
@@ -307,6 +316,10 @@ impl<'a> Copy<'a> {
 /// Thousandths of a mailbox entry per second.
 fn load(tools: &Tools, outgoing: &Outgoing) -> u64 {
     tools.home.loads(&[(outgoing.range, outgoing.epoch)]).iter().map(|load| load.millimessages_per_s).sum()
+}
+
+fn rows_per_look(busy: Duration) -> usize {
+    (ROWS_PER_LOOK as u128 * (1 + busy.as_millis())).min(ROWS_PER_LOOK_MAX as u128) as usize
 }
 
 fn weigh((key, value): &StagedRow) -> usize {
