@@ -1,6 +1,6 @@
 //! Chat as a pod: it connects to the gateway's Service like any client, and checks every promise about messages.
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -46,9 +46,7 @@ impl<'a> Load<'a> {
     pub async fn on(cluster: &'a Cluster, chat: &str, name: &str) -> anyhow::Result<Self> {
         let gateway = cluster.get(&format!("service {chat}")).await?;
         let address = gateway["spec"]["clusterIP"].as_str().context("the gateway has an address")?.to_owned();
-        // A scenario may run again: its users are new ones then.
-        static STARTED: AtomicU32 = AtomicU32::new(0);
-        let name = format!("{name}-{}", STARTED.fetch_add(1, Ordering::Relaxed));
+        let name = unused(name);
         let pod = format!("load-{name}");
         let arguments = format!(
             "chat --run {name} --url {address}:8080 --token-key /keys/token-key --pairs 10 --both --rate 200 --seconds {SECONDS_MAX} --json"
@@ -118,5 +116,16 @@ impl<'a> Load<'a> {
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
         self.cluster.kubectl(&format!("delete pod {} --wait=false", self.pod)).await?;
         Ok(outcome)
+    }
+}
+
+/// The name, with a number if a load has had it. Users are named after their load, and scenarios count on the ranges that they fall into.
+fn unused(name: &str) -> String {
+    static USED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    let mut used = USED.lock().expect("no panic happens under this lock");
+    used.push(name.to_owned());
+    match used.iter().filter(|other| *other == name).count() {
+        1 => name.to_owned(),
+        times => format!("{name}-{times}"),
     }
 }
