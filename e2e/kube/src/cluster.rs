@@ -99,15 +99,17 @@ impl Cluster {
     /// # Errors
     /// With what `helm` says.
     pub async fn helm(&self, line: &str) -> anyhow::Result<String> {
-        let mut command = self.command("helm");
-        command.args(line.split_whitespace());
-        run(command, line, "").await
+        self.program("helm", line).await
     }
 
     /// # Errors
     /// With what `chatctl` says.
     pub async fn chatctl(&self, line: &str) -> anyhow::Result<String> {
-        let mut command = self.command(&std::env::var("CHATCTL").context("CHATCTL names no `chatctl`")?);
+        self.program(&crate::images::chatctl()?, line).await
+    }
+
+    async fn program(&self, program: &str, line: &str) -> anyhow::Result<String> {
+        let mut command = self.command(program);
         command.args(line.split_whitespace());
         run(command, line, "").await
     }
@@ -117,7 +119,7 @@ impl Cluster {
         let mut command = Command::new(binaries().join(program));
         command.env("KUBECONFIG", self.kubeconfig.path()).current_dir(root());
         // `kubectl chat` is found beside CHATCTL.
-        let plugins = std::env::var("CHATCTL").ok().and_then(|chatctl| Some(Path::new(&chatctl).parent()?.to_owned()));
+        let plugins = crate::images::chatctl().ok().and_then(|chatctl| Some(Path::new(&chatctl).parent()?.to_owned()));
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folders = plugins.into_iter().chain(std::env::split_paths(&path));
         command.env("PATH", std::env::join_paths(folders).unwrap_or(path));

@@ -17,8 +17,7 @@ const IMAGES: [(&str, &str, &str); 4] = [
 
 /// Returns the archives.
 pub(crate) async fn build() -> anyhow::Result<Vec<String>> {
-    let chatctl = std::env::var("CHATCTL").context("CHATCTL names no `chatctl`: run ./test, or set it")?;
-    let folder = PathBuf::from(chatctl).parent().context("CHATCTL has a folder")?.to_path_buf();
+    let folder = PathBuf::from(chatctl()?).parent().context("CHATCTL has a folder")?.to_path_buf();
     let archives = std::env::temp_dir().join("chatcells-images");
     std::fs::create_dir_all(&archives)?;
     let mut built = Vec::new();
@@ -36,4 +35,9 @@ pub(crate) async fn build() -> anyhow::Result<Vec<String>> {
         built.push(archive.display().to_string());
     }
     Ok(built)
+}
+
+/// The path of the `chatctl` under test; the other programs lie beside it.
+pub(crate) fn chatctl() -> anyhow::Result<String> {
+    std::env::var("CHATCTL").context("CHATCTL names no `chatctl`: run ./test, or set it")
 }
