@@ -102,8 +102,7 @@ impl<'a> Load<'a> {
         .await?;
         let logs = self.logs().await?;
         let phase = self.cluster.get(&get).await?["status"]["phase"].clone();
-        let summary = logs.rfind("\n{\n").and_then(|at| serde_json::from_str::<Value>(&logs[at..]).ok());
-        let summary = summary.with_context(|| format!("{} said no result:\n{logs}", self.pod))?;
+        let summary = summary(&logs).with_context(|| format!("{} said no result:\n{logs}", self.pod))?;
         ensure!(phase == "Succeeded", "{} found broken promises: {}", self.pod, summary["violations"]);
         ensure!(summary["unanswered"] == 0, "{}: sends were never answered: {}", self.pod, summary["unanswered"]);
         let milliseconds = |value: &Value| Duration::from_secs_f64(value.as_f64().unwrap_or(f64::MAX) / 1000.0);
@@ -119,6 +118,13 @@ impl<'a> Load<'a> {
     }
 }
 
+/// The result in a load's log. Progress comes through another pipe, so its last lines may stand within the result or after it.
+fn summary(logs: &str) -> Option<Value> {
+    let result: String =
+        logs.lines().skip_while(|line| *line != "{").filter(|line| !line.contains(" s  sent ")).collect();
+    serde_json::Deserializer::from_str(&result).into_iter().next()?.ok()
+}
+
 /// The name, with a number if a load has had it. Users are named after their load, and scenarios count on the ranges that they fall into.
 fn unused(name: &str) -> String {
     static USED: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -127,5 +133,21 @@ fn unused(name: &str) -> String {
     match used.iter().filter(|other| *other == name).count() {
         1 => name.to_owned(),
         times => format!("{name}-{times}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_result_is_found_wherever_progress_comes_between() {
+        let result = ["{", r#"  "unanswered": 0,"#, r#"  "total": {"#, r#"    "sent": 9"#, "  }", "}"];
+        for at in 0..=result.len() {
+            let mut lines = result.to_vec();
+            lines.insert(at, "   32 s  sent       0/s  acked       5/s");
+            assert_eq!(summary(&lines.join("\n")), Some(json!({ "unanswered": 0, "total": { "sent": 9 } })), "{at}");
+        }
+        assert_eq!(summary(&result[..4].join("\n")), None);
     }
 }
