@@ -24,7 +24,7 @@ const ROUND_TRIPS_MAX: u32 = 16;
 /// about a second after it was written to in vain; elsewhere only a session's pings find that out, after four.
 ///
 /// # Errors
-/// If the name has no address, or each of them refuses.
+/// If the name has no address, or every attempt is refused.
 pub async fn dial(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
     let attempt = |address| async move {
@@ -39,16 +39,14 @@ pub async fn dial(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
 }
 
 /// Attempts overlap, as in Happy Eyeballs (RFC 8305); also those to one address, each of which may lead to another machine.
+/// So a refusal is not the end either: a balancer leads to a process that has died until some probes have failed.
 async fn first_to_answer<T, F>(addresses: &[SocketAddr], attempt: impl Fn(SocketAddr) -> F) -> io::Result<T>
 where
     F: Future<Output = io::Result<T>>,
 {
     let mut under_way = FuturesUnordered::new();
     let mut failure = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for (made, address) in addresses.iter().cycle().take(ATTEMPTS.max(addresses.len())).enumerate() {
-        if made >= addresses.len() && under_way.is_empty() {
-            break;
-        }
+    for address in addresses.iter().cycle().take(ATTEMPTS.max(addresses.len())) {
         under_way.push(attempt(*address));
         tokio::select! {
             biased;
@@ -109,8 +107,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_address_that_refuses_is_left_to_the_back_off() {
-        assert_eq!(race(1, &[REFUSES]).await, (false, 1, 1));
+    async fn only_an_address_that_refuses_again_and_again_is_left_to_the_back_off() {
+        assert_eq!(race(1, &[REFUSES, REFUSES, (5, true)]).await, (true, 7, 3));
+        assert_eq!(race(1, &[REFUSES; ATTEMPTS]).await, (false, 6, ATTEMPTS));
         assert_eq!(race(2, &[REFUSES, (5, true)]).await, (true, 6, 2));
         assert_eq!(race(0, &[]).await, (false, 0, 0));
     }
