@@ -21,7 +21,7 @@ const TRUSTED_FOR: Duration = Duration::from_secs(3);
 
 const RENEWED_EVERY: Duration = Duration::from_secs(1);
 
-/// By those who wait: one of them acts at most twice this later than [`DURATION`] after the holder's death.
+/// By those who wait: one of them acts at most so much later than [`DURATION`] after the holder's death.
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(400);
 
 /// An API server that does not answer within this is asked again.
@@ -76,7 +76,8 @@ impl Candidate {
                 Ok(None) => {}
                 Err(error) => tracing::warn!(%error, "failed to reach for the lease"),
             }
-            sleep(LOOKED_AT_EVERY).await;
+            let left = seen.as_ref().and_then(|(_, since)| DURATION.checked_sub(since.elapsed()));
+            sleep(left.filter(|left| !left.is_zero()).map_or(LOOKED_AT_EVERY, |left| left.min(LOOKED_AT_EVERY))).await;
         }
     }
 

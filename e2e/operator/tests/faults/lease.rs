@@ -13,7 +13,8 @@ use crate::life::in_its_time;
 /// To the API server: so that two can read before either writes.
 const WAY: Duration = Duration::from_millis(10);
 
-const TAKEOVER_MAX: Duration = Duration::from_secs(5);
+/// Of five seconds, the rest is for its first look at the clusters.
+const TAKEOVER_MAX: Duration = Duration::from_millis(4_500);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Writes {
@@ -51,7 +52,7 @@ fn of_two_that_reach_for_a_dead_holders_lease_one_gets_it() {
 }
 
 #[test]
-fn whenever_the_holder_stops_the_next_one_acts_within_five_seconds_and_alone() {
+fn whenever_the_holder_stops_the_next_one_acts_soon_and_alone() {
     for life in (10_000..12_000).step_by(50).map(Duration::from_millis) {
         in_its_time(async {
             let server = Server::default();
