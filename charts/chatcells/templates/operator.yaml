@@ -30,6 +30,8 @@ spec:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
+        # Pods that an upgrade is about to end do not count, or both new ones might get the one node that has none of them.
+        matchLabelKeys: [pod-template-hash]
         labelSelector:
           matchLabels: {{- include "chatcells.selector" . | nindent 12 }}
       {{- with .Values.imagePullSecrets }}
@@ -38,9 +40,13 @@ spec:
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
+      tolerations:
       {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      {{- toYaml . | nindent 6 }}
       {{- end }}
+      # It keeps nothing on its node. With the usual five minutes, nobody would stand by for as long.
+      - { key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
+      - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
       containers:
       - name: operator
         image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}

@@ -173,10 +173,16 @@ spec:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
+        # Pods that an upgrade is about to end do not count, or both new ones might get the one node that has none of them.
+        matchLabelKeys: [pod-template-hash]
         labelSelector:
           matchLabels:
             app.kubernetes.io/name: chatcells-operator
             app.kubernetes.io/instance: "chatcells"
+      tolerations:
+      # It keeps nothing on its node. With the usual five minutes, nobody would stand by for as long.
+      - { key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
+      - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
       containers:
       - name: operator
         image: docker.io/chatcells/operator:0.1.0
