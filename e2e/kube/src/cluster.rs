@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 use serde_json::Value;
 use tempfile::NamedTempFile;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::Command;
 
 use crate::images;
@@ -105,7 +105,24 @@ impl Cluster {
     /// # Errors
     /// With what `chatctl` says.
     pub async fn chatctl(&self, line: &str) -> anyhow::Result<String> {
-        self.program(&crate::images::chatctl()?, line).await
+        self.program(&crate::images::chatctl()?, &format!("{line} -n {}", self.namespace)).await
+    }
+
+    /// What a command of `chatctl` that never ends has printed by the time that it has said this twice.
+    ///
+    /// # Errors
+    /// If it ends before that.
+    pub async fn chatctl_repeats(&self, line: &str, words: &str) -> anyhow::Result<String> {
+        let mut command = self.command(&crate::images::chatctl()?);
+        command.args(line.split_whitespace()).args(["-n", &self.namespace]).stdout(Stdio::piped()).kill_on_drop(true);
+        let mut child = command.spawn().with_context(|| format!("failed to run `{line}`"))?;
+        let mut lines = BufReader::new(child.stdout.take().context("it has a standard output")?).lines();
+        let mut said = String::new();
+        while said.matches(words).count() < 2 {
+            said += &lines.next_line().await?.with_context(|| format!("`{line}` has ended: {said}"))?;
+            said.push('\n');
+        }
+        Ok(said)
     }
 
     async fn program(&self, program: &str, line: &str) -> anyhow::Result<String> {

@@ -4,15 +4,16 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use e2e_kube::{Cluster, Load, until};
+use e2e_kube::{Cluster, Load, tell_time, until};
+use tokio::time::Instant;
 
-use crate::{HEAL_LIMIT, leader, settles};
+use crate::{HEAL_LIMIT, leader, settles, wish};
 
 /// An election, and a machine that also runs all the rest.
 const FAILOVER_MAX: Duration = Duration::from_secs(4);
 
 /// The next process of the operator acts after that.
-const TAKEOVER_MAX: Duration = Duration::from_secs(8);
+pub(crate) const TAKEOVER_MAX: Duration = Duration::from_secs(8);
 
 pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "leader").await?;
@@ -22,6 +23,11 @@ pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
     settles(cluster).await?;
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < FAILOVER_MAX, "nobody was answered for {:?}", outcome.longest_gap);
+    // Where this is repeated, the kubelet would wait twice as long each time.
+    if cluster.get(&format!("pod {old}")).await?["status"]["containerStatuses"][0]["restartCount"] != 1 {
+        cluster.kubectl(&format!("delete pod {old}")).await?;
+        settles(cluster).await?;
+    }
     Ok(())
 }
 
@@ -30,33 +36,66 @@ async fn holder(cluster: &Cluster) -> anyhow::Result<String> {
     Ok(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
 }
 
-/// SIGKILL for the process that acts, which so cannot hand its lease over. Says how long it took until another one acted.
-pub(crate) async fn kill_the_operator(cluster: &Cluster) -> anyhow::Result<Duration> {
+/// SIGKILL for the process that acts, which so cannot hand its lease over. Returns when another one has it.
+pub(crate) async fn kill_the_operator(cluster: &Cluster) -> anyhow::Result<()> {
+    let killed = kill_the_holder(cluster).await?;
+    until("another process has the lease", HEAL_LIMIT, async || {
+        let now = holder(cluster).await?;
+        Ok(!now.is_empty() && now != killed.identity)
+    })
+    .await?;
+    killed.clear_away(cluster).await
+}
+
+/// The same while another process stands by, and timed to that one's answer to a wish.
+pub(crate) async fn time_a_takeover(cluster: &Cluster, limit: Duration) -> anyhow::Result<()> {
+    until("two processes of the operator run", HEAL_LIMIT, async || {
+        Ok(cluster.get("deployment chatcells-operator").await?["status"]["readyReplicas"] == 2)
+    })
+    .await?;
+    let killed = kill_the_holder(cluster).await?;
+    let generation = wish(cluster, r#"{"replaceAfterS":598}"#).await?;
+    cluster
+        .kubectl(&format!(
+            "wait chatcluster/demo --for=jsonpath={{.status.observedGeneration}}={generation} --timeout=60s"
+        ))
+        .await?;
+    let took = killed.at.elapsed();
+    tell_time(took, "from the operator's death to the next one's answer");
+    ensure!(took < limit, "nobody acted for {took:?}");
+    wish(cluster, r#"{"replaceAfterS":null}"#).await?;
+    killed.clear_away(cluster).await
+}
+
+struct Killed {
+    identity: String,
+    pod: String,
+    at: Instant,
+}
+
+async fn kill_the_holder(cluster: &Cluster) -> anyhow::Result<Killed> {
     let killed = OnceLock::new();
     // The holder may just have gone with its node: then it is the next one's turn.
     until("the operator is killed", HEAL_LIMIT, async || {
-        let old = holder(cluster).await?;
-        let pod = old.rsplit_once('.').context("nobody acts")?.0.to_owned();
+        let identity = holder(cluster).await?;
+        let pod = identity.rsplit_once('.').context("nobody acts")?.0.to_owned();
         cluster.control("container-kill", &[cluster.namespace(), &pod]).await?;
-        Ok(killed.set((old, pod)).is_ok())
+        Ok(killed.set(Killed { identity, pod, at: Instant::now() }).is_ok())
     })
     .await?;
-    let (old, pod) = killed.get().context("somebody was killed")?;
-    let took = until("another process acts", HEAL_LIMIT, async || {
-        let now = holder(cluster).await?;
-        Ok(!now.is_empty() && now != *old)
-    })
-    .await?;
-    // A container that is killed again and again is started later each time.
-    cluster.kubectl(&format!("delete pod {pod} --ignore-not-found --wait=false")).await?;
-    Ok(took)
+    killed.into_inner().context("somebody was killed")
+}
+
+impl Killed {
+    /// A container that is killed again and again is started later each time.
+    async fn clear_away(self, cluster: &Cluster) -> anyhow::Result<()> {
+        cluster.kubectl(&format!("delete pod {} --ignore-not-found --wait=false", self.pod)).await.map(drop)
+    }
 }
 
 pub(crate) async fn of_the_operator(cluster: &Cluster) -> anyhow::Result<()> {
-    let took = kill_the_operator(cluster).await?;
-    ensure!(took < TAKEOVER_MAX, "nobody acted for {took:?}");
-    settles(cluster).await?;
-    Ok(())
+    time_a_takeover(cluster, TAKEOVER_MAX).await?;
+    settles(cluster).await.map(drop)
 }
 
 /// Its replica comes back on an empty one, and fetches everything from the others.

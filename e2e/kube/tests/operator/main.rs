@@ -120,14 +120,16 @@ async fn run_as_another_team(cluster: &Cluster, scenarios: &[Scenario]) -> anyho
     run(&cluster, scenarios![end::of_another_team]).await
 }
 
-/// Changes a part of the spec, given as JSON without spaces.
+/// Changes a part of the spec, given as JSON without spaces. Returns the generation that it has then.
 async fn wish(cluster: &Cluster, spec: &str) -> anyhow::Result<String> {
     wish_of(cluster, "demo", spec).await
 }
 
 async fn wish_of(cluster: &Cluster, chat: &str, spec: &str) -> anyhow::Result<String> {
     let patch = format!(r#"{{"spec":{spec}}}"#);
-    cluster.kubectl(&format!("patch chatcluster {chat} --type=merge -p {patch}")).await
+    cluster
+        .kubectl(&format!("patch chatcluster {chat} --type=merge -p {patch} -o jsonpath={{.metadata.generation}}"))
+        .await
 }
 
 /// As wished, with nothing left to do.

@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, until};
 use tokio::time::sleep;
 
-use crate::deaths::kill_the_operator;
+use crate::deaths::{TAKEOVER_MAX, kill_the_operator, time_a_takeover};
 use crate::refusals::refusal;
 use crate::runbook::says;
 use crate::{HEAL_LIMIT, is_settled, leader, settles, wish};
@@ -15,16 +15,19 @@ use crate::{HEAL_LIMIT, is_settled, leader, settles, wish};
 /// An election, and connections that hang until somebody gives them up.
 const FAILOVER_MAX: Duration = Duration::from_secs(6);
 
+/// The operator waits a second for a replica that is silent, and looks twice before it answers a wish.
+const ASKED_IN_VAIN: Duration = Duration::from_secs(2);
+
 /// Nobody needs the API server to chat.
 const OUTAGE: Duration = Duration::from_secs(60);
 
-/// The leader's node, and the operator dies meanwhile.
+/// The leader's node, and the operator dies meanwhile. One of its two pods may have been on that node.
 pub(crate) async fn power_cut(cluster: &Cluster) -> anyhow::Result<()> {
     let node = node_of_the_leader(cluster).await?;
     let load = Load::start(cluster, "node").await?;
     cluster.control("node-kill", &[&node]).await?;
     is_missed(cluster, &node).await?;
-    kill_the_operator(cluster).await?;
+    time_a_takeover(cluster, TAKEOVER_MAX + ASKED_IN_VAIN).await?;
     cluster.control("node-restart", &[&node]).await?;
     heals(cluster, load).await
 }

@@ -5,10 +5,14 @@ use std::collections::BTreeSet;
 use anyhow::ensure;
 use e2e_kube::{Cluster, Load, tell, until};
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::deaths::kill_the_operator;
 use crate::refusals::refusal;
 use crate::{HEAL_LIMIT, settles};
+
+/// A sixteenth of the key space. By their names, some users of the load `sizes` are in it.
+const RANGE: &str = "0-1000000000000000";
 
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "sizes").await?;
@@ -20,7 +24,7 @@ pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<(
     settles(cluster).await?;
     offline_and_back(cluster, &second).await?;
     an_even_load(cluster).await?;
-    cluster.kubectl("chat scale 1").await?;
+    cluster.chatctl("scale 1").await?;
     until("nothing is left of the second cell", HEAL_LIMIT, async || {
         let left = cluster.get(&format!("statefulsets,pvc,services,pdb -l chatcells.dev/cell={second}")).await?;
         Ok(left["items"].as_array().is_some_and(Vec::is_empty))
@@ -78,9 +82,9 @@ async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
 
 /// By the command of those who are on call.
 async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
-    let said = cluster.kubectl(&format!("chat drain {cell}")).await?;
+    let said = cluster.chatctl(&format!("drain {cell}")).await?;
     ensure!(said.contains(&format!("{cell} is offline")), "{said}");
-    let status = cluster.chatctl(&format!("status -n {}", cluster.namespace())).await?;
+    let status = cluster.chatctl("status").await?;
     tell(&status);
     ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
     cluster.kubectl(&format!("chat drain {cell} --undo")).await?;
@@ -96,7 +100,7 @@ async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
 async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
     crate::wish(cluster, r#"{"balance":"manual"}"#).await?;
     for options in ["--dry-run", ""] {
-        tell(cluster.kubectl(&format!("chat rebalance {options}")).await?);
+        tell(cluster.chatctl(&format!("rebalance {options}")).await?);
         let chat = cluster.get("chatcluster demo").await?;
         let answer = &chat["status"]["rebalance"];
         let asked = answer["asked"].as_str().unwrap_or_default();
@@ -111,7 +115,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
     let wish = async |name: &str, to: &str, state: &str| {
         let object = json!({
             "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "metadata": { "name": name },
-            "spec": { "cluster": "demo", "range": "0-1000000000000000", "to": to, "state": state },
+            "spec": { "cluster": "demo", "range": RANGE, "to": to, "state": state },
         });
         cluster.kubectl_with("apply -f -", &object.to_string()).await
     };
@@ -122,8 +126,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
         })
         .await
     };
-    wish("there", second, "Go").await?;
-    is_in("there", "Done").await?;
+    tell(timeout(HEAL_LIMIT, cluster.chatctl(&format!("move {RANGE} --to {second}"))).await??);
     for (state, phase) in [("Hold", "Held"), ("Go", "Done"), ("Back", "WentBack")] {
         wish("wanted", "c0", state).await?;
         is_in("wanted", phase).await?;
@@ -135,7 +138,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
     refusal(wish("wanted", second, "Go").await, "only its `state` may change")?;
     wish("odd", "c99", "Go").await?;
     is_in("odd", "Refused").await?;
-    cluster.kubectl("delete rangemove there wanted odd").await?;
+    cluster.kubectl("delete rangemoves --all").await?;
     Ok(())
 }
 

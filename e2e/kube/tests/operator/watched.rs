@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use e2e_kube::Cluster;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
+
+use crate::HEAL_LIMIT;
 
 const QUIET: Duration = Duration::from_secs(17);
 
@@ -42,8 +44,11 @@ pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// For somebody who is to help: everything but secrets.
 pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
+    let context = cluster.kubectl("config current-context").await?;
+    let top = timeout(HEAL_LIMIT, cluster.chatctl_repeats(&format!("top --context {context}"), "MESSAGES/S")).await??;
+    ensure!(top.contains("3/3"), "{top}");
     let folder = std::env::temp_dir().join(format!("chat-bundle-{}", std::process::id()));
-    cluster.kubectl(&format!("chat bundle {}", folder.display())).await?;
+    cluster.chatctl(&format!("bundle {}", folder.display())).await?;
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).with_context(|| format!("no {name}"));
     for (name, expected) in [
         ("chatcluster.json", "observedGeneration"),
