@@ -38,6 +38,8 @@ pub struct Spec {
     /// The cell that is to have it, for example `c1`.
     #[schemars(regex(pattern = "^c[0-9]{1,9}$"))]
     pub to: String,
+    // The API server takes no null for an enum, whatever the schema says.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<State>,
 }
 

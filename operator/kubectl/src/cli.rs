@@ -62,7 +62,7 @@ pub(crate) struct StatusArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ScaleArgs {
     /// How many there are to be
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) cells: u32,
     /// Does not wait for the end
     #[arg(long)]

@@ -24,6 +24,7 @@ pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<(
     settles(cluster).await?;
     offline_and_back(cluster, &second).await?;
     an_even_load(cluster).await?;
+    refusal(cluster.chatctl("scale 10001").await, "less than or equal to 10000")?;
     cluster.chatctl("scale 1").await?;
     until("nothing is left of the second cell", HEAL_LIMIT, async || {
         let left = cluster.get(&format!("statefulsets,pvc,services,pdb -l chatcells.dev/cell={second}")).await?;
