@@ -18,7 +18,7 @@ async fn main() -> ExitCode {
     match run(&place, command).await {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("kubectl chat: {error:#}");
+            eprintln!("kubectl chat: {}", words(&error));
             ExitCode::FAILURE
         }
     }
@@ -36,5 +36,32 @@ async fn run(place: &cli::PlaceArgs, command: Command) -> anyhow::Result<ExitCod
         Command::Rebalance(args) => command::rebalance::run(&place, &args).await,
         Command::Users(command) => command::users::run(&place, command).await,
         Command::Bundle(args) => command::bundle::run(&place, &args).await,
+    }
+}
+
+/// Of a refusal only what the API server said: the library would add every field of its answer, and say it all twice.
+fn words(error: &anyhow::Error) -> String {
+    let mut causes = Vec::new();
+    for cause in error.chain() {
+        if let Some(kube::Error::Api(refusal)) = cause.downcast_ref() {
+            causes.push(refusal.message.clone());
+            break;
+        }
+        causes.push(cause.to_string());
+    }
+    causes.join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::core::Status;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_said_once_and_in_words() {
+        let refusal = kube::Error::Api(Status::failure("spec.cells is too large", "Invalid").with_code(422).boxed());
+        let error = anyhow::Error::from(refusal).context("failed to scale");
+        assert_eq!(words(&error), "failed to scale: spec.cells is too large");
     }
 }

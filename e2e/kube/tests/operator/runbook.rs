@@ -105,7 +105,8 @@ pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> 
     cluster.kubectl("create quota ports --hard=services.nodeports=0").await?;
     cluster.kubectl("wait quota/ports --for=jsonpath={.status.hard} --timeout=60s").await?;
     wish(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
-    says(cluster, "Progressing", "Failing").await?;
+    let why = says_of(cluster, "demo", "Progressing", "Failing").await?;
+    ensure!(why.matches("exceeded quota").count() == 1, "the API server's words are not there once");
     cluster.kubectl("delete quota/ports").await?;
     settles(cluster).await?;
     wish(cluster, r#"{"gateway":null}"#).await?;

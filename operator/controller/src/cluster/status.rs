@@ -44,7 +44,7 @@ pub(crate) fn status(
     let instead = match (paused, failed, &outcome.waits) {
         (Paused::Yes, ..) => Some((false, "Paused", "spec.paused is true: the operator only looks".to_owned())),
         (Paused::No, Some(error), _) => {
-            Some((true, "Failing", format!("Kubernetes refuses a change, and is asked again: {error}")))
+            Some((true, "Failing", format!("Kubernetes refuses a change, and is asked again: {}", words(error))))
         }
         (Paused::No, None, Some(pod)) => {
             let why = "another replica of its cell is away, and the disruption budget lets no second one go";
@@ -67,6 +67,14 @@ pub(crate) fn status(
             .collect(),
         members,
         rebalance: before.rebalance.clone(),
+    }
+}
+
+/// To the API server's own words the library would add every field of its answer.
+fn words(error: &kube::Error) -> String {
+    match error {
+        kube::Error::Api(refusal) => refusal.message.clone(),
+        other => other.to_string(),
     }
 }
 
