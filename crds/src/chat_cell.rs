@@ -38,6 +38,7 @@ pub struct Spec {
     /// again when this is false or gone.
     pub offline: Option<bool>,
     /// Most of the cell's volumes are lost for good, and it is to go on without what only they had: `kubectl chat recover` writes this.
+    /// If that is not needed or not possible, the operator removes it, and `status.notRecovered` says why.
     pub recovery: Option<Recovery>,
 }
 
@@ -65,7 +66,7 @@ pub struct Status {
     /// Raised when the cell goes on without most of its volumes.
     #[schemars(with = "Option<i32>")]
     pub incarnation: Option<u32>,
-    /// Why `spec.recovery` is not done.
+    /// Why the last `spec.recovery` was refused.
     pub not_recovered: Option<String>,
     /// None until its leader has said it once.
     pub load: Option<Load>,

@@ -1,7 +1,7 @@
 //! Deleting a cluster, with and without what people wrote.
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, until};
+use e2e_kube::{Cluster, Load, tell, until};
 use serde_json::Value;
 
 use crate::refusals::refusal;
@@ -50,6 +50,9 @@ async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
     let export = async |file: &str| cluster.kubectl(&format!("chat users export {USER} --out {file}")).await;
     let exported = export(&file("before")).await?;
     ensure!(exported.contains(" 1 conversation, ") && !exported.contains(" 0 messages"), "{exported}");
+    for command in ["pushes", "revoke"] {
+        tell(cluster.chatctl(&format!("users {command} {USER}")).await?.trim());
+    }
     let erased = cluster.kubectl(&format!("chat users erase {USER} --yes")).await?;
     ensure!(erased.contains("an export of again-0a is empty now"), "{erased}");
     let exported = export(&file("after")).await?;

@@ -5,8 +5,9 @@ use std::sync::OnceLock;
 use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, tell, until};
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
-use crate::refusals::chat_cluster;
+use crate::refusals::{chat_cluster, refusal};
 use crate::{HEAL_LIMIT, leader, settles, wish, wish_of};
 
 const VICTIMS: [&str; 2] = ["demo-c0-1", "demo-c0-2"];
@@ -162,6 +163,9 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
 /// Two volumes of three are lost for good, and only the leader's is left. The cell goes on from that.
 pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<()> {
     let leader = leader(cluster).await?;
+    // Too early. It must not be carried out later, when the volumes are gone.
+    let early = format!("recover c0 --accept-loss --from {}", leader.trim_start_matches("demo-"));
+    refusal(timeout(HEAL_LIMIT, cluster.chatctl(&early)).await?, "c0 does not need it")?;
     let lost: Vec<&str> =
         ["demo-c0-0", "demo-c0-1", "demo-c0-2"].into_iter().filter(|replica| *replica != leader).collect();
     let claims = async || {
@@ -181,7 +185,11 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     .await?;
     cluster.kubectl("uncordon n1 n2 n3").await?;
     says(cluster, "Blocked", "QuorumLost").await?;
-    cluster.kubectl("chat recover c0 --accept-loss").await?;
+    // It is refused while a new replica has not said yet that its volume is empty.
+    until("the cell is recovered", HEAL_LIMIT, async || {
+        cluster.kubectl("chat recover c0 --accept-loss").await.map(|_| true)
+    })
+    .await?;
     settles(cluster).await?;
     Load::start(cluster, "recovered").await?.end().await?;
     Ok(())

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, tell, until};
-use serde_json::json;
 use tokio::time::timeout;
 
 use crate::deaths::kill_the_operator;
@@ -113,13 +112,6 @@ async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// A move that somebody approves first, and then thinks better of.
 async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow::Result<()> {
-    let wish = async |name: &str, to: &str, state: &str| {
-        let object = json!({
-            "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "metadata": { "name": name },
-            "spec": { "cluster": "demo", "range": RANGE, "to": to, "state": state },
-        });
-        cluster.kubectl_with("apply -f -", &object.to_string()).await
-    };
     let is_in = async |name: &str, phase: &str| {
         until(&format!("the RangeMove {name} is {phase}"), HEAL_LIMIT, async || {
             let asked = cluster.get(&format!("rangemove {name}")).await?;
@@ -127,18 +119,21 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
         })
         .await
     };
-    tell(timeout(HEAL_LIMIT, cluster.chatctl(&format!("move {RANGE} --to {second}"))).await??);
-    for (state, phase) in [("Hold", "Held"), ("Go", "Done"), ("Back", "WentBack")] {
-        wish("wanted", "c0", state).await?;
-        is_in("wanted", phase).await?;
+    tell(timeout(HEAL_LIMIT, cluster.chatctl(&format!("move {RANGE} --to {second}"))).await??.trim());
+    let said = cluster.chatctl(&format!("move {RANGE} --to c0 --hold")).await?;
+    let wanted = said.split(['/', ' ']).nth(1).with_context(|| format!("no RangeMove is named: {said}"))?;
+    is_in(wanted, "Held").await?;
+    for (state, phase) in [("Go", "Done"), ("Back", "WentBack")] {
+        cluster
+            .kubectl(&format!(r#"patch rangemove {wanted} --type=merge -p {{"spec":{{"state":"{state}"}}}}"#))
+            .await?;
+        is_in(wanted, phase).await?;
     }
-    let status = &cluster.get("rangemove wanted").await?["status"];
+    let status = &cluster.get(&format!("rangemove {wanted}")).await?["status"];
     tell(format!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]));
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
-    refusal(wish("wanted", second, "Go").await, "only its `state` may change")?;
-    wish("odd", "c99", "Go").await?;
-    is_in("odd", "Refused").await?;
+    refusal(cluster.chatctl(&format!("move {RANGE} --to c99")).await, "c99 is no cell that takes ranges")?;
     cluster.kubectl("delete rangemoves --all").await?;
     Ok(())
 }

@@ -60,7 +60,10 @@ pub(crate) async fn tell(
         let seen = observed.cells.get(&name)?;
         let status = Status {
             incarnation: u32::try_from(record.incarnation(&name).get()).ok(),
-            not_recovered: recoveries.get(&name).and_then(|how| Some(how.as_ref().err()?.to_string())),
+            not_recovered: match recoveries.get(&name) {
+                Some(how) => how.as_ref().err().map(Refusal::to_string),
+                None => cell.status.as_ref().and_then(|status| status.not_recovered.clone()),
+            },
             ..status(desired, seen, cell.status.as_ref(), now)
         };
         (cell.status.as_ref() != Some(&status)).then_some((cell, status))
@@ -68,6 +71,17 @@ pub(crate) async fn tell(
     let mut news: Vec<_> = news.collect();
     for some in news.chunks_mut(WRITTEN_AT_ONCE) {
         try_join_all(some.iter_mut().map(|(cell, status)| tell_one(&api, cell, status))).await?;
+    }
+    withdraw_refused(&api, found, recoveries).await
+}
+
+/// Whoever accepted a loss meant the cell as it was then. Left there, the wish would be carried out in the next election or outage.
+async fn withdraw_refused(api: &Api<ChatCellObject>, found: &mut Found, recoveries: &Recoveries) -> kube::Result<()> {
+    let is_refused =
+        |cell: &ChatCellObject| recoveries.iter().any(|(name, how)| how.is_err() && name.as_str() == cell.spec.cell);
+    for cell in found.cells.iter_mut().flatten().filter(|cell| is_refused(cell)) {
+        let patch = json!({ "metadata": { "uid": cell.metadata.uid }, "spec": { "recovery": null } });
+        *cell = api.patch(&cell.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
     }
     Ok(())
 }

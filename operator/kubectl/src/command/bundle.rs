@@ -37,7 +37,14 @@ pub(crate) async fn run(place: &Place, args: &BundleArgs) -> anyhow::Result<Exit
     let api = place.api::<Pod>();
     let mut pods = api.list(&ours).await.context("failed to read the pods")?.items;
     write("pods.json", text(&pods))?;
-    pods.extend(api.list(&ListParams::default().labels(OPERATOR)).await.context("failed to read the pods")?.items);
+    let operators = api.list(&ListParams::default().labels(OPERATOR)).await.context("failed to read the pods")?.items;
+    if operators.is_empty() {
+        let advice =
+            format!("no operator runs in this namespace: add `kubectl logs -n ITS-NAMESPACE -l {OPERATOR} --tail=-1`");
+        println!("{advice}");
+        write("operator.log", Ok(advice))?;
+    }
+    pods.extend(operators);
     for name in pods.iter().map(ResourceExt::name_any) {
         write(&format!("{name}.log"), log(&api, &name, false).await)?;
         // Only where a container has ended.

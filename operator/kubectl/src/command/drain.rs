@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
-use super::waiting::{State, wait};
+use super::waiting::{State, wait_unless_stuck};
 use crate::cli::DrainArgs;
 use crate::place::Place;
 
@@ -29,7 +29,7 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
         println!("{name} gives its ranges away; `kubectl chat status --watch` shows how far it is");
         return Ok(ExitCode::SUCCESS);
     }
-    wait(async || {
+    wait_unless_stuck(place, async |_| {
         let status = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?.status.unwrap_or_default();
         Ok(match status.ranges {
             // A cell without a leader does not say what it has.

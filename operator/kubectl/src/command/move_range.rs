@@ -7,7 +7,7 @@ use crds::range_move::{Phase, RangeMoveObject, Spec, State};
 use kube::ResourceExt;
 use kube::api::PostParams;
 
-use super::waiting::{self, wait};
+use super::waiting::{self, wait_unless_stuck};
 use crate::cli::MoveArgs;
 use crate::place::Place;
 
@@ -24,7 +24,7 @@ pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCo
         );
         return Ok(ExitCode::SUCCESS);
     }
-    wait(async || {
+    wait_unless_stuck(place, async |_| {
         let status = api.get(&name).await.context("failed to read the RangeMove")?.status.unwrap_or_default();
         Ok(match status.phase {
             Phase::Done | Phase::WentBack => waiting::State::Done(status.message),

@@ -9,7 +9,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
-use super::waiting::{State, wait};
+use super::waiting::{State, wait_unless_stuck};
 use crate::cli::RebalanceArgs;
 use crate::place::Place;
 
@@ -20,8 +20,8 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
     let patch = Patch::Merge(json!({ "metadata": { "annotations": { REBALANCE: asked } } }));
     let api = place.api::<ChatClusterObject>();
     api.patch(&place.name, &PatchParams::default(), &patch).await.context("failed to ask for an even load")?;
-    wait(async || {
-        let answer = place.cluster().await?.status.and_then(|status| status.rebalance);
+    wait_unless_stuck(place, async |cluster| {
+        let answer = cluster.status.as_ref().and_then(|status| status.rebalance.clone());
         Ok(match answer.filter(|answer| answer.asked == asked) {
             None => State::GoesOn("the operator has not seen it yet".to_owned()),
             Some(Rebalance { steps, .. }) if steps.is_empty() => {

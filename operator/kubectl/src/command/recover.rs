@@ -8,11 +8,12 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
-use super::waiting::{State, wait};
+use super::waiting::{State, refuse_if_paused, wait};
 use crate::cli::RecoverArgs;
 use crate::place::Place;
 
 pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<ExitCode> {
+    refuse_if_paused(&place.cluster().await?)?;
     let cell = place.cell(&args.cell).await?;
     let before = cell.status.as_ref().and_then(|status| status.incarnation).unwrap_or(1);
     let recovery = json!({ "incarnation": before + 1, "from": args.from });
@@ -25,14 +26,18 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
     }
     let name = &args.cell;
     wait(async || {
-        let status = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?.status.unwrap_or_default();
+        let cell = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?;
+        let status = cell.status.unwrap_or_default();
         let is_recovered = status.incarnation.is_some_and(|incarnation| incarnation > before);
-        Ok(match (status.not_recovered, status.leader) {
-            (Some(why), _) => State::GoesOn(format!("{name} is not recovered: {why}")),
-            (None, Some(leader)) if is_recovered => {
+        Ok(match status.leader {
+            Some(leader) if is_recovered => {
                 State::Done(format!("{name} goes on, led by {leader}; its other replicas join with new volumes"))
             }
-            (None, _) => State::GoesOn(format!("{name} is being recovered")),
+            _ if !is_recovered && cell.spec.recovery.is_none() => {
+                let why = status.not_recovered.as_deref().unwrap_or("somebody has taken the wish back");
+                State::GivenUp(format!("{name} is not recovered: {why}"))
+            }
+            _ => State::GoesOn(format!("{name} is being recovered")),
         })
     })
     .await

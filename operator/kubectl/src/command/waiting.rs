@@ -1,9 +1,10 @@
 //! Waiting until the operator has done what was asked for. Its own words say how far it is.
 
+use std::cell::Cell;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use crds::ChatClusterObject;
 use operator_show::progress::Progress;
 use tokio::time::{Instant, sleep};
@@ -41,32 +42,49 @@ pub(super) async fn wait(look: impl AsyncFn() -> anyhow::Result<State>) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-/// Until everything is as wished.
-pub(super) async fn until_as_wished(place: &Place) -> anyhow::Result<ExitCode> {
-    let since = std::cell::Cell::new(None);
+/// The same for what a cluster does not do while it is paused or blocked.
+pub(super) async fn wait_unless_stuck(
+    place: &Place,
+    look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
+) -> anyhow::Result<ExitCode> {
+    let free_at = Cell::new(Instant::now());
     wait(async || {
         let cluster = place.cluster().await?;
-        let state = state(&cluster);
-        let is_blocked = matches!(state, State::GivenUp(_));
-        let began: Instant = since.get().filter(|_| is_blocked).unwrap_or_else(Instant::now);
-        since.set(Some(began));
-        Ok(match state {
-            State::GivenUp(why) if began.elapsed() < BLOCKED_MAX => State::GoesOn(why),
-            state => state,
+        let state = look(&cluster).await?;
+        if !matches!(state, State::GoesOn(_)) {
+            return Ok(state);
+        }
+        refuse_if_paused(&cluster)?;
+        let Some(blocked) = holding(&cluster, "Blocked") else {
+            free_at.set(Instant::now());
+            return Ok(state);
+        };
+        let why = format!("it does not go on by itself: {blocked}");
+        Ok(if free_at.get().elapsed() < BLOCKED_MAX { State::GoesOn(why) } else { State::GivenUp(why) })
+    })
+    .await
+}
+
+pub(super) fn refuse_if_paused(cluster: &ChatClusterObject) -> anyhow::Result<()> {
+    ensure!(cluster.spec.paused != Some(true), "the ChatCluster is paused: nothing is done until spec.paused is false");
+    Ok(())
+}
+
+/// Until everything is as wished.
+pub(super) async fn until_as_wished(place: &Place) -> anyhow::Result<ExitCode> {
+    wait_unless_stuck(place, async |cluster| {
+        let is_seen =
+            cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
+        Ok(match (holding(cluster, "Progressing"), holding(cluster, "Ready")) {
+            (Some(what), _) => State::GoesOn(what.to_owned()),
+            (None, Some(ready)) if is_seen => State::Done(ready.to_owned()),
+            (None, _) => State::GoesOn("the operator has not seen it yet".to_owned()),
         })
     })
     .await
 }
 
-fn state(cluster: &ChatClusterObject) -> State {
-    let is_seen =
-        cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
-    let message = |kind| condition(cluster, kind).map_or_else(String::new, |condition| condition.message.clone());
-    let holds = |kind| condition(cluster, kind).is_some_and(|condition| condition.status == "True");
-    match () {
-        () if holds("Blocked") => State::GivenUp(format!("it does not go on by itself: {}", message("Blocked"))),
-        () if is_seen && holds("Ready") && !holds("Progressing") => State::Done(message("Ready")),
-        () if holds("Progressing") => State::GoesOn(message("Progressing")),
-        () => State::GoesOn("the operator has not seen it yet".to_owned()),
-    }
+/// The message of a condition that is true.
+fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<&'a str> {
+    condition(cluster, kind).filter(|condition| condition.status == "True").map(|condition| condition.message.as_str())
 }
