@@ -8,6 +8,7 @@ mod nodes;
 mod refusals;
 mod runbook;
 mod secured;
+mod settings;
 mod sizes;
 mod upgrade;
 mod volumes;
@@ -42,6 +43,7 @@ const AT_HOME: &[Scenario] = scenarios![
     watched::by_a_helper,
     watched::while_nothing_happens,
     refusals::by_every_rule,
+    settings::of_the_samples,
     deaths::of_a_volume,
     sizes::five_replicas_and_three_again,
     sizes::three_cells_and_second_thoughts,
@@ -53,6 +55,7 @@ const NEXT_DOOR: &[Scenario] =
 
 /// Nodes and definitions are everybody's.
 const ALONE: &[Scenario] = scenarios![
+    settings::of_every_kind,
     upgrade::of_the_chart,
     nodes::drained,
     nodes::power_cut,

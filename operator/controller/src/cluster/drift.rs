@@ -27,6 +27,7 @@ pub(crate) fn is_so(wished: &Value, live: &Value) -> bool {
         // Kubernetes leaves out what is empty.
         (Value::Object(wished), Value::Null) => wished.is_empty(),
         (Value::Array(wished), Value::Null) => wished.is_empty(),
+        (Value::String(wished), Value::Null) => wished.is_empty(),
         (Value::Bool(false), Value::Null) => true,
         (Value::String(wished), Value::String(live)) => {
             wished == live || (quantity(wished).is_some() && quantity(wished) == quantity(live))
@@ -57,7 +58,7 @@ mod tests {
 
     #[test]
     fn defaults_that_kubernetes_adds_do_not_count() {
-        let wished = json!({ "spec": { "ports": [{ "port": 1 }], "selector": {}, "x": false } });
+        let wished = json!({ "spec": { "ports": [{ "port": 1 }], "selector": {}, "x": false, "y": "" } });
         assert!(is_so(&wished, &json!({ "spec": { "ports": [{ "port": 1, "nodePort": 7 }], "type": "ClusterIP" } })));
     }
 

@@ -26,6 +26,10 @@ pub(crate) const CONTAINER: &str = "cell";
 
 const PEER_TOKEN_FLAG: &str = "--peer-token=/keys/peer-token";
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
+const NODE_LABEL: &str = "kubernetes.io/hostname";
+
+/// A replica answers no probe before it has opened its volume, and one that is killed meanwhile has to begin again.
+const OPENING_MAX_S: u32 = 3_600;
 
 /// The owner of all objects but those that outlive it.
 #[derive(Debug, Clone)]
@@ -168,7 +172,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
         "imagePullSecrets": pull_secrets,
         "enableServiceLinks": false,
         "terminationGracePeriodSeconds": connections.div_ceil(*drain_rate).saturating_add(GRACE_S),
-        "affinity": within(&wish.pods.zones),
+        "affinity": { "nodeAffinity": within(&wish.pods.zones), "podAntiAffinity": apart(names, set) },
         "nodeSelector": node_selector,
         "tolerations": tolerations,
         "topologySpreadConstraints": spread(names, wish, set),
@@ -196,6 +200,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
             ],
             "lifecycle": { "preStop": { "exec": { "command": drain } } },
             "terminationMessagePolicy": "FallbackToLogsOnError",
+            "startupProbe": probe("/livez", 1, OPENING_MAX_S),
             "readinessProbe": probe("/readyz", 1, 2),
             "livenessProbe": probe("/livez", 5, 3),
             "resources": { "requests": { "cpu": cpu, "memory": memory }, "limits": { "memory": memory } },
@@ -230,16 +235,26 @@ fn files(names: &Names, pods: &Pods) -> Vec<(Value, Value)> {
 fn within(zones: &[String]) -> Option<Value> {
     let terms = json!([{ "matchExpressions": [{ "key": ZONE_LABEL, "operator": "In", "values": zones }] }]);
     let required = json!({ "requiredDuringSchedulingIgnoredDuringExecution": { "nodeSelectorTerms": terms } });
-    (!zones.is_empty()).then(|| json!({ "nodeAffinity": required }))
+    (!zones.is_empty()).then_some(required)
+}
+
+/// Where nodes have no zone, the scheduler follows none of the constraints of [`spread`] that it may break.
+fn apart(names: &Names, set: &CellSet) -> Value {
+    let term = json!({ "topologyKey": NODE_LABEL, "labelSelector": selector(names, set) });
+    json!({ "preferredDuringSchedulingIgnoredDuringExecution": [{ "weight": 100, "podAffinityTerm": term }] })
+}
+
+fn selector(names: &Names, set: &CellSet) -> Value {
+    json!({ "matchLabels": { CLUSTER_LABEL: names.0, CELL_LABEL: set.cell.as_str() } })
 }
 
 fn spread(names: &Names, wish: &Wish, set: &CellSet) -> Value {
-    let selector = json!({ "matchLabels": { CLUSTER_LABEL: names.0, CELL_LABEL: set.cell.as_str() } });
+    let selector = selector(names, set);
     let over = |key: &str| {
         // A node that is gone does not count: otherwise no other one could take its replica.
         json!({ "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": selector, "nodeTaintsPolicy": "Honor" })
     };
-    let (zones, mut nodes) = (over(ZONE_LABEL), over("kubernetes.io/hostname"));
+    let (zones, mut nodes) = (over(ZONE_LABEL), over(NODE_LABEL));
     if wish.pods.spread == Spread::Required {
         nodes["whenUnsatisfiable"] = json!("DoNotSchedule");
         // With fewer nodes than replicas, two on one node would still be even.
