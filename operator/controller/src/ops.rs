@@ -23,7 +23,7 @@ use tokio::net::TcpListener;
 
 use crate::cluster::Guarded;
 
-/// How a reconciliation ended.
+/// How a reconciliation ended, or one of its steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum Outcome {
     Done,
@@ -38,6 +38,7 @@ struct ByOutcome {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ByKind {
     kind: &'static str,
+    outcome: Outcome,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -82,7 +83,7 @@ impl Default for Meters {
         registry.register("reconciliations", "Looks at a cluster, by outcome", Family::clone(&reconciliations));
         let help = "How long one look at a cluster and its steps took";
         registry.register_with_unit("reconciliation", help, Unit::Seconds, durations.clone());
-        registry.register("actions", "Steps towards what is wished, by kind", Family::clone(&actions));
+        registry.register("actions", "Steps towards what is wished, by kind and outcome", Family::clone(&actions));
         registry.register("api_calls", "Calls to the API server, by method and answer", Family::clone(&api_calls));
         let help = "Clusters that are due to be looked at, and wait because others are being looked at";
         registry.register("clusters_waiting", help, waiting.clone());
@@ -112,10 +113,11 @@ impl Meters {
         self.api_calls.get_or_create(&ByAnswer { method: method.to_string(), code }).inc();
     }
 
-    pub fn acted(&self, actions: &[Action]) {
+    pub(crate) fn acted(&self, actions: &[Action], has_failed: impl Fn(&Verb) -> bool) {
         for action in actions {
             if !matches!(action.verb, Verb::Wait { .. } | Verb::Blocked { .. }) {
-                self.actions.get_or_create(&ByKind { kind: action.verb.kind() }).inc();
+                let outcome = if has_failed(&action.verb) { Outcome::Failed } else { Outcome::Done };
+                self.actions.get_or_create(&ByKind { kind: action.verb.kind(), outcome }).inc();
             }
         }
     }

@@ -1,6 +1,6 @@
 //! What all reconciliations of one leadership share, and the term in which they act.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 
 use cell_admin::{OperatorTerm, Status, client};
@@ -61,24 +61,28 @@ impl Context {
     }
 
     /// Many at the same time: the founders of a cell wait for each other. What fails is tried again if it is still to be done.
+    /// Returns those who did not do it.
     pub(super) async fn call(
         &self,
         uid: &str,
         addresses: &BTreeMap<ReplicaName, Address>,
         calls: &[(ReplicaName, operator_adapter::Call)],
-    ) {
+    ) -> BTreeSet<ReplicaName> {
         let asked = calls.iter().filter_map(|(replica, call)| Some((replica, call, addresses.get(replica)?)));
         let outcomes: Vec<_> = asked
             .map(|(replica, call, at)| self.replicas.ask(at, call).map(move |outcome| (replica, outcome)))
             .collect();
         let mut outcomes = stream::iter(outcomes).buffer_unordered(ASKED_AT_ONCE);
+        let mut failed = BTreeSet::new();
         while let Some((replica, outcome)) = outcomes.next().await {
             let Err(error) = outcome else { continue };
+            failed.insert(replica.clone());
             tracing::warn!(%replica, %error, "a replica did not do what it was asked for");
             if matches!(error, client::Error::Refused(cell_admin::Refusal::StaleTerm(_))) {
                 // It was silent when the term was chosen. This process holds the lease, so it takes a higher one.
                 self.terms.lock().expect("no panic happens under this lock").remove(uid);
             }
         }
+        failed
     }
 }

@@ -204,8 +204,11 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
         events::tell(at, cluster, (&before, &status), (patience.now, context.secret)).await;
     }
     if wish.paused == Paused::No {
-        context.call(&uid, &addresses, &steps.calls).await;
-        context.meters.acted(&actions);
+        let failed = context.call(&uid, &addresses, &steps.calls).await;
+        context.meters.acted(&actions, |verb| match operator_adapter::Call::of(verb) {
+            Some((replica, _)) => failed.contains(replica),
+            None => outcome.refused.is_some(),
+        });
     }
     written?;
     asked::tell(at, &found.asked, &asked).await?;
