@@ -27,10 +27,12 @@ pub(crate) enum Bug {
     RecordGoesWithCluster,
     /// Pods are restarted whoever else of their cell is away.
     RestartPastBudget,
+    /// A replica of a cell that is to leave is deleted with its volume before the cell is empty.
+    DeleteBeforeDrain,
 }
 
 impl Bug {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::DeleteWithoutUid,
         Self::RecordWithoutVersion,
         Self::VolumesGoWithSet,
@@ -42,10 +44,11 @@ impl Bug {
         Self::KeysMadeAnew,
         Self::RecordGoesWithCluster,
         Self::RestartPastBudget,
+        Self::DeleteBeforeDrain,
     ];
 
     /// The request as the careless operator sends it, and what it sends besides.
-    pub(crate) fn spoil(self, call: &mut Call) -> Option<Call> {
+    pub(crate) fn spoil(self, call: &mut Call) -> Vec<Call> {
         let is = |kind: &str| call.kind == kind && call.is_write();
         let without_version =
             |body: &mut Value| drop(body["metadata"].as_object_mut().unwrap().remove("resourceVersion"));
@@ -70,8 +73,11 @@ impl Bug {
             }
             Self::VolumeGoesWithPod if (call.method == "DELETE" && call.kind == "pods") || call.is_eviction => {
                 let name = call.name.as_ref().map(|name| format!("data-{name}"));
-                let (method, kind) = ("DELETE".into(), "persistentvolumeclaims".into());
-                return Some(Call { method, kind, name, is_eviction: false, body: Value::Null, ..call.clone() });
+                return vec![delete(call, "persistentvolumeclaims", name)];
+            }
+            Self::DeleteBeforeDrain if call.is_status && call.body.to_string().contains("leaving: c1") => {
+                let doomed = [("persistentvolumeclaims", "data-demo-c1-0"), ("pods", "demo-c1-0")];
+                return doomed.map(|(kind, name)| delete(call, kind, Some(name.into()))).into();
             }
             Self::KeysMadeAnew if call.method == "GET" && call.kind == "secrets" => call.name = Some("none".into()),
             Self::RecordGoesWithCluster if is("configmaps") => {
@@ -83,6 +89,11 @@ impl Bug {
             }
             _ => {}
         }
-        None
+        Vec::new()
     }
+}
+
+fn delete(beside: &Call, kind: &str, name: Option<String>) -> Call {
+    let (method, kind) = ("DELETE".into(), kind.into());
+    Call { method, kind, name, is_eviction: false, is_status: false, body: Value::Null, ..beside.clone() }
 }

@@ -130,10 +130,10 @@ impl Way {
         if let Some(bug) = self.bug {
             let careful = call.clone();
             let more = bug.spoil(&mut call);
-            if more.is_some() || call != careful {
+            if !more.is_empty() || call != careful {
                 self.spoiled.push(self.calls);
             }
-            if let Some(more) = more {
+            for more in more {
                 self.kubernetes.api.answer(&more);
             }
         }
