@@ -434,6 +434,8 @@ spec:
                 type: array
             type: object
           status:
+            default:
+              observedGeneration: 0
             description: What is so. The truth about ownership is in the cells; this is what people see.
             nullable: true
             properties:
@@ -651,7 +653,9 @@ spec:
                 nullable: true
                 type: boolean
               recovery:
-                description: "Most of the cell's volumes are lost for good, and it is to go on without what only they had: `kubectl chat recover` writes this."
+                description: |-
+                  Most of the cell's volumes are lost for good, and it is to go on without what only they had: `kubectl chat recover` writes this.
+                  If that is not needed or not possible, the operator removes it, and `status.notRecovered` says why.
                 nullable: true
                 properties:
                   from:
@@ -717,7 +721,7 @@ spec:
                 - toldAt
                 type: object
               notRecovered:
-                description: Why `spec.recovery` is not done.
+                description: Why the last `spec.recovery` was refused.
                 nullable: true
                 type: string
               ranges:

@@ -10,9 +10,47 @@ pub const REBALANCE: &str = "chatcells.dev/rebalance";
 /// A value that begins so only asks what would be done.
 pub const REBALANCE_DRY_RUN: &str = "dry-run";
 
+/// Every reason that a condition gives. `docs/kubernetes.md` says what they mean.
+pub const REASONS: &[&str] = &[
+    "AsWished",
+    "CellsChanging",
+    "Restarting",
+    "Serving",
+    "NoLeader",
+    "NotServing",
+    "NoQuorum",
+    "NoOwner",
+    "Acting",
+    "Converged",
+    "UpdatesWait",
+    "WaitsForBudget",
+    "Failing",
+    "Paused",
+    "AllWell",
+    "ReplicasDown",
+    "NoNodeTakes",
+    "Even",
+    "Uneven",
+    "Moving",
+    "Manual",
+    "Unknown",
+    "NotBlocked",
+    "FoundingOnce",
+    "QuorumLost",
+    "ReplicaFailed",
+    "NobodyTakes",
+    "VolumesFixed",
+    "InvalidSpec",
+    "Forbidden",
+    "RecordDamaged",
+    "KeysUnusable",
+];
+
 /// What is so. The truth about ownership is in the cells; this is what people see.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+// Without a status, an object counts as done for kstatus, and so for Flux and `helm --wait`.
+#[schemars(extend("default" = { "observedGeneration": 0 }))]
 pub struct Status {
     /// The generation of the spec that everything here is about.
     pub observed_generation: Option<i64>,

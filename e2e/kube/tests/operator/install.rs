@@ -30,7 +30,15 @@ pub(crate) async fn for_another_team(cluster: &Cluster) -> anyhow::Result<()> {
     make_namespace(cluster).await?;
     cluster.helm("install chatcells charts/chatcells --set replicas=1").await?;
     // With the usual half of a core for each replica, the nodes have room for one team.
-    cluster.kubectl_with("apply -f -", &chat_cluster("demo", r#"{"resources":{"cpu":"50m"}}"#)).await?;
+    let chat = chat_cluster("demo", r#"{"resources":{"cpu":"50m"}}"#);
+    // In a chart of the team's own. Helm waits by the rules of kstatus, as Flux does.
+    let chart = tempfile::tempdir()?;
+    std::fs::create_dir(chart.path().join("templates"))?;
+    std::fs::write(chart.path().join("Chart.yaml"), "{ apiVersion: v2, name: team, version: 1.0.0 }")?;
+    std::fs::write(chart.path().join("templates/chat.yaml"), chat)?;
+    cluster.helm(&format!("install team {} --wait --timeout 90s", chart.path().display())).await?;
+    let chat = cluster.get("chatcluster demo").await?;
+    ensure!(chat["status"]["cells"] == 1, "helm has not waited: {}", chat["status"]);
     settles(cluster).await.map(drop)
 }
 

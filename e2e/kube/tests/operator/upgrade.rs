@@ -26,7 +26,8 @@ pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<(
     wish(cluster, &format!(r#"{{"image":"{NEXT}"}}"#)).await?;
     until("a pod runs the next image", HEAL_LIMIT, async || Ok(renewed().await? > 0)).await?;
     kill_the_operator(cluster).await?;
-    until("every pod runs the next image", HEAL_LIMIT, async || Ok(renewed().await? == 3)).await?;
+    cluster.kubectl("wait --for=condition=Ready chatcluster/demo --timeout=90s").await?;
+    ensure!(renewed().await? == 3, "it says Ready in the middle of an upgrade");
     settles(cluster).await?;
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < PAUSE_MAX, "nobody was answered for {:?}", outcome.longest_gap);

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use cell_types::CellName;
-use crds::status::{Member, Status};
+use crds::status::{Member, REASONS, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::{Api, Client, Resource, ResourceExt};
-use operator_plan::{ConditionKind, Desired, Health, Observed, assess, cells};
+use operator_plan::{ConditionKind, Desired, Health, Observed, Policy, assess, cells};
 use serde_json::{Value, json};
 
 use super::apply::Outcome;
@@ -18,6 +18,9 @@ use super::validate::Paused;
 
 /// An object has room for ten times as many, but all of it is written whenever one of them changes.
 const MEMBERS_MAX: usize = 1_000;
+
+const CELLS_CHANGING: (&str, &str) = ("CellsChanging", "there are more or fewer cells than wished, for now");
+const RESTARTING: (&str, &str) = ("Restarting", "replicas restart, or are about to; everybody is served");
 
 /// What is so, in the form of a `ChatCluster`'s status.
 pub(crate) fn status(
@@ -34,7 +37,8 @@ pub(crate) fn status(
     let health = assess(desired, observed);
     let as_wished = members.len() == wanted.len() && there == wanted.len();
     members.truncate(MEMBERS_MAX);
-    let mut conditions = own(&health, as_wished);
+    let mut conditions =
+        own(&health, (!as_wished).then_some(CELLS_CHANGING).or(restarts(desired, observed).then_some(RESTARTING)));
     if let Some(why) = &outcome.stuck {
         block(&mut conditions, "VolumesFixed", why);
     }
@@ -70,6 +74,12 @@ pub(crate) fn status(
     }
 }
 
+/// Whoever waits for `Ready` after an upgrade waits for its end, unless that takes a person or a window.
+fn restarts(desired: &Desired, observed: &Observed) -> bool {
+    let mut slots = observed.cells.values().filter(|seen| !seen.end_confirmed).flat_map(|seen| seen.slots.values());
+    slots.any(|slot| slot.ending || (slot.outdated && desired.updates == Policy::Automatic))
+}
+
 /// To the API server's own words the library would add every field of its answer.
 fn words(error: &kube::Error) -> String {
     match error {
@@ -92,7 +102,7 @@ fn member((name, seen): (&CellName, &operator_plan::ObservedCell)) -> Member {
 type Said = (&'static str, bool, &'static str, String);
 
 /// The planner's `Ready` says that everybody is served; a `ChatCluster` is ready when it is also as wished.
-fn own(health: &Health, as_wished: bool) -> Vec<Said> {
+fn own(health: &Health, not_as_wished: Option<(&'static str, &str)>) -> Vec<Said> {
     let of = |kind: ConditionKind| health.conditions.iter().find(|condition| condition.kind == kind);
     let said = |name: &'static str, kind: ConditionKind| {
         let condition = of(kind)?;
@@ -103,9 +113,7 @@ fn own(health: &Health, as_wished: bool) -> Vec<Said> {
     let ready = match (&available, unwell) {
         (Some((_, false, reason, message)), _) => ("Ready", false, *reason, message.clone()),
         (_, Some(bad)) => ("Ready", false, bad.reason, bad.message.clone()),
-        _ if !as_wished => {
-            ("Ready", false, "CellsChanging", "there are more or fewer cells than wished, for now".to_owned())
-        }
+        _ if let Some((reason, message)) = not_as_wished => ("Ready", false, reason, message.to_owned()),
         _ => ("Ready", true, "AsWished", "everything is as wished, and everybody is served".to_owned()),
     };
     let others = [
@@ -127,6 +135,7 @@ fn block(conditions: &mut [Said], reason: &'static str, why: &str) {
 
 fn condition(before: &Status, generation: Option<i64>, now: Timestamp, said: Said) -> Condition {
     let (kind, holds, reason, message) = said;
+    debug_assert!(REASONS.contains(&reason), "{reason} is not in the list of reasons");
     let status = if holds { "True" } else { "False" };
     let last = before.conditions.iter().find(|condition| condition.type_ == kind);
     let unchanged = last.filter(|last| last.status == status);
