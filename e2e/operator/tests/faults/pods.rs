@@ -62,3 +62,36 @@ fn none_is_restarted_while_another_one_has_not_caught_up() {
         assert_ne!(uids(), before);
     });
 }
+
+/// For one look the new cell is not wanted: its claims are deleted, and its pods still answer.
+#[test]
+fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
+    for looks in 1..10 {
+        in_its_time(async {
+            let mut operator = Operator::start(&Server::default());
+            operator.wish(r#"{"cells":1}"#);
+            operator.settle().await.unwrap();
+            for (cells, looks) in [(2, looks), (1, 1), (2, 0)] {
+                operator.wish(&json!({ "cells": cells }).to_string());
+                operator.look_often(looks).await;
+            }
+            operator.settle().await.unwrap();
+            assert_eq!(operator.server.way().kubernetes.cells.broken, Vec::<String>::new(), "after {looks} looks");
+        });
+    }
+}
+
+#[test]
+fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Server::default());
+        operator.wish(r#"{"cells":2}"#);
+        operator.settle().await.unwrap();
+        let late = operator.server.way().kubernetes.api.get("chatcells", "demo-c1").cloned().unwrap();
+        operator.wish(r#"{"cells":1}"#);
+        operator.settle().await.unwrap();
+        operator.server.way().kubernetes.api.put("chatcells", "demo-c1", late);
+        operator.settle().await.unwrap();
+        operator.check().await.unwrap();
+    });
+}

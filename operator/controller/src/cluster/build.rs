@@ -1,6 +1,6 @@
 //! The third step: what the planner's actions mean on Kubernetes. Pure: from actions and what was found to steps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, ReplicaName};
 use crds::pods::WhenScaled;
@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::chat_cells::Recoveries;
 use super::dereference::Found;
 use super::growth::Growth;
-use super::names::Names;
+use super::names::{CELL_LABEL, Names};
 use super::objects::{self, CellSet, Owner};
 use super::observe::{cell_of, pods_of};
 use super::record::Record;
@@ -101,7 +101,13 @@ pub(crate) fn build(
                 steps.deletes.extend(pod(names, found, replica, Kind::LostPod));
             }
             Verb::RecordFounders(founders) => {
-                steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());
+                // The cell was not wanted for a moment. A claim that was deleted then goes with its pod, however much later.
+                let doomed: Vec<_> =
+                    founders.founders.keys().filter(|one| claim(names, found, one).is_none()).collect();
+                if doomed.is_empty() {
+                    steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());
+                }
+                steps.deletes.extend(doomed.into_iter().filter_map(|one| pod(names, found, one, Kind::Pod)));
             }
             Verb::ConfirmFounding { cell } => drop(steps.record.founded.insert(cell.clone())),
             Verb::ConfirmEnd { cell } => drop(steps.record.ended.insert(cell.clone())),
@@ -120,6 +126,7 @@ pub(crate) fn build(
             _ => steps.calls.extend(Call::of(verb).map(|(replica, call)| (replica.clone(), call))),
         }
     }
+    steps.deletes.extend(strays(names, found, |cell| record.known.contains(cell) || pods.contains_key(cell)));
     let wanted = wish.desired.replicas.get();
     // Not one less with each replica that leaves: every change means a restart of all.
     let peers = |pods: u32| [1, 3, 5].into_iter().find(|size| *size >= pods.max(wanted)).unwrap_or(pods);
@@ -162,6 +169,15 @@ fn claim(names: &Names, found: &Found, replica: &ReplicaName) -> Option<Delete> 
 
 fn pod(names: &Names, found: &Found, replica: &ReplicaName, kind: Kind) -> Option<Delete> {
     delete(kind, names.pod(replica), found.pods.iter().map(|pod| &pod.metadata))
+}
+
+/// What the late write of a deposed process has made again, for a cell that is forgotten.
+fn strays(names: &Names, found: &Found, is_known: impl Fn(&CellName) -> bool) -> Vec<Delete> {
+    let cells =
+        found.others.iter().filter_map(|object| object["metadata"]["labels"][CELL_LABEL].as_str()?.parse().ok());
+    let has_set = |cell: &CellName| found.sets.iter().any(|set| cell_of(set).as_ref() == Some(cell));
+    let forgotten: BTreeSet<CellName> = cells.filter(|cell| !is_known(cell) && !has_set(cell)).collect();
+    forgotten.iter().flat_map(|cell| cell_objects(names, found, cell)).collect()
 }
 
 fn cell_objects(names: &Names, found: &Found, cell: &CellName) -> Vec<Delete> {
