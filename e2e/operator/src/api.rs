@@ -72,7 +72,7 @@ pub struct Change {
 }
 
 /// Everything that was ever made and is still there.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Api {
     version: u64,
     /// Since somebody took them last.

@@ -14,7 +14,7 @@ use crate::api::{Api, text};
 use crate::controllers;
 
 /// Of one `ChatCluster`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Cells {
     cluster: ClusterId,
     /// Those that were ever asked for something.
@@ -31,7 +31,7 @@ pub struct Cells {
 }
 
 /// One of them, with all its replicas.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Cell {
     /// Founders that were told, with their volumes.
     told: BTreeSet<String>,

@@ -56,6 +56,15 @@ impl Mode {
         Self::Drain,
         Self::Late,
     ];
+
+    /// Some leave a read as it is, or a write.
+    pub(crate) fn can_hit(self, is_write: bool) -> bool {
+        match self {
+            Self::Late | Self::Conflict => is_write,
+            Self::Stale => !is_write,
+            _ => true,
+        }
+    }
 }
 
 /// Looks of the operator until broken watches are up again.
@@ -68,7 +77,7 @@ pub(crate) struct Fault {
     pub(crate) mode: Mode,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Way {
     pub(crate) kubernetes: Kubernetes,
     pub(crate) fault: Option<Fault>,

@@ -2,7 +2,7 @@
 
 use e2e_operator::{Api, Cells, controllers};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Kubernetes {
     pub(crate) api: Api,
     pub(crate) cells: Cells,

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use e2e_operator::api::is_settled;
 use e2e_operator::{Api, news, text};
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator_controller::cluster::{Context, Guarded, reconcile};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::bug::Bug;
-use crate::fault::{Fault, Server};
+use crate::fault::{Fault, Mode, Server};
 
 thread_local! {
     /// What operators take for the time, which stands still.
@@ -53,6 +53,9 @@ const HALF_WAY: usize = 12;
 /// Looks in which a calm operator writes nothing.
 const CALM: usize = 3;
 
+/// Then an operator reads a quiet cluster anew.
+const REMEMBERED_FOR: SignedDuration = SignedDuration::from_mins(10);
+
 /// How it went.
 pub(crate) struct Life {
     pub(crate) calls: usize,
@@ -76,12 +79,17 @@ pub(crate) fn in_its_time<T>(life: impl Future<Output = T>) -> T {
 
 impl Life {
     pub(crate) fn live(bug: Option<Bug>, fault: Option<Fault>) -> Self {
+        let server = Server::default();
+        (server.way().bug, server.way().fault) = (bug, fault);
+        Self::through(&server, &STEPS)
+    }
+
+    /// A part of it, with a new process of the operator.
+    pub(crate) fn through(server: &Server, steps: &[Step]) -> Self {
         in_its_time(async {
-            let server = Server::default();
-            (server.way().bug, server.way().fault) = (bug, fault);
-            let mut operator = Operator::start(&server);
+            let mut operator = Operator::start(server);
             let mut broken = Vec::new();
-            for (number, step) in STEPS.iter().enumerate() {
+            for (number, step) in steps.iter().enumerate() {
                 if let Err(error) = Box::pin(operator.follow(step)).await {
                     broken.push(format!("step {number}: {error}"));
                     break;
@@ -153,6 +161,10 @@ impl Operator {
         self.settle().await?;
         if let Some(what) = self.arrive_late() {
             return Err(format!("a call of a deposed process destroyed {what}"));
+        }
+        // No news follow an old answer, so the operator believes it for as long as it remembers anything.
+        if self.server.way().fault.is_some_and(|fault| fault.mode == Mode::Stale) {
+            NOW.set(NOW.get() + REMEMBERED_FOR);
         }
         self.settle().await?;
         if let Step::Move(_, phase) = step {

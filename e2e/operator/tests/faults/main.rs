@@ -12,6 +12,7 @@ mod kubernetes;
 mod lease;
 mod life;
 mod lost_node;
+mod operations;
 mod pairs;
 mod pods;
 mod windows;
@@ -33,7 +34,7 @@ fn lives(bug: Option<Bug>) -> impl Iterator<Item = Option<String>> {
     let (reads_every, writes_every) = every().map_or(EVERY, |every| (every, every));
     // Each way begins elsewhere, so that together they hit more different calls.
     let places = move |(number, mode): (usize, Mode)| {
-        let reads = (1 + number * 11..=calls).step_by(reads_every).filter(|at| !writes.contains(at));
+        let reads = (1 + number * 11 % reads_every..=calls).step_by(reads_every).filter(|at| !writes.contains(at));
         let writes = writes.iter().copied().skip(number % writes_every).step_by(writes_every);
         // A bug is looked for where it is.
         let places: Vec<usize> = if bug.is_some() { spoiled.clone() } else { reads.chain(writes).collect() };

@@ -1,0 +1,52 @@
+//! Each operation by itself, from a copy of the world as it was before: so there is time for a fault at every one of its calls.
+
+use std::num::NonZeroUsize;
+use std::thread;
+
+use crate::fault::{Fault, Mode, Server, Way};
+use crate::life::{Life, STEPS, Step};
+
+/// One of so many faults is tried; `FAULTS_EVERY=1` tries all, in 13 minutes on two slow cores.
+const EVERY: usize = 101;
+
+#[test]
+fn each_one_bears_a_fault_at_every_call() {
+    let (mut before, mut broken) = (Way::default(), Vec::new());
+    for (number, steps) in STEPS.split_inclusive(|step| !matches!(step, Step::HalfWay(_))).enumerate() {
+        let server = copy(&before, None);
+        let Life { calls, writes, .. } = Life::through(&server, steps);
+        let all = (1..=calls).flat_map(|at| Mode::ALL.map(|mode| Fault { at, mode }));
+        let hitting = all.filter(|fault| is_wanted(fault.mode) && fault.mode.can_hit(writes.contains(&fault.at)));
+        let faults: Vec<Fault> = hitting.step_by(crate::every().unwrap_or(EVERY)).collect();
+        broken.extend(side_by_side(&faults, |fault| {
+            let life = Life::through(&copy(&before, Some(fault)), steps);
+            assert!(!life.hit.is_empty(), "{fault:?} hit nothing in operation {number}");
+            life.broken.first().map(|what| format!("operation {number}, {fault:?}, {}: {what}", life.hit))
+        }));
+        println!("operation {number}: {calls} calls, {} faults, {} broken so far", faults.len(), broken.len());
+        before = server.way().clone();
+    }
+    assert!(broken.is_empty(), "{} broken: {:#?}", broken.len(), &broken[..broken.len().min(5)]);
+}
+
+/// `FAULTS=Stale,Late` tries only these.
+fn is_wanted(mode: Mode) -> bool {
+    std::env::var("FAULTS").ok().is_none_or(|modes| modes.split(',').any(|one| one == format!("{mode:?}")))
+}
+
+/// Its calls are counted anew.
+fn copy(way: &Way, fault: Option<Fault>) -> Server {
+    let (server, mut way) = (Server::default(), way.clone());
+    (way.calls, way.writes, way.fault) = (0, Vec::new(), fault);
+    *server.way() = way;
+    server
+}
+
+fn side_by_side(faults: &[Fault], harm: impl Fn(Fault) -> Option<String> + Sync) -> Vec<String> {
+    let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    let share = |core| faults.iter().copied().skip(core).step_by(cores).filter_map(&harm).collect::<Vec<_>>();
+    thread::scope(|scope| {
+        let threads: Vec<_> = (0..cores).map(|core| scope.spawn(move || share(core))).collect();
+        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+    })
+}
