@@ -23,6 +23,9 @@ const SILENT_TO: Duration = Duration::from_secs(13);
 /// Whoever has been there for so long is known to be.
 const KNOWN_WITHIN: Duration = Duration::from_secs(2);
 
+/// While many come and go, news of them come together after so long (`docs/protocol.md`, `watch`).
+const NEWS_EVERY: Duration = Duration::from_secs(5);
+
 /// What was decided so long ago counts for everybody.
 const DECIDED_BEFORE: Duration = Duration::from_secs(10);
 
@@ -33,6 +36,16 @@ struct Connection {
     live: Option<Duration>,
     /// Users of whom it was told, and whether they are online. None if it watches nobody.
     told: Option<BTreeMap<UserId, bool>>,
+    /// When it last got news of presence.
+    news: Option<Duration>,
+}
+
+impl Connection {
+    /// From when on it must know of somebody who came then: news from just before may hold the next ones back.
+    fn must_know_at(&self, came: Duration) -> Duration {
+        let held_until = self.news.filter(|news| *news < came + KNOWN_WITHIN).map(|news| news + NEWS_EVERY);
+        came.max(held_until.unwrap_or_default()) + KNOWN_WITHIN
+    }
 }
 
 #[derive(Default)]
@@ -126,7 +139,7 @@ impl Check for PresenceIsTrue {
     fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
         match seen {
             Seen::Welcome(_) => {
-                let connection = Connection { user: who.user.clone(), live: None, told: None };
+                let connection = Connection { user: who.user.clone(), live: None, told: None, news: None };
                 self.connections.insert(who.connection, connection);
             }
             Seen::Closed { .. } => drop(self.connections.remove(&who.connection)),
@@ -145,7 +158,16 @@ impl Check for PresenceIsTrue {
             } => {
                 self.decides(who, command, Some((asked, answer)), now);
             }
-            Seen::Presence(users) => return self.is_told(who, users, now),
+            Seen::Presence(users) => {
+                story::tell(|| {
+                    let news: Vec<_> = users.iter().map(|view| (name(&view.user), view.online)).collect();
+                    format!("{} is told who is online, on connection {}: {news:?}", name(&who.user), who.connection)
+                });
+                if let Some(connection) = self.connections.get_mut(&who.connection) {
+                    connection.news = Some(now);
+                }
+                return self.is_told(who, users, now);
+            }
             Seen::Answered { answer: Ok(Answer::Presence { users }), .. } => return self.is_told(who, users, now),
             _ => {}
         }
@@ -153,10 +175,10 @@ impl Check for PresenceIsTrue {
     }
 
     fn end(&mut self, _: &Truth) -> Result<(), Violation> {
-        let is_there =
-            |connection: &&Connection| connection.live.is_some_and(|live| live + KNOWN_WITHIN < story::now());
         for watcher in self.connections.values() {
             let Some(told) = &watcher.told else { continue };
+            let is_there =
+                |other: &&Connection| other.live.is_some_and(|live| watcher.must_know_at(live) < story::now());
             for other in self.connections.values().filter(is_there) {
                 let (told, now) = (told.get(&other.user), story::now());
                 let sight = self.sight(&other.user, &watcher.user, (now.saturating_sub(DECIDED_BEFORE), now));
