@@ -13,7 +13,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::events::Events;
 use crate::session::{Config, Session};
-use crate::shell;
+use crate::shell::{self, Trust};
 use crate::store::{FileStore, MemoryStore, Store};
 
 /// Why a token provider gave no token; shown to the application, and tried again after a while.
@@ -30,6 +30,7 @@ pub struct Builder {
     tokens: TokenProvider,
     store: StoreChoice,
     seed: Option<u64>,
+    authorities: Option<Vec<u8>>,
 }
 
 enum StoreChoice {
@@ -45,11 +46,12 @@ impl Builder {
             tokens: Arc::new(|| Box::pin(async { Err("the application set no token provider".into()) })),
             store: StoreChoice::Memory,
             seed: None,
+            authorities: None,
         }
     }
 
-    /// Adds a server, as `ws://host:port/v1/ws`. With several, the client starts at any and goes to the next when one
-    /// fails.
+    /// Adds a server, as `ws://host:port/v1/ws`, or with `wss://` for TLS. With several, the client starts at any and goes to
+    /// the next when one fails.
     pub fn url(mut self, url: impl Into<String>) -> Self {
         self.config.urls.push(url.into());
         self
@@ -58,6 +60,12 @@ impl Builder {
     /// Adds servers.
     pub fn urls<U: Into<String>>(mut self, urls: impl IntoIterator<Item = U>) -> Self {
         self.config.urls.extend(urls.into_iter().map(Into::into));
+        self
+    }
+
+    /// For `wss://`: believes the certificate authorities in this PEM text, instead of those of this machine.
+    pub fn trust(mut self, pem: impl Into<Vec<u8>>) -> Self {
+        self.authorities = Some(pem.into());
         self
     }
 
@@ -111,12 +119,14 @@ impl Builder {
     /// Starts the client on the current tokio runtime; it connects, and reconnects, by itself.
     ///
     /// # Errors
-    /// [`Error::NoUrl`]; [`Error::Store`] when the outbox's file cannot be opened.
+    /// [`Error::NoUrl`]; [`Error::Authorities`]; [`Error::Store`] when the outbox's file cannot be opened.
     pub async fn connect(self) -> Result<(Client, Events), Error> {
-        let Self { config, tokens, store, seed } = self;
+        let Self { config, tokens, store, seed, authorities } = self;
         if config.urls.is_empty() {
             return Err(Error::NoUrl);
         }
+        let trust = authorities.map_or(Ok(Trust::Machine), |pem| Trust::from_pem(&pem));
+        let trust = trust.map_err(|why| Error::Authorities { why })?;
         let store: Box<dyn Store> = match store {
             StoreChoice::Memory => Box::new(MemoryStore::default()),
             StoreChoice::Given(store) => store,
@@ -134,6 +144,6 @@ impl Builder {
             None => StdRng::try_from_rng(&mut SysRng).expect("the operating system gives random bytes"),
         };
         let session = Session::new(config, store.load(), rng);
-        Ok(shell::start(session, store, tokens))
+        Ok(shell::start(session, store, tokens, trust))
     }
 }

@@ -34,6 +34,9 @@ pub enum Error {
     /// A client needs at least one URL.
     #[error("no server URL was given")]
     NoUrl,
+    /// Of [`Builder::trust`](crate::Builder::trust).
+    #[error("the authorities to trust are no certificates in PEM: {why}")]
+    Authorities { why: String },
     #[error("failed to open the outbox")]
     Store(#[from] store::Error),
 }

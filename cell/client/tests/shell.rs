@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod fake;
+mod tls;
 
 use std::time::Duration;
 

@@ -5,6 +5,7 @@ mod perform;
 mod socket;
 mod stopped;
 mod task;
+mod tls;
 
 use cell_protocol::{Answer, Command};
 use cell_types::{Body, Cseq, MessageId};
@@ -17,6 +18,8 @@ use crate::events::Events;
 use crate::session::{Sent, Session};
 use crate::store::Store;
 use crate::target::SendTarget;
+
+pub(crate) use tls::Trust;
 
 /// Requests on their way to the task: one write to the store serves as many sends.
 const REQUESTS_LEN: usize = 256;
@@ -50,11 +53,11 @@ pub(crate) enum Request {
 }
 
 /// Starts the task.
-pub(crate) fn start(session: Session, store: Box<dyn Store>, tokens: TokenProvider) -> (Client, Events) {
+pub(crate) fn start(session: Session, store: Box<dyn Store>, tokens: TokenProvider, trust: Trust) -> (Client, Events) {
     let (requests, incoming) = mpsc::channel(REQUESTS_LEN);
     let (outgoing, events) = mpsc::channel(EVENTS_LEN);
     let (taken, taken_count) = watch::channel(0);
-    let task = task::Task::new(session, store, tokens, incoming, outgoing, taken_count);
+    let task = task::Task::new(session, store, tokens, trust, incoming, outgoing, taken_count);
     tokio::spawn(task.run());
     (Client::new(requests), Events::new(events, taken))
 }

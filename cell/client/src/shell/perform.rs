@@ -34,7 +34,7 @@ impl Task {
         match output {
             Output::Persist { records, synced } => return self.persist(records, synced).await,
             Output::FetchToken => self.fetching = Some((self.tokens)()),
-            Output::Connect { url } => self.link = Link::Connecting(Box::pin(Socket::connect(url))),
+            Output::Connect { url } => self.link = Link::Connecting(Box::pin(Socket::connect(url, self.trust.clone()))),
             Output::Transmit(text) => {
                 if let Link::Open(socket) = &mut self.link {
                     socket.push(text);

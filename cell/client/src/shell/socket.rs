@@ -8,24 +8,31 @@ use cell_protocol::limits::{SERVER_FRAME_LEN_MAX, SUBPROTOCOL};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{Sink, StreamExt};
 use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
+use tokio_util::either::Either;
 
 use super::dial::dial;
+use super::tls::Trust;
 
 /// A message may carry several frames of a server.
 const MESSAGE_LEN_MAX: usize = 4 * SERVER_FRAME_LEN_MAX;
 
+type WebSocket = WebSocketStream<Either<TcpStream, Box<TlsStream<TcpStream>>>>;
+
 /// Why there is no connection.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    #[error("{0} is no ws:// URL with a host")]
+    #[error("{0} is no ws:// or wss:// URL with a host")]
     Url(String),
     #[error("failed to connect to {address}")]
     Connect { address: String, source: std::io::Error },
+    #[error("failed to speak TLS with {address}")]
+    Tls { address: String, source: std::io::Error },
     #[error("failed to open a WebSocket")]
     WebSocket(#[from] Box<tungstenite::Error>),
 }
@@ -39,21 +46,29 @@ pub(super) enum Incoming {
 
 #[derive(Debug)]
 pub(super) struct Socket {
-    sink: SplitSink<WebSocketStream<TcpStream>, Message>,
-    stream: SplitStream<WebSocketStream<TcpStream>>,
+    sink: SplitSink<WebSocket, Message>,
+    stream: SplitStream<WebSocket>,
     /// Bounded by the session: it sends no more than its in-flight limits allow.
     unsent: VecDeque<String>,
     is_unflushed: bool,
 }
 
 impl Socket {
-    pub(super) async fn connect(url: String) -> Result<Self, Error> {
+    pub(super) async fn connect(url: String, trust: Trust) -> Result<Self, Error> {
         let mut request = url.as_str().into_client_request().map_err(Box::new)?;
         request.headers_mut().insert("Sec-WebSocket-Protocol", HeaderValue::from_static(SUBPROTOCOL));
         let uri = request.uri();
-        let (Some("ws"), Some(host)) = (uri.scheme_str(), uri.host()) else { return Err(Error::Url(url)) };
-        let address = format!("{host}:{}", uri.port_u16().unwrap_or(80));
+        let (Some(scheme @ ("ws" | "wss")), Some(host)) = (uri.scheme_str(), uri.host()) else {
+            return Err(Error::Url(url));
+        };
+        let is_secure = scheme == "wss";
+        let address = format!("{host}:{}", uri.port_u16().unwrap_or(if is_secure { 443 } else { 80 }));
         let stream = dial(&address).await.map_err(|source| Error::Connect { address: address.clone(), source })?;
+        let stream = if is_secure {
+            Either::Right(Box::new(trust.secure(host, stream).await.map_err(|source| Error::Tls { address, source })?))
+        } else {
+            Either::Left(stream)
+        };
         let config =
             WebSocketConfig::default().max_message_size(Some(MESSAGE_LEN_MAX)).max_frame_size(Some(MESSAGE_LEN_MAX));
         let (socket, _) = client_async_with_config(request, stream, Some(config)).await.map_err(Box::new)?;
@@ -113,7 +128,7 @@ fn lost(error: &tungstenite::Error) -> Incoming {
 
 /// Cancel-safe: a message leaves the queue in the step that hands it to the sink.
 async fn write(
-    mut sink: Pin<&mut SplitSink<WebSocketStream<TcpStream>, Message>>,
+    mut sink: Pin<&mut SplitSink<WebSocket, Message>>,
     unsent: &mut VecDeque<String>,
     is_unflushed: &mut bool,
 ) -> Result<(), tungstenite::Error> {

@@ -11,6 +11,7 @@ use tokio::time::sleep_until;
 
 use super::Request;
 use super::socket::{self, Incoming, Socket};
+use super::tls::Trust;
 use crate::builder::{TokenFuture, TokenProvider};
 use crate::clock::Clock;
 use crate::error::Error;
@@ -28,6 +29,7 @@ pub(super) struct Task {
     pub(super) store: Option<Box<dyn Store>>,
     pub(super) store_may_block: bool,
     pub(super) tokens: TokenProvider,
+    pub(super) trust: Trust,
     pub(super) clock: Clock,
     pub(super) requests: mpsc::Receiver<Request>,
     pub(super) events: mpsc::Sender<ClientEvent>,
@@ -68,6 +70,7 @@ impl Task {
         session: Session,
         store: Box<dyn Store>,
         tokens: TokenProvider,
+        trust: Trust,
         requests: mpsc::Receiver<Request>,
         events: mpsc::Sender<ClientEvent>,
         taken: watch::Receiver<u64>,
@@ -77,6 +80,7 @@ impl Task {
             store_may_block: store.may_block(),
             store: Some(store),
             tokens,
+            trust,
             clock: Clock::start(),
             requests,
             events,

@@ -1,0 +1,60 @@
+//! TLS, for `wss://`.
+
+use std::io;
+use std::sync::Arc;
+
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::net::TcpStream;
+use tokio::sync::OnceCell;
+use tokio::task::spawn_blocking;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+/// Whose certificates are believed.
+#[derive(Debug, Clone)]
+pub(crate) enum Trust {
+    /// The authorities of this machine.
+    Machine,
+    Given(Arc<ClientConfig>),
+}
+
+impl Trust {
+    /// In these authorities alone. The error says why the text names none.
+    pub(crate) fn from_pem(pem: &[u8]) -> Result<Self, String> {
+        let mut roots = RootCertStore::empty();
+        for certificate in CertificateDer::pem_slice_iter(pem) {
+            roots.add(certificate.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?;
+        }
+        if roots.is_empty() { Err("there is no `BEGIN CERTIFICATE`".into()) } else { Ok(Self::Given(config(roots))) }
+    }
+
+    /// The handshake, with a host as a URL spells it.
+    pub(super) async fn secure(self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        /// Some hundred files: read once for all clients of a process.
+        static MACHINE: OnceCell<Arc<ClientConfig>> = OnceCell::const_new();
+        let config = match self {
+            Self::Machine => MACHINE.get_or_try_init(|| spawn_blocking(|| config(machine_roots()))).await?.clone(),
+            Self::Given(config) => config,
+        };
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
+        TlsConnector::from(config).connect(name, stream).await
+    }
+}
+
+fn machine_roots() -> RootCertStore {
+    let (found, mut roots) = (rustls_native_certs::load_native_certs(), RootCertStore::empty());
+    for error in found.errors {
+        tracing::warn!(%error, "failed to read certificate authorities of this machine; a server may not be trusted");
+    }
+    roots.add_parsable_certificates(found.certs);
+    roots
+}
+
+fn config(roots: RootCertStore) -> Arc<ClientConfig> {
+    #[expect(deprecated, reason = "the provider with post-quantum algorithms takes a C toolchain and minutes to build")]
+    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().expect("the provider has the suites of both versions");
+    Arc::new(builder.with_root_certificates(roots).with_no_client_auth())
+}

@@ -1,0 +1,63 @@
+//! The same server behind TLS.
+
+use std::sync::Arc;
+
+use cell_client::{Client, ClientEvent, Error};
+use rcgen::{CertifiedKey, generate_simple_self_signed};
+use rustls::ServerConfig;
+use rustls::pki_types::PrivateKeyDer;
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
+
+use crate::fake::{Fake, user};
+use crate::{NO_FAULTS, messages, next};
+
+/// Shows a certificate for this name. Returns its URL, and the certificate as PEM.
+async fn in_front_of(fake: &Fake, name: &str) -> (String, String) {
+    let CertifiedKey { cert, signing_key } = generate_simple_self_signed([name.to_owned()]).unwrap();
+    let key = PrivateKeyDer::try_from(signing_key.serialize_der()).unwrap();
+    #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+    let acceptor = TlsAcceptor::from(Arc::new(config.with_single_cert(vec![cert.der().clone()], key).unwrap()));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("wss://{}/v1/ws", listener.local_addr().unwrap());
+    let behind = fake.url.split('/').nth(2).unwrap().to_owned();
+    tokio::spawn(async move {
+        loop {
+            let served = async {
+                let mut secured = acceptor.accept(listener.accept().await?.0).await?;
+                copy_bidirectional(&mut secured, &mut TcpStream::connect(&behind).await?).await
+            };
+            println!("a connection has ended: {:?}", served.await);
+        }
+    });
+    (url, cert.pem())
+}
+
+fn phone(url: &str) -> cell_client::Builder {
+    Client::builder("phone".parse().unwrap()).url(url).token("jwt")
+}
+
+#[tokio::test]
+async fn messages_go_by_tls_to_a_server_that_is_trusted() {
+    let fake = Fake::start(1, NO_FAULTS).await;
+    let (url, certificate) = in_front_of(&fake, "127.0.0.1").await;
+    let (client, mut events) = phone(&url).trust(certificate).connect().await.unwrap();
+    let _sent = client.send(user("bob"), &"in private").await.unwrap();
+    assert_eq!(messages(&mut events, 1).await, ["in private"]);
+}
+
+#[tokio::test]
+async fn no_token_goes_to_a_server_of_an_unknown_authority_or_of_another_name() {
+    let fake = Fake::start(1, NO_FAULTS).await;
+    let (url, certificate) = in_front_of(&fake, "other.example").await;
+    for (builder, reason) in [(phone(&url), "UnknownIssuer"), (phone(&url).trust(certificate), "not valid for name")] {
+        let (_client, mut events) = builder.connect().await.unwrap();
+        let event = next(&mut events).await;
+        assert!(matches!(&event, ClientEvent::Reconnecting { why, .. } if why.contains(reason)), "{event:?}");
+    }
+    assert_eq!(fake.world().hellos, 0);
+    assert!(matches!(phone(&url).trust("no PEM").connect().await, Err(Error::Authorities { .. })));
+}
