@@ -25,17 +25,17 @@ async fn main() -> ExitCode {
 }
 
 async fn run(place: &cli::PlaceArgs, command: Command) -> anyhow::Result<ExitCode> {
-    let place = Place::find(place).await?;
+    let found = async || Place::find(place).await;
     match command {
-        Command::Status(args) => command::status::run(&place, &args).await,
-        Command::Top => command::status::run(&place, &StatusArgs { watch: true }).await,
-        Command::Scale(args) => command::scale::run(&place, &args).await,
-        Command::Recover(args) => command::recover::run(&place, &args).await,
-        Command::Drain(args) => command::drain::run(&place, &args).await,
-        Command::Move(args) => command::move_range::run(&place, &args).await,
-        Command::Rebalance(args) => command::rebalance::run(&place, &args).await,
-        Command::Users(command) => command::users::run(&place, command).await,
-        Command::Bundle(args) => command::bundle::run(&place, &args).await,
+        Command::Status(args) => command::status::run(&found().await?, &args).await,
+        Command::Top => command::status::run(&found().await?, &StatusArgs { watch: true }).await,
+        Command::Scale(args) => command::scale::run(&found().await?, &args).await,
+        Command::Recover(args) => command::recover::run(&found().await?, &args).await,
+        Command::Drain(args) => command::drain::run(&found().await?, &args).await,
+        Command::Move(args) => command::move_range::run(&found().await?, &args).await,
+        Command::Rebalance(args) => command::rebalance::run(&found().await?, &args).await,
+        Command::Users(command) => command::users::run(found, command).await,
+        Command::Bundle(args) => command::bundle::run(&found().await?, &args).await,
     }
 }
 

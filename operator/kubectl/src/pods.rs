@@ -24,8 +24,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// What the operator calls the port that takes questions.
 const PORT_NAME: &str = "admin";
 
-pub(crate) struct Pods<'a> {
-    place: &'a Place,
+pub(crate) struct Pods {
+    place: Place,
     token: Token,
     /// With the pod's uid: one of the same name may follow it.
     clients: BTreeMap<ReplicaName, (String, Client)>,
@@ -33,8 +33,8 @@ pub(crate) struct Pods<'a> {
     forwarded: JoinSet<()>,
 }
 
-impl<'a> Pods<'a> {
-    pub(crate) async fn of(place: &'a Place) -> anyhow::Result<Self> {
+impl Pods {
+    pub(crate) async fn of(place: Place) -> anyhow::Result<Self> {
         let name = format!("{}-keys", place.name);
         let secret = place.api::<Secret>().get(&name).await.with_context(|| {
             format!("failed to read the Secret {name}: these commands need the right to read it, and to forward ports to pods")
@@ -75,7 +75,7 @@ impl<'a> Pods<'a> {
     }
 }
 
-impl Cells for Pods<'_> {
+impl Cells for Pods {
     fn cluster(&self) -> String {
         format!("{}/{}", self.place.namespace, self.place.name)
     }

@@ -17,6 +17,8 @@ use crate::place::Place;
 
 const EXIT_NOT_READY: u8 = 3;
 
+pub(super) const NOT_SEEN: &str = "the operator has not seen it yet";
+
 const PERIOD: Duration = Duration::from_secs(1);
 
 const HEADS: [&str; 7] = ["CELL", "REPLICAS", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS"];
@@ -28,7 +30,7 @@ pub(crate) async fn run(place: &Place, args: &StatusArgs) -> anyhow::Result<Exit
         let clear = if args.watch && io::stdout().is_terminal() { CLEAR } else { "" };
         writeln!(io::stdout(), "{clear}{}", lines.join("\n"))?;
         if !args.watch {
-            let is_ready = condition(&cluster, "Ready").is_some_and(|ready| ready.status == "True");
+            let is_ready = holding(&cluster, "Ready").is_some();
             return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });
         }
         tokio::time::sleep(PERIOD).await;
@@ -39,14 +41,18 @@ pub(super) fn condition<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Optio
     cluster.status.as_ref()?.conditions.iter().find(|condition| condition.type_ == kind)
 }
 
+/// The message of a condition that is true.
+pub(super) fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<&'a str> {
+    condition(cluster, kind).filter(|condition| condition.status == "True").map(|condition| condition.message.as_str())
+}
+
 /// First what is wrong.
 fn lines(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> Vec<String> {
-    let said = |kind: &str| condition(cluster, kind).map(|said| (said.status == "True", said.message.as_str()));
-    let (is_ready, why) = said("Ready").unwrap_or((false, "the operator has not seen it yet"));
-    let ready = if is_ready { "ready".to_owned() } else { format!("not ready: {why}") };
+    let why = condition(cluster, "Ready").map_or(NOT_SEEN, |ready| &ready.message);
+    let ready = if holding(cluster, "Ready").is_some() { "ready".to_owned() } else { format!("not ready: {why}") };
     let mut lines = vec![format!("cluster {}: {ready}", cluster.name_any())];
     for kind in ["Blocked", "Degraded", "Progressing"] {
-        if let Some((true, message)) = said(kind).filter(|(_, message)| *message != why) {
+        if let Some(message) = holding(cluster, kind).filter(|message| *message != why) {
             lines.push(format!("{}: {message}", kind.to_lowercase()));
         }
     }

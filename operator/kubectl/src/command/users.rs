@@ -7,7 +7,11 @@ use operator_users::UsersCommand;
 use crate::place::Place;
 use crate::pods::Pods;
 
-pub(crate) async fn run(place: &Place, command: UsersCommand) -> anyhow::Result<ExitCode> {
-    operator_users::run(command, async || Pods::of(place).await.map(Some)).await?;
+/// `verify` reads a file, and needs no place.
+pub(crate) async fn run(
+    place: impl AsyncFnOnce() -> anyhow::Result<Place>,
+    command: UsersCommand,
+) -> anyhow::Result<ExitCode> {
+    operator_users::run(command, async || Pods::of(place().await?).await.map(Some)).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -9,7 +9,7 @@ use crds::ChatClusterObject;
 use operator_show::progress::Progress;
 use tokio::time::{Instant, sleep};
 
-use super::status::condition;
+use super::status::{NOT_SEEN, condition, holding};
 use crate::place::Place;
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
@@ -75,16 +75,12 @@ pub(super) async fn until_as_wished(place: &Place) -> anyhow::Result<ExitCode> {
     wait_unless_stuck(place, async |cluster| {
         let is_seen =
             cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
-        Ok(match (holding(cluster, "Progressing"), holding(cluster, "Ready")) {
+        Ok(match (holding(cluster, "Progressing"), condition(cluster, "Ready").filter(|_| is_seen)) {
             (Some(what), _) => State::GoesOn(what.to_owned()),
-            (None, Some(ready)) if is_seen => State::Done(ready.to_owned()),
-            (None, _) => State::GoesOn("the operator has not seen it yet".to_owned()),
+            (None, Some(ready)) if ready.status == "True" => State::Done(ready.message.clone()),
+            (None, Some(ready)) => State::GoesOn(ready.message.clone()),
+            (None, None) => State::GoesOn(NOT_SEEN.to_owned()),
         })
     })
     .await
-}
-
-/// The message of a condition that is true.
-fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<&'a str> {
-    condition(cluster, kind).filter(|condition| condition.status == "True").map(|condition| condition.message.as_str())
 }
