@@ -16,6 +16,8 @@ const NO_VOLUME: VolumeId = VolumeId::new(0);
 pub struct Look {
     /// The slots that have a volume, whatever is on it.
     pub volumes: BTreeSet<ReplicaName>,
+    /// Slots whose volume is deleted, and goes when their process ends.
+    pub volumes_ending: BTreeSet<ReplicaName>,
     /// Every slot that has a process, or a place for one.
     pub processes: BTreeMap<ReplicaName, Process>,
     /// Slots whose process no machine takes: why.
@@ -51,6 +53,7 @@ impl From<Look> for Observed {
             let Some(cell) = replica.cell() else { continue };
             let slot = Slot {
                 volume_exists: look.volumes.contains(replica),
+                volume_ending: look.volumes_ending.contains(replica),
                 process: look.processes.get(replica).copied().unwrap_or_default(),
                 unplaced: look.unplaced.remove(replica),
                 failure: look.failures.remove(replica),

@@ -190,3 +190,24 @@ async fn metrics(State(meters): State<Arc<Meters>>) -> Response {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn actions_are_counted_by_kind_and_outcome_and_waiting_is_none() {
+        let start = |replica: &str| Verb::StartReplica { replica: replica.parse().unwrap() };
+        let verbs = [start("c0-0"), start("c0-1"), start("c0-2"), Verb::Wait { object: "c0".into() }];
+        let meters = Meters::default();
+        meters.acted(&verbs.map(|verb| Action { verb, why: String::new() }), |verb| *verb == start("c0-1"));
+        let text = meters.text().unwrap();
+        let mut counted: Vec<&str> =
+            text.lines().filter_map(|line| line.strip_prefix("chatcells_operator_actions_total")).collect();
+        counted.sort_unstable();
+        assert_eq!(
+            counted,
+            [r#"{kind="StartReplica",outcome="Done"} 2"#, r#"{kind="StartReplica",outcome="Failed"} 1"#]
+        );
+    }
+}

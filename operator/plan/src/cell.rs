@@ -9,6 +9,7 @@ use crate::{Desired, ObservedCell, Process, ReplicaStatus, Slot};
 /// A slot that nobody has seen.
 const NO_SLOT: Slot = Slot {
     volume_exists: false,
+    volume_ending: false,
     process: Process::Absent,
     unplaced: None,
     failure: None,

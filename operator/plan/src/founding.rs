@@ -6,7 +6,7 @@ use cell_types::{Epoch, KeyRange, Lifecycle, ReplicaName};
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::number;
-use crate::{Action, FIRST_INCARNATION, FoundingRecord, Verb};
+use crate::{Action, FIRST_INCARNATION, FoundingRecord, Restart, Verb};
 
 /// The first cell, `c0`: it is born with the whole key space, every later one with nothing.
 const FIRST: u32 = 0;
@@ -44,6 +44,12 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
             Some(_) => {}
         }
     }
+    // The cell was not wanted for a moment.
+    let doomed = cell.slots_of(cell.desired.replicas).into_iter().filter(|replica| cell.slot(replica).volume_ending);
+    let restarts: Vec<Action> = doomed.map(start_on_another_volume).collect();
+    if !restarts.is_empty() {
+        return restarts;
+    }
     let volume = |replica: ReplicaName| cell.status(&replica).map(|status| (replica, status.volume));
     // Before any other, so that the key space is given away once, whatever becomes of this cell and its record.
     let first = number(&cell.name) == FIRST && !cell.cluster_has_begun;
@@ -61,6 +67,12 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
     };
     let why = format!("every volume of {} is empty, and no founders are recorded", cell.name);
     vec![Action { verb: Verb::RecordFounders(record), why }]
+}
+
+fn start_on_another_volume(replica: ReplicaName) -> Action {
+    let why =
+        format!("the empty volume of {replica} is being deleted, and a cell is founded only on volumes that stay");
+    Action { verb: Verb::RestartReplica { replica, restart: Restart::Now }, why }
 }
 
 fn tell(cell: &Cell<'_>, record: &FoundingRecord) -> Vec<Action> {

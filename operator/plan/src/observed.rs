@@ -82,6 +82,8 @@ pub struct FoundingRecord {
 pub struct Slot {
     /// There is a volume, whatever is on it.
     pub volume_exists: bool,
+    /// It is deleted, and goes when the process ends, however much later.
+    pub volume_ending: bool,
     pub process: Process,
     /// No machine takes its process: why.
     pub unplaced: Option<String>,

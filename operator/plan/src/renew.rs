@@ -14,10 +14,11 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     let living = || cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
     let outdated: Vec<&Cell<'_>> = living().filter(|cell| !outdated(cell).is_empty()).collect();
     // What does not run has nothing to lose: perhaps the newer image is what mends it.
-    let mut actions: Vec<Action> = outdated.iter().filter_map(|cell| at_once(cell)).collect();
+    let mut actions: Vec<Action> =
+        outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell))).collect();
     let unwell = living().filter(|cell| !is_well(cell)).count();
-    let nobody_is_done = outdated.len() == living().count();
-    let together = if nobody_is_done { 1 } else { (living().count() / CELLS_PER_RENEWAL).max(1) };
+    let has_canary_lived = living().any(|cell| self::outdated(cell).is_empty() && is_well(cell));
+    let together = if has_canary_lived { (living().count() / CELLS_PER_RENEWAL).max(1) } else { 1 };
     let may_go = |cell: &&Cell<'_>| is_well(cell) && (updates == Policy::Automatic || is_awaited(cell));
     actions.extend(outdated.into_iter().filter(may_go).take(together.saturating_sub(unwell)).filter_map(next));
     actions
@@ -36,9 +37,25 @@ pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
 /// Every voter serves, so one of them can be missed. Those that are to join do not count: perhaps they wait for this very
 /// renewal, because the others were started without knowing them.
 fn is_well(cell: &Cell<'_>) -> bool {
-    let serves = |replica: &ReplicaName| !cell.slot(replica).ending && cell.serves(replica);
-    // Of two, none can be missed.
-    cell.serving_leader().is_some_and(|(_, leader)| leader.voters.len() != 2 && leader.voters.iter().all(serves))
+    unwell_voters(cell).is_some_and(|unwell| unwell.is_empty())
+}
+
+/// Voters that do not serve, or are about to end. None for a cell without a leader, and for one of two, of which none can be missed.
+fn unwell_voters<'a>(cell: &Cell<'a>) -> Option<Vec<&'a ReplicaName>> {
+    let (_, leader) = cell.serving_leader().filter(|(_, leader)| leader.voters.len() != 2)?;
+    Some(leader.voters.iter().filter(|voter| cell.slot(voter).ending || !cell.serves(voter)).collect())
+}
+
+/// An upgrade was taken back because its first replica answers and never serves. The cell will not be well before that one is renewed.
+fn left_behind(cell: &Cell<'_>) -> Option<Action> {
+    let unwell = unwell_voters(cell)?;
+    let [replica] = unwell[..] else { return None };
+    let slot = cell.slot(replica);
+    (outdated(cell) == unwell && slot.status.is_some() && !slot.ending).then(|| {
+        let why =
+            format!("{replica} does not serve, and all others do with the settings and the image that are wished");
+        restart(replica, Restart::WhenSpared, why)
+    })
 }
 
 /// Some of its replicas cannot join before those that vote know them, which takes a restart. A disruption budget counts them as

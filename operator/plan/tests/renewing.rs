@@ -52,6 +52,18 @@ fn what_does_not_run_is_renewed_at_once() {
 }
 
 #[test]
+fn an_upgrade_is_taken_back_from_a_replica_that_answers_and_never_serves() {
+    let restarts = |outdated: &[u32], idle: &[u32]| {
+        let mut seen = seen(5, outdated);
+        idle.iter().for_each(|ordinal| seen.status(*ordinal).serving = false);
+        seen.planned(5).into_iter().filter(|verb| verb.starts_with("restart")).collect::<Vec<_>>()
+    };
+    assert_eq!(restarts(&[2], &[2]), ["restart c0-2"]);
+    assert_eq!(restarts(&[2], &[1, 2]), [""; 0], "another one is missing too");
+    assert_eq!(restarts(&[0, 1, 2], &[2]), [""; 0], "it may only be catching up, and the newer image worse");
+}
+
+#[test]
 fn one_that_still_answers_while_it_ends_is_missing_already() {
     let mut ending = seen(3, &[0, 2]);
     slot(&mut ending, 1).ending = true;
@@ -122,8 +134,14 @@ fn restarts(observed: &Observed) -> Vec<String> {
 #[test]
 fn one_cell_goes_first_and_the_others_follow_when_it_is_well() {
     assert_eq!(restarts(&many(20, |_| true, |_| false)), ["restart c0-0"]);
-    assert_eq!(restarts(&many(20, |cell| cell > 0, |cell| cell == 0)), ["restart c1-0"], "one of two at once");
-    assert_eq!(restarts(&many(9, |cell| cell > 0, |cell| cell == 0)), Vec::<String>::new(), "the canary is not well");
+    for cells in [9, 20, 200] {
+        assert_eq!(
+            restarts(&many(cells, |cell| cell > 0, |cell| cell == 0)),
+            [""; 0],
+            "the canary of {cells} is not well"
+        );
+    }
+    assert_eq!(restarts(&many(20, |cell| cell > 1, |cell| cell == 1)), ["restart c2-0"], "one of two at once");
     assert_eq!(restarts(&many(20, |cell| cell > 0, |_| false)), ["restart c1-0", "restart c2-0"]);
 }
 

@@ -36,6 +36,13 @@ fn founders_are_recorded_when_all_volumes_say_that_they_are_empty() {
 }
 
 #[test]
+fn nobody_is_recorded_on_a_volume_that_is_being_deleted() {
+    let mut seen = Seen::empty(3);
+    seen.0.slots.get_mut(&replica(1)).unwrap().volume_ending = true;
+    assert_eq!(seen.planned(3), ["restart c0-1"]);
+}
+
+#[test]
 fn nobody_is_recorded_while_one_volume_has_not_been_asked() {
     assert_eq!(Seen::empty(2).silent(2).planned(3), ["wait for c0-2", "wait for c0-2"]);
     assert_eq!(Seen::empty(2).backing_off(2).planned(3), ["wait for c0-2", "wait for c0-2"]);

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use e2e_operator::api::is_settled;
 use e2e_operator::{Api, news, text};
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use operator_controller::cluster::{Context, Guarded, reconcile};
+use k8s_openapi::jiff::Timestamp;
+use operator_controller::cluster::{Context, Guarded, KNOWN_FOR, reconcile};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -52,9 +52,6 @@ const HALF_WAY: usize = 12;
 
 /// Looks in which a calm operator writes nothing.
 const CALM: usize = 3;
-
-/// Then an operator reads a quiet cluster anew.
-const REMEMBERED_FOR: SignedDuration = SignedDuration::from_mins(10);
 
 /// How it went.
 pub(crate) struct Life {
@@ -164,7 +161,7 @@ impl Operator {
         }
         // No news follow an old answer, so the operator believes it for as long as it remembers anything.
         if self.server.way().fault.is_some_and(|fault| fault.mode == Mode::Stale) {
-            NOW.set(NOW.get() + REMEMBERED_FOR);
+            NOW.set(NOW.get() + KNOWN_FOR);
         }
         self.settle().await?;
         if let Step::Move(_, phase) = step {

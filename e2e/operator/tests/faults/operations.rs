@@ -11,12 +11,13 @@ const EVERY: usize = 101;
 
 #[test]
 fn each_one_bears_a_fault_at_every_call() {
-    let (mut before, mut broken) = (Way::default(), Vec::new());
+    let (modes, mut before, mut broken) = (wanted_modes(), Way::default(), Vec::new());
     for (number, steps) in STEPS.split_inclusive(|step| !matches!(step, Step::HalfWay(_))).enumerate() {
         let server = copy(&before, None);
-        let Life { calls, writes, .. } = Life::through(&server, steps);
+        let Life { calls, writes, broken: unprovoked, .. } = Life::through(&server, steps);
+        assert_eq!(unprovoked, [""; 0], "operation {number} without a fault");
         let all = (1..=calls).flat_map(|at| Mode::ALL.map(|mode| Fault { at, mode }));
-        let hitting = all.filter(|fault| is_wanted(fault.mode) && fault.mode.can_hit(writes.contains(&fault.at)));
+        let hitting = all.filter(|fault| modes.contains(&fault.mode) && fault.mode.can_hit(writes.contains(&fault.at)));
         let faults: Vec<Fault> = hitting.step_by(crate::every().unwrap_or(EVERY)).collect();
         broken.extend(side_by_side(&faults, |fault| {
             let life = Life::through(&copy(&before, Some(fault)), steps);
@@ -30,8 +31,13 @@ fn each_one_bears_a_fault_at_every_call() {
 }
 
 /// `FAULTS=Stale,Late` tries only these.
-fn is_wanted(mode: Mode) -> bool {
-    std::env::var("FAULTS").ok().is_none_or(|modes| modes.split(',').any(|one| one == format!("{mode:?}")))
+fn wanted_modes() -> Vec<Mode> {
+    let Ok(names) = std::env::var("FAULTS") else { return Mode::ALL.to_vec() };
+    let named = |name: &str| Mode::ALL.into_iter().find(|mode| format!("{mode:?}") == name);
+    names
+        .split(',')
+        .map(|name| named(name).unwrap_or_else(|| panic!("FAULTS: {name} is none of {:?}", Mode::ALL)))
+        .collect()
 }
 
 /// Its calls are counted anew.

@@ -95,3 +95,20 @@ fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
         operator.check().await.unwrap();
     });
 }
+
+/// Where nodes have no zone, nothing else keeps them apart.
+#[test]
+fn replicas_avoid_the_nodes_of_their_own_cell_only() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Server::default());
+        operator.wish(r#"{"cells":2}"#);
+        operator.settle().await.unwrap();
+        let api = &operator.server.way().kubernetes.api;
+        let rules = &api.get("pods", "demo-c1-0").unwrap()["spec"]["affinity"]["podAntiAffinity"];
+        let term = &rules["preferredDuringSchedulingIgnoredDuringExecution"][0]["podAffinityTerm"];
+        let labels = term["labelSelector"]["matchLabels"].as_object().unwrap();
+        let avoided = names(api, "pods", |pod| labels.iter().all(|(key, is)| pod["metadata"]["labels"][key] == *is));
+        assert_eq!(avoided, ["demo-c1-0", "demo-c1-1", "demo-c1-2"]);
+        assert_eq!(term["topologyKey"], "kubernetes.io/hostname");
+    });
+}

@@ -101,13 +101,7 @@ pub(crate) fn build(
                 steps.deletes.extend(pod(names, found, replica, Kind::LostPod));
             }
             Verb::RecordFounders(founders) => {
-                // The cell was not wanted for a moment. A claim that was deleted then goes with its pod, however much later.
-                let doomed: Vec<_> =
-                    founders.founders.keys().filter(|one| claim(names, found, one).is_none()).collect();
-                if doomed.is_empty() {
-                    steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());
-                }
-                steps.deletes.extend(doomed.into_iter().filter_map(|one| pod(names, found, one, Kind::Pod)));
+                steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());
             }
             Verb::ConfirmFounding { cell } => drop(steps.record.founded.insert(cell.clone())),
             Verb::ConfirmEnd { cell } => drop(steps.record.ended.insert(cell.clone())),
@@ -175,8 +169,7 @@ fn pod(names: &Names, found: &Found, replica: &ReplicaName, kind: Kind) -> Optio
 fn strays(names: &Names, found: &Found, is_known: impl Fn(&CellName) -> bool) -> Vec<Delete> {
     let cells =
         found.others.iter().filter_map(|object| object["metadata"]["labels"][CELL_LABEL].as_str()?.parse().ok());
-    let has_set = |cell: &CellName| found.sets.iter().any(|set| cell_of(set).as_ref() == Some(cell));
-    let forgotten: BTreeSet<CellName> = cells.filter(|cell| !is_known(cell) && !has_set(cell)).collect();
+    let forgotten: BTreeSet<CellName> = cells.filter(|cell| !is_known(cell)).collect();
     forgotten.iter().flat_map(|cell| cell_objects(names, found, cell)).collect()
 }
 

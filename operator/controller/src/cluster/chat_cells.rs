@@ -99,7 +99,10 @@ async fn tell_one(api: &Api<ChatCellObject>, cell: &mut ChatCellObject, status: 
 fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: Timestamp) -> Status {
     let serving = seen.answers().filter(|(_, status)| status.serving).count();
     let leader = seen.leader();
-    let before = before.and_then(|before| before.load.as_ref());
+    let ranges = leader.map_or(0, |(_, status)| i32::try_from(status.ranges.len()).unwrap_or(i32::MAX));
+    // With other ranges the load is another one, and the status is written anyway.
+    let before =
+        before.filter(|before| leader.is_none() || before.ranges == ranges).and_then(|before| before.load.as_ref());
     let load = leader.map(|(_, status)| {
         let sum = |of: fn(&cell_types::RangeLoad) -> u64| {
             i64::try_from(status.loads.iter().map(of).sum::<u64>()).unwrap_or(i64::MAX)
@@ -114,7 +117,7 @@ fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: 
     Status {
         replicas: format!("{serving}/{}", desired.replicas.get()),
         leader: leader.map(|(replica, _)| replica.to_string()),
-        ranges: leader.map_or(0, |(_, status)| i32::try_from(status.ranges.len()).unwrap_or(i32::MAX)),
+        ranges,
         load: load.filter(|load| before.is_none_or(|before| is_news(before, load))).or_else(|| before.cloned()),
         ..Status::default()
     }

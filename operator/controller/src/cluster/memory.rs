@@ -14,8 +14,8 @@ use kube::{Client, Resource, ResourceExt};
 
 use super::dereference::{Found, Guarded, Version, version};
 
-/// Secrets and ConfigMaps are not watched, and news of a deletion can get lost.
-const KNOWN_FOR: SignedDuration = SignedDuration::from_mins(10);
+/// Then a quiet cluster is read anew: Secrets and ConfigMaps are not watched, and news of a deletion can get lost.
+pub const KNOWN_FOR: SignedDuration = SignedDuration::from_mins(10);
 
 /// Of all clusters, by namespace and name.
 #[derive(Default)]

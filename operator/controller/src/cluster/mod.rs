@@ -34,7 +34,7 @@ use tokio::time::Instant;
 
 pub use context::Context;
 pub use dereference::Guarded;
-pub use memory::Memory;
+pub use memory::{KNOWN_FOR, Memory};
 pub use names::CLUSTER_LABEL;
 
 use crate::replicas::{ASKED_AT_ONCE, Address, Replicas};
@@ -60,7 +60,7 @@ const PACE_INVALID: Duration = Duration::from_secs(60);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("failed to ask the API server: {0}")]
+    #[error("failed to ask the API server: {}", status::words(.0))]
     Api(#[from] kube::Error),
     #[error(transparent)]
     Record(#[from] record::Damaged),

@@ -100,17 +100,17 @@ pub(crate) fn of_cluster(names: &Names, owner: &Owner, wish: &Wish) -> Vec<Value
 pub(crate) fn of_cell(names: &Names, owner: &Owner, wish: &Wish, set: &CellSet) -> Vec<Value> {
     let name = names.cell(&set.cell);
     let labels = || names.labels(Some(&set.cell));
-    let pods = json!({ CLUSTER_LABEL: names.0, CELL_LABEL: set.cell.as_str() });
+    let pods = selector(names, set);
     let mut service = object("v1", "Service", &name, labels(), owner);
     service["spec"] = json!({
         "clusterIP": "None",
         // Replicas find each other before they are ready.
         "publishNotReadyAddresses": true,
-        "selector": pods,
+        "selector": pods["matchLabels"],
         "ports": [{ "name": "peers", "port": PEER_PORT, "targetPort": "peers", "protocol": "TCP" }],
     });
     let mut budget = object("policy/v1", "PodDisruptionBudget", &name, labels(), owner);
-    budget["spec"] = json!({ "maxUnavailable": 1, "selector": { "matchLabels": pods } });
+    budget["spec"] = json!({ "maxUnavailable": 1, "selector": pods });
     let mut of_pods = labels();
     of_pods[INCARNATION_LABEL] = json!(set.recovery.map(|recovery| recovery.incarnation.to_string()));
     let mut stateful = object("apps/v1", "StatefulSet", &name, labels(), owner);
@@ -124,7 +124,7 @@ pub(crate) fn of_cell(names: &Names, owner: &Owner, wish: &Wish, set: &CellSet) 
             "whenDeleted": if wish.when_deleted == WhenDeleted::Delete { "Delete" } else { "Retain" },
             "whenScaled": "Retain",
         },
-        "selector": { "matchLabels": pods },
+        "selector": pods,
         "template": { "metadata": { "labels": of_pods }, "spec": pod(names, wish, set) },
         "volumeClaimTemplates": [{
             "metadata": { "name": "data", "labels": labels() },

@@ -1,6 +1,6 @@
 //! One look at a cluster in the planner's terms: from Kubernetes what there is, from the replicas what they say.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_admin::Status;
@@ -43,6 +43,8 @@ pub(crate) fn observe(
     };
     let claims = found.claims.iter().filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?));
     look.volumes.extend(claims);
+    let staying = found.claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
+    let staying: BTreeSet<&str> = staying.filter_map(|claim| claim.metadata.name.as_deref()).collect();
     // A cell is known until nothing is left of it, also while it has no pods.
     let known = record.known.iter().cloned().chain(found.sets.iter().filter_map(cell_of));
     look.processes.extend(known.map(|cell| (ReplicaName::in_cell(&cell, 0), Process::Absent)));
@@ -54,17 +56,22 @@ pub(crate) fn observe(
             look.processes.insert(ReplicaName::in_cell(cell, ordinal), Process::BackingOff);
         }
     }
+    // Kubernetes sees new templates one by one. Meanwhile the other cells would pass for canaries that have lived.
+    let are_all_seen = found.sets.iter().all(is_up_to_date);
     for pod in &found.pods {
         let Some(replica) = pod.metadata.name.as_deref().and_then(|name| names.replica(name)) else { continue };
         let Some(cell) = replica.cell() else { continue };
         let set = sets.get(&cell);
         let is_outdated = set.is_some_and(|set| is_outdated(pod, set));
-        if is_outdated {
+        if is_outdated && are_all_seen {
             look.outdated.insert(replica.clone());
         }
         // A pod that is made before Kubernetes has seen the newest template would not know either.
         if set.is_some_and(|set| is_up_to_date(set)) && started_as(pod) < record.incarnation(&cell) {
             look.of_earlier_incarnation.insert(replica.clone());
+        }
+        if !staying.contains(&*names.claim(&replica)) {
+            look.volumes_ending.insert(replica.clone());
         }
         if is_lost(pod, patience) {
             look.lost.insert(replica.clone());
@@ -114,13 +121,17 @@ fn unplaced(pod: &Pod) -> Option<&str> {
 }
 
 /// As Kubernetes says: no node takes it, there is no such image, or it ends again and again. A silent one may be well. One that is
-/// being made may wait for ever, for a Secret that does not exist: that counts when a newer wish may be what mends it.
+/// being made may wait for ever, for a Secret that does not exist, and one that has never answered a probe may hang: those count
+/// when a newer wish may be what mends them.
 fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
     let Some(status) = &pod.status else { return false };
-    let containers = status.container_statuses.iter().flatten();
-    let mut waits = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
+    let containers = || status.container_statuses.iter().flatten();
+    let has_not_started = containers().any(|container| container.name == CONTAINER && container.started == Some(false));
+    let mut waits = containers().filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     let is_being_made = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
-    unplaced(pod).is_some() || waits.any(|reason| is_outdated || !is_being_made(reason))
+    unplaced(pod).is_some()
+        || (is_outdated && has_not_started)
+        || waits.any(|reason| is_outdated || !is_being_made(reason))
 }
 
 /// Why a process that was started anew has given up too, out of the end of its log. One that was killed has said nothing.

@@ -81,7 +81,7 @@ fn restarts(desired: &Desired, observed: &Observed) -> bool {
 }
 
 /// To the API server's own words the library would add every field of its answer.
-fn words(error: &kube::Error) -> String {
+pub(super) fn words(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(refusal) => refusal.message.clone(),
         other => other.to_string(),
