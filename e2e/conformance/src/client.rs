@@ -1,12 +1,14 @@
 //! A connection on which JSON values, odd text and broken frames can be sent: a WebSocket, or what takes its place.
 
 use std::collections::VecDeque;
+use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 use futures_util::{SinkExt, StreamExt};
-use serde_json::Value;
+use serde_json::{Value, json};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -17,6 +19,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
 use crate::http::{Heard, Http};
+use crate::tls::Certificate;
 
 /// What is promised comes within this time; a failover and a busy machine included.
 pub const LIMIT: Duration = Duration::from_secs(15);
@@ -44,9 +47,14 @@ pub enum Way {
 
 #[derive(Debug)]
 enum Transport {
-    WebSocket(Box<WebSocketStream<TcpStream>>),
+    WebSocket(Box<WebSocketStream<Box<dyn Socket>>>),
     Http(Box<Http>),
 }
+
+/// With TLS or without.
+trait Socket: AsyncRead + AsyncWrite + Debug + Send + Sync + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Debug + Send + Sync + Unpin> Socket for T {}
 
 /// One connection.
 #[derive(Debug)]
@@ -82,13 +90,29 @@ impl Client {
         timeout(LIMIT, ready).await.context("the gateway takes nobody")?
     }
 
+    /// By TLS, with trust in this certificate alone.
+    pub async fn connect_trusting(address: SocketAddr, certificate: &Certificate) -> anyhow::Result<Self> {
+        let stream = timeout(LIMIT, certificate.connect(address)).await.context("no handshake of TLS")??;
+        Self::upgrade(address, Box::new(stream)).await
+    }
+
     async fn connect_once(address: SocketAddr) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
+        Self::upgrade(address, Box::new(stream)).await
+    }
+
+    async fn upgrade(address: SocketAddr, stream: Box<dyn Socket>) -> anyhow::Result<Self> {
         let mut request = format!("ws://{address}/v1/ws").into_client_request()?;
         request.headers_mut().insert("Sec-WebSocket-Protocol", HeaderValue::from_static("chat.v1.json"));
         let (socket, _) = timeout(LIMIT, client_async(request, stream)).await.context("no handshake")??;
         Ok(Self::new(Transport::WebSocket(Box::new(socket))))
+    }
+
+    /// The first answer to a `hello` of the device `phone`.
+    pub async fn greet(&mut self, token: &str) -> anyhow::Result<Value> {
+        self.send(&json!({"t": "hello", "v": 1, "dev": "phone", "tok": token})).await?;
+        self.expect().await
     }
 
     pub async fn send(&mut self, frame: &Value) -> anyhow::Result<()> {

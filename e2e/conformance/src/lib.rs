@@ -7,6 +7,7 @@ pub mod checks;
 pub mod client;
 mod http;
 pub mod session;
+pub mod tls;
 pub mod token;
 pub mod world;
 

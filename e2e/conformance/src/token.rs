@@ -5,8 +5,13 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use rcgen::KeyPair;
 use serde_json::{Value, json};
+
+/// Who signs with a [`SigningKey`].
+pub const ISSUER: &str = "https://id.example";
 
 /// Longer than any test.
 const TTL_S: i64 = 3_600;
@@ -39,4 +44,31 @@ pub fn with_header(token: &str, header: &Value) -> anyhow::Result<String> {
 pub fn unsigned(token: &str) -> anyhow::Result<String> {
     let (signed, _) = token.rsplit_once('.').context("a token has three parts")?;
     Ok(format!("{signed}."))
+}
+
+/// Of an identity provider, for ES256.
+pub struct SigningKey {
+    id: String,
+    secret: EncodingKey,
+    /// As it stands in a JWKS.
+    pub public: Value,
+}
+
+impl SigningKey {
+    /// Another one each time, whatever it is called.
+    pub fn new(id: &str) -> anyhow::Result<Self> {
+        let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let secret = EncodingKey::from_ec_der(&pair.serialize_der());
+        let mut public = serde_json::to_value(Jwk::from_encoding_key(&secret, Algorithm::ES256)?)?;
+        public["kid"] = json!(id);
+        Ok(Self { id: id.to_owned(), secret, public })
+    }
+
+    /// A good one, from [`ISSUER`].
+    pub fn token(&self, user: &str) -> String {
+        let header = Header { kid: Some(self.id.clone()), ..Header::new(Algorithm::ES256) };
+        let mut claims = claims(user);
+        claims["iss"] = json!(ISSUER);
+        jsonwebtoken::encode(&header, &claims, &self.secret).expect("the key is for this algorithm")
+    }
 }

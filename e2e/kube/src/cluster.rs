@@ -1,5 +1,6 @@
 //! Three nodes with a real API server, kubelets and containers: in network namespaces of this machine, or made by kind.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command as Blocking, Stdio};
 use std::sync::Arc;
@@ -7,8 +8,8 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 use serde_json::Value;
 use tempfile::NamedTempFile;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::process::Command;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
 
 use crate::images;
 
@@ -18,6 +19,15 @@ pub struct Cluster {
     kubeconfig: NamedTempFile,
     nodes: Arc<Nodes>,
 }
+
+/// Ends when it is dropped, and may with the first connection that is reset.
+pub struct Forward {
+    pub address: SocketAddr,
+    _kubectl: Followed,
+}
+
+/// A program that ends when this is dropped, and what it prints.
+type Followed = (Child, Lines<BufReader<ChildStdout>>);
 
 /// Taken down in every case, also when a test fails.
 struct Nodes;
@@ -85,9 +95,7 @@ impl Cluster {
     /// # Errors
     /// With what `kubectl` says.
     pub async fn kubectl_with(&self, line: &str, input: &str) -> anyhow::Result<String> {
-        let mut command = self.command("kubectl");
-        command.args(line.split_whitespace());
-        run(command, line, input).await
+        run(self.command("kubectl", line), line, input).await
     }
 
     /// # Errors
@@ -99,13 +107,13 @@ impl Cluster {
     /// # Errors
     /// With what `helm` says.
     pub async fn helm(&self, line: &str) -> anyhow::Result<String> {
-        self.program("helm", line).await
+        run(self.command("helm", line), line, "").await
     }
 
     /// # Errors
     /// With what `chatctl` says.
     pub async fn chatctl(&self, line: &str) -> anyhow::Result<String> {
-        self.program(&crate::images::chatctl()?, &format!("{line} -n {}", self.namespace)).await
+        run(self.chatctl_command(line)?, line, "").await
     }
 
     /// What a command of `chatctl` that never ends has printed by the time that it has said this twice.
@@ -113,10 +121,7 @@ impl Cluster {
     /// # Errors
     /// If it ends before that.
     pub async fn chatctl_repeats(&self, line: &str, words: &str) -> anyhow::Result<String> {
-        let mut command = self.command(&crate::images::chatctl()?);
-        command.args(line.split_whitespace()).args(["-n", &self.namespace]).stdout(Stdio::piped()).kill_on_drop(true);
-        let mut child = command.spawn().with_context(|| format!("failed to run `{line}`"))?;
-        let mut lines = BufReader::new(child.stdout.take().context("it has a standard output")?).lines();
+        let (_child, mut lines) = follow(self.chatctl_command(line)?, line)?;
         let mut said = String::new();
         while said.matches(words).count() < 2 {
             said += &lines.next_line().await?.with_context(|| format!("`{line}` has ended: {said}"))?;
@@ -125,16 +130,26 @@ impl Cluster {
         Ok(said)
     }
 
-    async fn program(&self, program: &str, line: &str) -> anyhow::Result<String> {
-        let mut command = self.command(program);
-        command.args(line.split_whitespace());
-        run(command, line, "").await
+    /// A way from this machine's loopback to the clients' port of a pod, through the API server.
+    ///
+    /// # Errors
+    /// If `kubectl port-forward` names no address.
+    pub async fn forward(&self, pod: &str) -> anyhow::Result<Forward> {
+        let line = format!("port-forward --address=127.0.0.1 {pod} :8080");
+        let (child, mut lines) = follow(self.command("kubectl", &line), &line)?;
+        let said = lines.next_line().await?.with_context(|| format!("`{line}` has ended"))?;
+        let address = said.split(' ').find_map(|word| word.parse().ok());
+        Ok(Forward { address: address.with_context(|| format!("no address: {said}"))?, _kubectl: (child, lines) })
+    }
+
+    fn chatctl_command(&self, line: &str) -> anyhow::Result<Command> {
+        Ok(self.command(&crate::images::chatctl()?, &format!("{line} -n {}", self.namespace)))
     }
 
     /// One of Kubernetes' programs by its name, or any by its whole path.
-    fn command(&self, program: &str) -> Command {
+    fn command(&self, program: &str, line: &str) -> Command {
         let mut command = Command::new(binaries().join(program));
-        command.env("KUBECONFIG", self.kubeconfig.path()).current_dir(root());
+        command.args(line.split_whitespace()).env("KUBECONFIG", self.kubeconfig.path()).current_dir(root());
         // `kubectl chat` is found beside CHATCTL.
         let plugins = crate::images::chatctl().ok().and_then(|chatctl| Some(Path::new(&chatctl).parent()?.to_owned()));
         let path = std::env::var_os("PATH").unwrap_or_default();
@@ -201,6 +216,13 @@ async fn script(verb: &str, arguments: &[&str]) -> anyhow::Result<String> {
     let mut command = Command::new(provider());
     command.arg(verb).args(arguments);
     run(command, &format!("{} {verb}", provider().display()), "").await
+}
+
+fn follow(mut command: Command, line: &str) -> anyhow::Result<Followed> {
+    command.stdout(Stdio::piped()).kill_on_drop(true);
+    let mut child = command.spawn().with_context(|| format!("failed to run `{line}`"))?;
+    let lines = BufReader::new(child.stdout.take().context("it has a standard output")?).lines();
+    Ok((child, lines))
 }
 
 pub(crate) async fn run(mut command: Command, line: &str, input: &str) -> anyhow::Result<String> {

@@ -6,7 +6,7 @@ mod load;
 mod story;
 mod wait;
 
-pub use cluster::{Cluster, binaries, root};
+pub use cluster::{Cluster, Forward, binaries, root};
 pub use load::{Load, Outcome};
 pub use story::{scenario, tell, tell_time};
 pub use wait::until;

@@ -5,24 +5,13 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::Context;
-use e2e_conformance::{Client, token};
+use e2e_conformance::Client;
+use e2e_conformance::tls::Certificate;
+use e2e_conformance::token::{ISSUER, SigningKey};
 use e2e_faults::{LoneReplica, await_condition};
-use futures_util::{SinkExt, StreamExt};
-use jsonwebtoken::jwk::Jwk;
-use jsonwebtoken::{Algorithm, EncodingKey, Header};
-use rcgen::{CertifiedKey, KeyPair, generate_simple_self_signed};
-use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, RootCertStore};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::TlsConnector;
-use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::tungstenite::client::IntoClientRequest;
-use tokio_tungstenite::tungstenite::http::HeaderValue;
-
-const NAME: &str = "chat.example";
 
 /// Files and published keys are looked at every 5 to 10 s.
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
@@ -36,11 +25,11 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     let provider = Provider::start(vec![one.public.clone()]).await?;
     let [certificate_file, key_file] = [&certificate, &key].map(|file| file.to_string_lossy().into_owned());
     let tls = ["--tls-certificate", &certificate_file, "--tls-key", &key_file];
-    let tokens = ["--token-jwks", &provider.url, "--token-issuer", "https://id.example"];
+    let tokens = ["--token-jwks", &provider.url, "--token-issuer", ISSUER];
     let replica = LoneReplica::start(&[&tls[..], &tokens[..]].concat()).await?;
-    let welcomed = async |roots: &RootCertStore, key: &SigningKey| {
+    let welcomed = async |trusted: &Certificate, key: &SigningKey| {
         await_condition("alice is welcome", NOTICED_WITHIN, async || {
-            let answer = hello(&replica, roots, &key.token("alice")).await.map_err(|error| format!("{error:#}"))?;
+            let answer = hello(&replica, trusted, &key.token("alice")).await.map_err(|error| format!("{error:#}"))?;
             if answer["t"] == "welcome" { Ok(()) } else { Err(answer.to_string()) }
         })
         .await
@@ -72,59 +61,16 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     Ok(())
 }
 
-/// Makes a certificate; who trusts it has these roots.
-fn put_certificate(certificate: &Path, key: &Path) -> anyhow::Result<RootCertStore> {
-    let CertifiedKey { cert, signing_key } = generate_simple_self_signed([NAME.to_owned()])?;
-    std::fs::write(key, signing_key.serialize_pem())?;
-    std::fs::write(certificate, cert.pem())?;
-    let mut roots = RootCertStore::empty();
-    roots.add(cert.der().clone())?;
-    Ok(roots)
+fn put_certificate(certificate: &Path, key: &Path) -> anyhow::Result<Certificate> {
+    let made = Certificate::new()?;
+    std::fs::write(key, made.secret())?;
+    std::fs::write(certificate, made.public())?;
+    Ok(made)
 }
 
 /// The answer to a `hello` with this token.
-async fn hello(replica: &LoneReplica, roots: &RootCertStore, token: &str) -> anyhow::Result<Value> {
-    #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots.clone())
-        .with_no_client_auth();
-    let stream = TcpStream::connect(replica.client).await?;
-    let stream = TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(NAME)?, stream).await?;
-    let mut request = format!("wss://{NAME}/v1/ws").into_client_request()?;
-    request.headers_mut().insert("Sec-WebSocket-Protocol", HeaderValue::from_static("chat.v1.json"));
-    let (mut socket, _) = tokio_tungstenite::client_async(request, stream).await?;
-    let hello = json!({"t": "hello", "v": 1, "dev": "phone", "tok": token}).to_string();
-    socket.send(Message::text(hello)).await?;
-    let answer = tokio::time::timeout(Duration::from_secs(10), socket.next()).await?.context("no answer")??;
-    let first = answer.to_text()?.lines().next().unwrap_or_default().to_owned();
-    serde_json::from_str(&first).with_context(|| format!("no JSON: {first:?}"))
-}
-
-/// Of an identity provider.
-struct SigningKey {
-    id: String,
-    secret: EncodingKey,
-    public: Value,
-}
-
-impl SigningKey {
-    /// Another one each time, whatever it is called.
-    fn new(id: &str) -> anyhow::Result<Self> {
-        let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-        let secret = EncodingKey::from_ec_der(&pair.serialize_der());
-        let mut public = serde_json::to_value(Jwk::from_encoding_key(&secret, Algorithm::ES256)?)?;
-        public["kid"] = json!(id);
-        Ok(Self { id: id.to_owned(), secret, public })
-    }
-
-    fn token(&self, user: &str) -> String {
-        let header = Header { kid: Some(self.id.clone()), ..Header::new(Algorithm::ES256) };
-        let mut claims = token::claims(user);
-        claims["iss"] = json!("https://id.example");
-        jsonwebtoken::encode(&header, &claims, &self.secret).expect("the key is for this algorithm")
-    }
+async fn hello(replica: &LoneReplica, trusted: &Certificate, token: &str) -> anyhow::Result<Value> {
+    Client::connect_trusting(replica.client, trusted).await?.greet(token).await
 }
 
 /// Publishes keys over HTTP, or answers that it cannot.

@@ -53,6 +53,9 @@ const AT_HOME: &[Scenario] = scenarios![
 const NEXT_DOOR: &[Scenario] =
     scenarios![sizes::another_cell_and_back, volumes::that_fill_up, secured::by_tls_and_published_keys];
 
+/// Too long for the gate: only when they are named, or with `SCENARIOS=all`.
+const ON_REQUEST: &[Scenario] = scenarios![upgrade::by_way_of_a_canary, sizes::one_replica_and_three_again];
+
 /// Nodes and definitions are everybody's.
 const ALONE: &[Scenario] = scenarios![
     settings::of_every_kind,
@@ -85,11 +88,18 @@ async fn an_operator_looks_after_a_chat_cluster() -> Result<(), String> {
 }
 
 async fn live() -> anyhow::Result<()> {
+    let known = [FIRST_DAY, TIMED, AT_HOME, NEXT_DOOR, ON_REQUEST, ALONE, LAST_DAY].concat();
+    for one in wanted() {
+        anyhow::ensure!(known.iter().any(|(name, _)| means(&one, name)), "SCENARIOS: there is no scenario `{one}`");
+    }
     let cluster = Cluster::up("chat").await?;
     run(&cluster, FIRST_DAY).await?;
     run(&cluster, &chosen(TIMED)).await?;
     let (at_home, next_door) = (chosen(AT_HOME), chosen(NEXT_DOOR));
     tokio::try_join!(run(&cluster, &at_home), run_as_another_team(&cluster, &next_door))?;
+    if !wanted().is_empty() {
+        run(&cluster, &chosen(ON_REQUEST)).await?;
+    }
     run(&cluster, &chosen(ALONE)).await?;
     if chosen(LAST_DAY).is_empty() { Ok(()) } else { run(&cluster.within("fresh").await?, LAST_DAY).await }
 }
@@ -97,10 +107,18 @@ async fn live() -> anyhow::Result<()> {
 /// For whoever works on some of them: `SCENARIOS=upgrade,power_cut`, by files or functions. One that is named several times
 /// runs as often.
 fn chosen(scenarios: &[Scenario]) -> Vec<Scenario> {
-    let wanted = std::env::var("SCENARIOS").unwrap_or_default();
-    let means = |one: &str, name: &str| wanted.is_empty() || name == one || name.split("::").any(|part| part == one);
-    let times = |name: &str| wanted.split(',').filter(|one| means(one, name)).count();
+    let wanted = wanted();
+    let times = |name: &str| if wanted.is_empty() { 1 } else { wanted.iter().filter(|one| means(one, name)).count() };
     scenarios.iter().flat_map(|scenario| vec![*scenario; times(scenario.0)]).collect()
+}
+
+fn wanted() -> Vec<String> {
+    let names = std::env::var("SCENARIOS").unwrap_or_default();
+    names.split(',').filter(|one| !one.is_empty()).map(str::to_owned).collect()
+}
+
+fn means(wanted: &str, scenario: &str) -> bool {
+    wanted == "all" || scenario == wanted || scenario.split("::").any(|part| part == wanted)
 }
 
 async fn run(cluster: &Cluster, scenarios: &[Scenario]) -> anyhow::Result<()> {

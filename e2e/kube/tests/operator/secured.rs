@@ -1,44 +1,88 @@
-//! A certificate of the platform's own on the clients' port, and tokens signed with its keys.
+//! A certificate of the platform's own on the clients' port, tokens signed with its keys, and its provider of pushes.
 
 use anyhow::ensure;
+use e2e_conformance::Client;
+use e2e_conformance::tls::Certificate;
+use e2e_conformance::token::{ISSUER, SigningKey};
 use e2e_kube::{Cluster, until};
-use rcgen::{CertifiedKey, generate_simple_self_signed};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{HEAL_LIMIT, settles, wish};
 
-/// A key that nobody has the secret of: here it only has to arrive.
-const KEY: &str =
-    r#"{"kty":"OKP","crv":"Ed25519","kid":"one","use":"sig","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
+const PODS: [&str; 2] = ["demo-c0-0", "demo-c0-1"];
 
 pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Result<()> {
-    let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["chat.example".to_owned()])?;
-    let files = json!({ "tls.crt": cert.pem(), "tls.key": signing_key.serialize_pem() });
-    let secret = json!({
-        "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": { "name": "chat-tls" }, "stringData": files,
+    let (first, one) = (Certificate::new()?, SigningKey::new("one")?);
+    publish(cluster, &first, &one).await?;
+    let spec = json!({
+        "gateway": { "tlsSecret": "chat-tls" },
+        "tokens": { "jwksConfigMap": "chat-keys", "issuer": ISSUER },
+        "push": { "secret": "chat-push" },
+    });
+    wish(cluster, &spec.to_string()).await?;
+    settles(cluster).await?;
+    let plain = cluster.ask("demo-c0-0:8080", "/").await;
+    ensure!(!plain.is_ok_and(|page| page.contains("page.js")), "the clients' port speaks without TLS");
+    let forged = answer(cluster, &first, &SigningKey::new("one")?).await?;
+    ensure!(forged["code"] == 401, "a forged token is answered {forged}");
+
+    let ways = [cluster.forward(PODS[0]).await?, cluster.forward(PODS[1]).await?];
+    let mut alice = Client::connect_trusting(ways[0].address, &first).await?;
+    let mut bob = Client::connect_trusting(ways[1].address, &first).await?;
+    for (client, user) in [(&mut alice, "alice"), (&mut bob, "bob")] {
+        let said = client.greet(&one.token(user)).await?;
+        ensure!(said["t"] == "welcome", "{user} is answered {said}");
+        client.expect_that(|frame| frame["t"] == "live").await?;
+    }
+    write(&mut alice, &mut bob, 1).await?;
+    alice.send(&json!({ "t": "push.reg", "id": 9, "provider": "webhook", "token": "phone" })).await?;
+    let registered = alice.expect_that(|frame| frame["id"] == 9).await?;
+    ensure!(registered["t"] == "ok", "the provider of pushes is not known: {registered}");
+
+    let (second, two) = (Certificate::new()?, SigningKey::new("two")?);
+    publish(cluster, &second, &two).await?;
+    // A kubelet renews a pod's files within a minute or two, and at once when the pod changes.
+    cluster.kubectl(&format!("annotate pod {} renewed=true", PODS[0])).await?;
+    until("the renewed certificate and the new key are taken", HEAL_LIMIT, async || {
+        Ok(answer(cluster, &second, &two).await?["t"] == "welcome")
+    })
+    .await?;
+    // On the connections from before.
+    write(&mut alice, &mut bob, 2).await?;
+
+    wish(cluster, r#"{"gateway":null,"tokens":null,"push":null}"#).await?;
+    settles(cluster).await?;
+    cluster.kubectl("delete secret/chat-tls secret/chat-push configmap/chat-keys").await.map(drop)
+}
+
+async fn publish(cluster: &Cluster, certificate: &Certificate, key: &SigningKey) -> anyhow::Result<()> {
+    let tls = json!({
+        "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": { "name": "chat-tls" },
+        "stringData": { "tls.crt": certificate.public(), "tls.key": certificate.secret() },
+    });
+    let providers = json!({ "webhook": { "url": "http://127.0.0.1:9/push", "secret": "sixteen bytes or more" } });
+    let push = json!({
+        "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "chat-push" }, "stringData": { "push.json": providers.to_string() },
     });
     let keys = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "chat-keys" },
-        "data": { "jwks.json": format!(r#"{{"keys":[{KEY}]}}"#) },
+        "data": { "jwks.json": json!({ "keys": [key.public] }).to_string() },
     });
-    let list = json!({ "apiVersion": "v1", "kind": "List", "items": [secret, keys] });
-    cluster.kubectl_with("apply -f -", &list.to_string()).await?;
-    wish(cluster, r#"{"gateway":{"tlsSecret":"chat-tls"},"tokens":{"jwksConfigMap":"chat-keys"}}"#).await?;
-    settles(cluster).await?;
+    let list = json!({ "apiVersion": "v1", "kind": "List", "items": [tls, push, keys] });
+    cluster.kubectl_with("apply -f -", &list.to_string()).await.map(drop)
+}
 
-    let ask = async |scheme: &str| cluster.ask(&format!("{scheme}demo-c0-0:8080"), "/").await;
-    let (secured, plain) = (ask("https:").await, ask("").await);
-    let is_page = |answer: &anyhow::Result<String>| answer.as_ref().is_ok_and(|page| page.contains("page.js"));
-    ensure!(is_page(&secured), "there is no chat page by TLS: {secured:?}");
-    ensure!(!is_page(&plain), "the clients' port speaks without TLS: {plain:?}");
-    until("the replica knows the published key", HEAL_LIMIT, async || {
-        let logs = cluster.kubectl("logs demo-c0-0").await?;
-        Ok(logs.contains("users' tokens are checked with these keys"))
-    })
-    .await?;
+/// To a `hello`, on a way of its own: a refused handshake may end that.
+async fn answer(cluster: &Cluster, trusted: &Certificate, key: &SigningKey) -> anyhow::Result<Value> {
+    let way = cluster.forward(PODS[0]).await?;
+    Client::connect_trusting(way.address, trusted).await?.greet(&key.token("carol")).await
+}
 
-    wish(cluster, r#"{"gateway":null,"tokens":null}"#).await?;
-    settles(cluster).await?;
-    cluster.kubectl("delete secret/chat-tls configmap/chat-keys").await?;
-    Ok(())
+/// Returns when Bob has the message.
+async fn write(alice: &mut Client, bob: &mut Client, number: u32) -> anyhow::Result<()> {
+    let mid = format!("00000000-0000-4000-8000-{number:012}");
+    // Whoever says nothing for long is sent away.
+    bob.send(&json!({})).await?;
+    alice.send(&json!({ "t": "send", "id": number, "to": { "user": "bob" }, "mid": mid, "body": "hello" })).await?;
+    bob.expect_that(|frame| frame["k"] == "msg" && frame["mid"] == *mid).await.map(drop)
 }

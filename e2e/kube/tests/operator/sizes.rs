@@ -70,7 +70,7 @@ async fn begins_to_scale(cluster: &Cluster, cells: usize) -> anyhow::Result<()> 
     Ok(())
 }
 
-async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
+pub(crate) async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
     until(&format!("{cells} cells own ranges, and no others are there"), HEAL_LIMIT, async || {
         let all = cluster.get("chatcells").await?;
         let all = all["items"].as_array().cloned().unwrap_or_default();
@@ -134,14 +134,25 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
     refusal(cluster.chatctl(&format!("move {RANGE} --to c99")).await, "c99 is no cell that takes ranges")?;
+    let refused = cluster.kubectl(r#"get rangemoves -o jsonpath={.items[?(@.spec.to=="c99")].status.phase}"#).await?;
+    ensure!(refused == "Refused", "the move to no cell is `{refused}`");
     cluster.kubectl("delete rangemoves --all").await?;
     Ok(())
 }
 
 /// Those that were there must be told of the new ones, one after the other.
 pub(crate) async fn five_replicas_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
+    other_numbers_of_replicas(cluster, [5, 3]).await
+}
+
+/// The one that is left was started alone, and must restart before it can have company.
+pub(crate) async fn one_replica_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
+    other_numbers_of_replicas(cluster, [1, 3]).await
+}
+
+async fn other_numbers_of_replicas(cluster: &Cluster, numbers: [usize; 2]) -> anyhow::Result<()> {
     let load = Load::start(cluster, "replicas").await?;
-    for replicas in [5, 3] {
+    for replicas in numbers {
         crate::wish(cluster, &format!(r#"{{"replicas":{replicas}}}"#)).await?;
         until(&format!("{replicas} replicas serve, and no others are there"), HEAL_LIMIT, async || {
             let chat = cluster.get("chatcluster demo").await?;

@@ -2,18 +2,23 @@
 
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, until};
+use tokio::time::sleep;
 
 use crate::deaths::kill_the_operator;
 use crate::install::may;
 use crate::runbook::says;
+use crate::sizes::has_cells;
 use crate::{HEAL_LIMIT, settles, wish};
 
 const NEXT: &str = "docker.io/chatcells/cell:next";
 
 /// What a sender feels: leadership changes hands once, in order.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// An upgrade that was not halted would have taken the next replica by then.
+const HALTED_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "upgrade").await?;
@@ -34,6 +39,47 @@ pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<(
     let failed = cluster.kubectl("get events --field-selector=reason=FailedPreStopHook").await?;
     ensure!(failed.is_empty(), "a replica was not drained: {failed}");
     Ok(())
+}
+
+/// Images that cannot be pulled, end at once, or hang each cost one replica of nine, until they are taken back. A good one is in
+/// all of the first cell before it comes to another.
+pub(crate) async fn by_way_of_a_canary(cluster: &Cluster) -> anyhow::Result<()> {
+    let of_pods = async |field: &str, cells: &str| {
+        let line = format!(
+            "get pods -l chatcells.dev/cluster=demo,chatcells.dev/cell{cells} -o jsonpath={{.items[*].{field}}}"
+        );
+        anyhow::Ok(cluster.kubectl(&line).await?.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
+    };
+    let images = async || of_pods("spec.containers[0].image", "").await;
+    let goes_to = async |image: &str| wish(cluster, &format!(r#"{{"image":"{image}"}}"#)).await;
+    wish(cluster, r#"{"cells":3}"#).await?;
+    has_cells(cluster, 3).await?;
+    let load = Load::start(cluster, "canary").await?;
+    let good = images().await?.pop().context("there are pods")?;
+    let held = cluster.kubectl("get node n1 -o jsonpath={.status.images[*].names[*]}").await?;
+    let hangs = held.split(' ').find(|name| name.contains("/pause:")).context("a node has the image of sandboxes")?;
+    for bad in ["127.0.0.1:9/cell:missing", concat!("docker.io/chatcells/operator:", env!("CARGO_PKG_VERSION")), hangs]
+    {
+        goes_to(bad).await?;
+        let hit = async || anyhow::Ok(images().await?.iter().filter(|image| *image == bad).count());
+        until(&format!("a pod has {bad}"), HEAL_LIMIT, async || Ok(hit().await? > 0)).await?;
+        sleep(HALTED_FOR).await;
+        says(cluster, "Degraded", "ReplicasDown").await?;
+        ensure!(hit().await? == 1, "the upgrade went on: {:?}", images().await?);
+        goes_to(&good).await?;
+        settles(cluster).await?;
+    }
+
+    let next = if good == NEXT { concat!("docker.io/chatcells/cell:", env!("CARGO_PKG_VERSION")) } else { NEXT };
+    goes_to(next).await?;
+    until("all pods run the next image", HEAL_LIMIT * 2, async || Ok(images().await? == [next; 9])).await?;
+    settles(cluster).await?;
+    let made = async |cells| of_pods("metadata.creationTimestamp", cells).await;
+    let (canary, others) = (made("=c0").await?, made("!=c0").await?);
+    ensure!(canary.iter().max() <= others.iter().min(), "c0 was renewed at {canary:?}, and the others at {others:?}");
+    load.end().await?;
+    wish(cluster, r#"{"cells":1}"#).await?;
+    has_cells(cluster, 1).await
 }
 
 /// Back to the previous chart, whose rights are too few for this operator, and on to all namespaces. No replica notices.

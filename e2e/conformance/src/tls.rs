@@ -1,0 +1,47 @@
+//! A platform's certificate, and a client that trusts it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use rcgen::{CertifiedKey, KeyPair, generate_simple_self_signed};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, RootCertStore};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+const NAME: &str = "chat.example";
+
+/// Signed by itself.
+pub struct Certificate(CertifiedKey<KeyPair>);
+
+impl Certificate {
+    /// Another one each time.
+    pub fn new() -> anyhow::Result<Self> {
+        Ok(Self(generate_simple_self_signed([NAME.to_owned()])?))
+    }
+
+    /// The certificate as PEM.
+    pub fn public(&self) -> String {
+        self.0.cert.pem()
+    }
+
+    /// Its key as PEM.
+    pub fn secret(&self) -> String {
+        self.0.signing_key.serialize_pem()
+    }
+
+    /// Fails if the server shows another one.
+    pub(crate) async fn connect(&self, address: SocketAddr) -> anyhow::Result<TlsStream<TcpStream>> {
+        let mut roots = RootCertStore::empty();
+        roots.add(self.0.cert.der().clone())?;
+        #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        let stream = TcpStream::connect(address).await?;
+        Ok(TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(NAME)?, stream).await?)
+    }
+}
