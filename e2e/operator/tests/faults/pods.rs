@@ -112,3 +112,21 @@ fn replicas_avoid_the_nodes_of_their_own_cell_only() {
         assert_eq!(term["topologyKey"], "kubernetes.io/hostname");
     });
 }
+
+/// A kubelet tells of a probe some time after the process has begun to answer.
+#[test]
+fn replicas_that_answer_are_not_taken_for_hanging() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Server::default());
+        operator.wish(r#"{"cells":1}"#);
+        operator.settle().await.unwrap();
+        let unprobed = json!([{ "name": "cell", "image": "first", "imageID": "", "ready": false, "restartCount": 0, "started": false }]);
+        for pod in ["demo-c0-0", "demo-c0-1", "demo-c0-2"] {
+            let api = &mut operator.server.way().kubernetes.api;
+            api.change("pods", pod, |pod| pod["status"]["containerStatuses"] = unprobed.clone());
+        }
+        operator.wish(r#"{"cells":1,"image":"next"}"#);
+        operator.settle().await.unwrap();
+        assert_eq!(operator.server.way().kubernetes.cells.broken, [""; 0]);
+    });
+}

@@ -81,8 +81,10 @@ pub(crate) fn observe(
         if pod.metadata.deletion_timestamp.is_some() {
             look.ending.insert(replica.clone());
         }
-        look.processes
-            .insert(replica, if does_not_run(pod, is_outdated) { Process::BackingOff } else { Process::Running });
+        // It counts when a newer wish may be what mends it.
+        let may_hang = is_outdated && has_not_started(pod) && !look.statuses.contains_key(&replica);
+        let runs = !may_hang && !does_not_run(pod, is_outdated);
+        look.processes.insert(replica, if runs { Process::Running } else { Process::BackingOff });
     }
     look.into()
 }
@@ -121,17 +123,19 @@ fn unplaced(pod: &Pod) -> Option<&str> {
 }
 
 /// As Kubernetes says: no node takes it, there is no such image, or it ends again and again. A silent one may be well. One that is
-/// being made may wait for ever, for a Secret that does not exist, and one that has never answered a probe may hang: those count
-/// when a newer wish may be what mends them.
+/// being made may wait for ever, for a Secret that does not exist: that counts when a newer wish may be what mends it.
 fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
     let Some(status) = &pod.status else { return false };
-    let containers = || status.container_statuses.iter().flatten();
-    let has_not_started = containers().any(|container| container.name == CONTAINER && container.started == Some(false));
-    let mut waits = containers().filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
+    let containers = status.container_statuses.iter().flatten();
+    let mut waits = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     let is_being_made = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
-    unplaced(pod).is_some()
-        || (is_outdated && has_not_started)
-        || waits.any(|reason| is_outdated || !is_being_made(reason))
+    unplaced(pod).is_some() || waits.any(|reason| is_outdated || !is_being_made(reason))
+}
+
+/// It has answered no probe, as far as its kubelet has told: that may be a second or two behind.
+fn has_not_started(pod: &Pod) -> bool {
+    let mut containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    containers.any(|container| container.name == CONTAINER && container.started == Some(false))
 }
 
 /// Why a process that was started anew has given up too, out of the end of its log. One that was killed has said nothing.
