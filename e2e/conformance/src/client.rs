@@ -109,9 +109,9 @@ impl Client {
         Ok(Self::new(Transport::WebSocket(Box::new(socket))))
     }
 
-    /// The first answer to a `hello` of the device `phone`.
-    pub async fn greet(&mut self, token: &str) -> anyhow::Result<Value> {
-        self.send(&json!({"t": "hello", "v": 1, "dev": "phone", "tok": token})).await?;
+    /// The first answer to a `hello`.
+    pub async fn greet(&mut self, token: &str, device: &str) -> anyhow::Result<Value> {
+        self.send(&json!({"t": "hello", "v": 1, "dev": device, "tok": token})).await?;
         self.expect().await
     }
 

@@ -75,8 +75,7 @@ impl World {
     /// The answer to a `hello` with this token: `welcome`, or the error with the close code.
     pub async fn verdict(&self, token: &str, device: &str) -> anyhow::Result<(Value, Option<u16>)> {
         let mut client = self.connect(0).await?;
-        client.send(&json!({"t": "hello", "v": 1, "dev": device, "tok": token})).await?;
-        let answer = client.expect().await?;
+        let answer = client.greet(token, device).await?;
         let code = if answer["t"] == "welcome" { None } else { Some(client.closed().await?) };
         Ok((answer, code))
     }

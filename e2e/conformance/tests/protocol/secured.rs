@@ -70,7 +70,7 @@ fn put_certificate(certificate: &Path, key: &Path) -> anyhow::Result<Certificate
 
 /// The answer to a `hello` with this token.
 async fn hello(replica: &LoneReplica, trusted: &Certificate, token: &str) -> anyhow::Result<Value> {
-    Client::connect_trusting(replica.client, trusted).await?.greet(token).await
+    Client::connect_trusting(replica.client, trusted).await?.greet(token, "phone").await
 }
 
 /// Publishes keys over HTTP, or answers that it cannot.

@@ -21,8 +21,11 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
     });
     wish(cluster, &spec.to_string()).await?;
     settles(cluster).await?;
-    let plain = cluster.ask("demo-c0-0:8080", "/").await;
-    ensure!(!plain.is_ok_and(|page| page.contains("page.js")), "the clients' port speaks without TLS");
+    let ask = async |scheme: &str| cluster.ask(&format!("{scheme}demo-c0-0:8080"), "/").await;
+    let (secured, plain) = (ask("https:").await, ask("").await);
+    let is_page = |answer: &anyhow::Result<String>| answer.as_ref().is_ok_and(|page| page.contains("page.js"));
+    ensure!(is_page(&secured), "there is no chat page by TLS: {secured:?}");
+    ensure!(!is_page(&plain), "the clients' port speaks without TLS: {plain:?}");
     let forged = answer(cluster, &first, &SigningKey::new("one")?).await?;
     ensure!(forged["code"] == 401, "a forged token is answered {forged}");
 
@@ -30,7 +33,7 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
     let mut alice = Client::connect_trusting(ways[0].address, &first).await?;
     let mut bob = Client::connect_trusting(ways[1].address, &first).await?;
     for (client, user) in [(&mut alice, "alice"), (&mut bob, "bob")] {
-        let said = client.greet(&one.token(user)).await?;
+        let said = client.greet(&one.token(user), "phone").await?;
         ensure!(said["t"] == "welcome", "{user} is answered {said}");
         client.expect_that(|frame| frame["t"] == "live").await?;
     }
@@ -75,7 +78,7 @@ async fn publish(cluster: &Cluster, certificate: &Certificate, key: &SigningKey)
 /// To a `hello`, on a way of its own: a refused handshake may end that.
 async fn answer(cluster: &Cluster, trusted: &Certificate, key: &SigningKey) -> anyhow::Result<Value> {
     let way = cluster.forward(PODS[0]).await?;
-    Client::connect_trusting(way.address, trusted).await?.greet(&key.token("carol")).await
+    Client::connect_trusting(way.address, trusted).await?.greet(&key.token("carol"), "phone").await
 }
 
 /// Returns when Bob has the message.
