@@ -22,10 +22,10 @@ pub(crate) struct Sent {
 pub(crate) struct Bucket(Vec<u8>);
 
 impl Bucket {
-    /// Messages with this print: nearly always none, or the one.
+    /// Messages with this print: nearly always none, or the one. The newest come first: a send mostly names the one before it.
     pub(crate) fn find(&self, print: u32) -> impl Iterator<Item = Cseq> {
         let print = print.to_be_bytes();
-        let entries = self.0.chunks_exact(ENTRY_LEN);
+        let entries = self.0.as_chunks::<ENTRY_LEN>().0.iter().rev();
         entries.filter(move |entry| entry[..4] == print).map(|entry| Sent::read(entry).cseq)
     }
 
