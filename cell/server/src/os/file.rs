@@ -5,13 +5,14 @@
 //! may be lost with the process, as it may with the power.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::fs::FileExt;
 use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
 use cell_raft::leisure::give_way;
 use redb::StorageBackend;
+use rustix::io::{pwritev, retry_on_intr};
 
 use super::gathered::{Gathered, span};
 
@@ -55,10 +56,14 @@ impl VolumeFile {
                 unsynced = 0;
             }
             give_way();
-            self.file.write_all_at(&run, offset)?;
+            let run: Vec<_> = run.iter().map(|piece| IoSlice::new(piece)).collect();
+            let written = retry_on_intr(|| pwritev(&self.file, &run, offset))?;
+            if written == 0 {
+                return Err(io::ErrorKind::WriteZero.into());
+            }
             // Only now: readers find it in one place or the other.
-            self.gathered().forget(span(offset, &run));
-            unsynced += run.len();
+            self.gathered().forget(offset..offset + written as u64);
+            unsynced += written;
         }
         self.file.sync_data()
     }

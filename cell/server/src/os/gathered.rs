@@ -40,14 +40,15 @@ impl Gathered {
     }
 
     /// The first piece with those that follow without a gap, until they have so many bytes.
-    pub(super) fn first_run(&self, bytes: usize) -> Option<(u64, Vec<u8>)> {
+    pub(super) fn first_run(&self, bytes: usize) -> Option<(u64, Vec<Bytes>)> {
         let (&start, _) = self.pieces.first_key_value()?;
-        let mut run = Vec::with_capacity(bytes.min(self.bytes));
+        let (mut run, mut len) = (Vec::new(), 0);
         for (offset, piece) in &self.pieces {
-            if *offset != span(start, &run).end || run.len() >= bytes {
+            if *offset != start + len as u64 || len >= bytes {
                 break;
             }
-            run.extend_from_slice(piece);
+            len += piece.len();
+            run.push(piece.clone());
         }
         Some((start, run))
     }
@@ -84,17 +85,21 @@ mod tests {
         gathered
     }
 
+    fn first_run(gathered: &Gathered, bytes: usize) -> Option<(u64, Vec<u8>)> {
+        gathered.first_run(bytes).map(|(offset, run)| (offset, run.concat()))
+    }
+
     #[test]
     fn neighbours_go_together_in_whatever_order_they_came() {
         let gathered = of(&[(4, "ef"), (9, "far"), (0, "ab"), (2, "cd")]);
-        assert_eq!(gathered.first_run(99), Some((0, b"abcdef".to_vec())));
-        assert_eq!(gathered.first_run(3), Some((0, b"abcd".to_vec())));
+        assert_eq!(first_run(&gathered, 99), Some((0, b"abcdef".to_vec())));
+        assert_eq!(first_run(&gathered, 3), Some((0, b"abcd".to_vec())));
     }
 
     #[test]
     fn the_later_write_counts_and_what_it_covers_takes_no_room() {
         let gathered = of(&[(0, "aaaa"), (4, "bb"), (6, "cccc"), (3, "XXXX"), (8, "Y")]);
-        assert_eq!(gathered.first_run(99), Some((0, b"aaaXXXXcYc".to_vec())));
+        assert_eq!(first_run(&gathered, 99), Some((0, b"aaaXXXXcYc".to_vec())));
         assert_eq!(gathered.bytes(), 10);
     }
 
