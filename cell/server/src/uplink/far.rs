@@ -34,15 +34,21 @@ pub(super) enum Visit {
 impl Uplink {
     /// Keeps a link to another cell's leader, wherever it is, until no session needs it.
     pub(super) async fn keep_far(&self, gateway: &Arc<Gateway>, cell: &CellName) {
+        tokio::select! {
+            () = self.follow_leader(gateway, cell) => {}
+            () = self.idle(cell) => {}
+        }
+        self.set(cell, None);
+    }
+
+    /// Goes from leader to leader of a cell, by what is heard of it.
+    pub(super) async fn follow_leader(&self, gateway: &Arc<Gateway>, cell: &CellName) {
         let (mut pause, mut attempt, mut hint) = (PAUSE_MIN, 0, None);
         // Not for a cell that has ended, or that was never heard of: its ranges have another owner, soon if not now.
         let replica = |attempt| self.board.replica(cell, attempt).filter(|_| !self.board.has_ended(cell));
         while let Some((known, incarnation)) = replica(attempt) {
             let leader = hint.take().unwrap_or(known);
-            let visited = tokio::select! {
-                visited = self.visit(gateway, cell, (&leader, incarnation)) => visited,
-                () = self.idle(cell) => break,
-            };
+            let visited = self.visit(gateway, cell, (&leader, incarnation)).await;
             let was_open = matches!(self.links().insert(cell.clone(), Link::Opening), Some(Link::Remote(_)));
             if was_open {
                 (pause, attempt) = (PAUSE_MIN, 0);
@@ -55,7 +61,6 @@ impl Uplink {
             sleep(pause).await;
             pause = (pause * 2).min(PAUSE_MAX);
         }
-        self.set(cell, None);
     }
 
     async fn idle(&self, cell: &CellName) {

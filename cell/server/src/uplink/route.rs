@@ -2,13 +2,14 @@
 //! owner changes.
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use cell_gateway::Gateway;
 use cell_gateway::home::{Homes, ToHome};
 use cell_raft::runtime::spawn;
-use cell_raft::{Replica, Role};
+use cell_raft::{Lifecycle, Replica, Role, Status};
 use cell_types::{CellName, PlacementKey, ReplicaName};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -136,27 +137,36 @@ impl Uplink {
     async fn keep_own(&self, gateway: Arc<Gateway>) {
         let (cell, own) = &self.own;
         let mut status = self.replica.status();
+        let knows_way = |status: &Status| status.leader.is_some() || status.lifecycle == Lifecycle::Empty;
         loop {
-            let Ok(found) = status.wait_for(|status| status.leader.is_some()).await.map(|status| status.clone()) else {
-                return;
-            };
-            let leader = found.leader.expect("waited for");
-            if leader == *own {
+            let Ok(found) = status.wait_for(knows_way).await.map(|status| status.clone()) else { return };
+            let changed = async { status.wait_for(|status| status.leader != found.leader).await.is_ok() };
+            if found.leader.as_ref() == Some(own) {
                 self.stay_home(&gateway, found.term).await;
             } else {
-                let incarnation = self.mesh.belonging().incarnation;
-                let visit = self.visit(&gateway, cell, (&leader, incarnation));
-                let mut status = self.replica.status();
-                let moved = async { status.wait_for(|status| status.leader.as_ref() != Some(&leader)).await.is_err() };
                 tokio::select! {
-                    visited = visit => if !matches!(visited, Visit::Overfull) {
-                        // Closed at once when that replica does not lead (yet, or any more).
-                        sleep(REDIAL_PAUSE).await;
+                    () = self.visit_own(&gateway, found.leader.as_ref()) => {}
+                    goes_on = changed => if !goes_on {
+                        return;
                     },
-                    _ = moved => {}
                 }
             }
             self.set(cell, Some(Link::Opening));
+        }
+    }
+
+    /// Another replica leads. Without a name this one is no member: it has left its cell or waits to be rebuilt, and may have clients
+    /// still, whose leader is then found like that of any other cell.
+    async fn visit_own(&self, gateway: &Arc<Gateway>, leader: Option<&ReplicaName>) {
+        let (cell, _) = &self.own;
+        let Some(leader) = leader else {
+            self.follow_leader(gateway, cell).await;
+            return pending().await;
+        };
+        let visited = self.visit(gateway, cell, (leader, self.mesh.belonging().incarnation)).await;
+        if !matches!(visited, Visit::Overfull) {
+            // Closed at once when that replica does not lead (yet, or any more).
+            sleep(REDIAL_PAUSE).await;
         }
     }
 

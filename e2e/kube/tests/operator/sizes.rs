@@ -1,9 +1,10 @@
 //! More cells, and fewer again, while people chat.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use e2e_kube::{Cluster, Load, tell, until};
+use e2e_kube::{Cluster, Load, Outcome, tell, until};
 use tokio::time::timeout;
 
 use crate::deaths::kill_the_operator;
@@ -12,6 +13,9 @@ use crate::{HEAL_LIMIT, settles};
 
 /// A sixteenth of the key space. By their names, some users of the load `sizes` are in it.
 const RANGE: &str = "0-1000000000000000";
+
+/// Less than a replica that has left its cell takes to send its clients away: until then it has to serve them.
+const LEAVING_WAIT_MAX: Duration = Duration::from_millis(2_500);
 
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "sizes").await?;
@@ -142,15 +146,17 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
 
 /// Those that were there must be told of the new ones, one after the other.
 pub(crate) async fn five_replicas_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
-    other_numbers_of_replicas(cluster, [5, 3]).await
+    let Outcome { sender_gap, .. } = other_numbers_of_replicas(cluster, [5, 3]).await?;
+    ensure!(sender_gap < LEAVING_WAIT_MAX, "a sender waited {sender_gap:?}");
+    Ok(())
 }
 
 /// The one that is left was started alone, and must restart before it can have company.
 pub(crate) async fn one_replica_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
-    other_numbers_of_replicas(cluster, [1, 3]).await
+    other_numbers_of_replicas(cluster, [1, 3]).await.map(drop)
 }
 
-async fn other_numbers_of_replicas(cluster: &Cluster, numbers: [usize; 2]) -> anyhow::Result<()> {
+async fn other_numbers_of_replicas(cluster: &Cluster, numbers: [usize; 2]) -> anyhow::Result<Outcome> {
     let load = Load::start(cluster, "replicas").await?;
     for replicas in numbers {
         crate::wish(cluster, &format!(r#"{{"replicas":{replicas}}}"#)).await?;
@@ -165,6 +171,5 @@ async fn other_numbers_of_replicas(cluster: &Cluster, numbers: [usize; 2]) -> an
         .await?;
         settles(cluster).await?;
     }
-    load.end().await?;
-    Ok(())
+    load.end().await
 }
