@@ -1,4 +1,4 @@
-//! One replica of a cell: openraft over redb, with founding, joining, replacement, snapshots and group commit.
+//! One replica of a cell: openraft over a volume, with founding, joining, replacement, snapshots and group commit.
 //!
 //! Everything outside comes through the four seams in [`seams`]: messages, storage, runtime, randomness (and the clock).
 

@@ -63,6 +63,12 @@ impl Options {
         }
     }
 
+    /// What the file of the log's entries grows by: usually 512 KiB, which take a millisecond to write. A small log has as many extents
+    /// as a large one.
+    pub(crate) fn log_growth_bytes(&self) -> u64 {
+        (self.checkpoint_bytes / 64).next_power_of_two().clamp(4 << 10, 512 << 10)
+    }
+
     /// Nobody else holds this cell's data.
     pub(crate) fn is_alone(&self) -> bool {
         self.peers.iter().all(|peer| *peer == self.replica)

@@ -12,6 +12,7 @@ const FLIP_EVERY: u64 = 1021;
 /// The files that damage is done to: the names that `docs/storage-format.md` gives them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Store {
+    Entries,
     Log,
     State,
 }
@@ -19,6 +20,7 @@ pub enum Store {
 impl Store {
     pub fn path(self, folder: &Path) -> PathBuf {
         folder.join(match self {
+            Self::Entries => "log.entries",
             Self::Log => "log.redb",
             Self::State => "state.redb",
         })

@@ -27,7 +27,7 @@ use crate::machine::{Limits, Machine};
 use crate::replica::Inner;
 use crate::runtime::run_blocking;
 use crate::status::{Lifecycle, Status};
-use crate::volume::{self, CORRUPT_MARKER, DIVERGED_MARKER, Opened, Store};
+use crate::volume::{self, CORRUPT_MARKER, DIVERGED_MARKER, Opened, Store, guarded};
 use boot::Confirmation;
 pub(crate) use joining::FoundOrder;
 use joining::Given;
@@ -192,8 +192,7 @@ async fn get_node(
     // openraft remembers the vote, not the lease, and a vote for another leader now would let the old one answer reads
     // from its past: so every lease that this replica gave before its start is waited out.
     let lease = if inner.options.is_alone() || stored.is_none() { Duration::ZERO } else { inner.options.election.1 };
-    let last_log =
-        base.store.last_log().map_err(io)?.max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
+    let last_log = base.store.last_log().max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
     let confirming = boot::confirm(&inner.links, base, node, (&inner.options.replica, &voters), last_log);
     let confirmed = tokio::select! {
         // Orders are answered while it waits.
@@ -300,6 +299,10 @@ async fn close(inner: &Inner, base: &Arc<Base>, running: Arc<Running>, is_orderl
         }
         if is_orderly && running.machine.checkpoint().await.is_err() {
             tracing::warn!("the last checkpoint failed; the next start replays the log");
+        }
+        let store = base.store.clone();
+        if is_orderly && let Err(error) = run_blocking(move || guarded(|| store.seal())).await {
+            tracing::warn!(%error, "the end of the log was not written down; the next start looks for it");
         }
     };
     if tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_err() {

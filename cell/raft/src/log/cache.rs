@@ -4,11 +4,8 @@ use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 
-use redb::{ReadableDatabase, ReadableTable};
-
-use crate::codec::decode_entry;
 use crate::types::{Entry, LogId};
-use crate::volume::{LOG, Store, storage_error};
+use crate::volume::Store;
 
 /// Invariant: `sizes` covers every kept entry, `entries` a suffix of them that contains everything not durable yet.
 #[derive(Debug)]
@@ -32,21 +29,9 @@ pub(super) struct Cache {
 impl Cache {
     /// Reads the bounds and sizes of a log file, which has been checked.
     pub(super) fn load(store: &Store, purged: Option<LogId>, bytes_cached_max: usize) -> io::Result<Self> {
-        let transaction = store.database.begin_read().map_err(storage_error)?;
-        let table = transaction.open_table(LOG).map_err(storage_error)?;
-        let mut sizes = VecDeque::new();
-        let mut first = purged.map_or(0, |id| id.index + 1);
-        for row in table.iter().map_err(storage_error)? {
-            let (index, value) = row.map_err(storage_error)?;
-            if sizes.is_empty() {
-                first = index.value();
-            }
-            sizes.push_back(size(value.value().len()));
-        }
-        let last = match table.last().map_err(storage_error)? {
-            Some((_, row)) => Some(decode_entry(&bytes::Bytes::copy_from_slice(row.value()))?.log_id),
-            None => purged,
-        };
+        let (first, sizes) = store.sizes();
+        let sizes: VecDeque<_> = sizes.into_iter().map(|len| size(len as usize)).collect();
+        let last = store.entries(store.last_log()..u64::MAX)?.pop().map(|entry| entry.log_id).or(purged);
         let bytes_kept = sizes.iter().map(|n| u64::from(*n)).sum();
         let durable_end = first + sizes.len() as u64;
         let bytes_cached_max = bytes_cached_max as u64;
@@ -184,24 +169,14 @@ impl Cache {
         start..end
     }
 
-    /// Where the log can be cut until about `tail` bytes stay: the last index of each piece of about `step` bytes.
-    pub(super) fn purgeable(&self, tail: u64, step: u64) -> Vec<u64> {
-        let Some(mut over) = self.bytes_kept.checked_sub(tail) else { return Vec::new() };
-        let (mut cuts, mut bytes) = (Vec::new(), 0);
-        for (index, len) in (self.first..).zip(&self.sizes) {
-            let len = u64::from(*len);
-            let Some(rest) = over.checked_sub(len) else { break };
-            over = rest;
-            bytes += len;
-            match cuts.last_mut() {
-                Some(cut) if bytes <= step => *cut = index,
-                _ => {
-                    cuts.push(index);
-                    bytes = len;
-                }
-            }
-        }
-        cuts
+    /// The last entry that can go so that about `tail` bytes stay.
+    pub(super) fn purgeable(&self, tail: u64) -> Option<u64> {
+        let mut left = self.bytes_kept;
+        let can_go = |(_, len): &(u64, &u32)| {
+            left -= u64::from(**len);
+            left >= tail
+        };
+        (self.first..).zip(&self.sizes).take_while(can_go).last().map(|(index, _)| index)
     }
 }
 
@@ -283,10 +258,6 @@ mod tests {
     #[test]
     fn what_can_be_purged_leaves_the_tail() {
         let cache = filled(1000, 10);
-        assert_eq!(cache.purgeable(1000, 1000), []);
-        assert_eq!(cache.purgeable(35, 1000), [5]);
-        assert_eq!(cache.purgeable(0, 1000), [9]);
-        assert_eq!(cache.purgeable(0, 45), [3, 7, 9], "in pieces");
-        assert_eq!(cache.purgeable(75, 1), [0, 1], "a piece has at least one entry");
+        assert_eq!([1000, 35, 0].map(|tail| cache.purgeable(tail)), [None, Some(5), Some(9)]);
     }
 }

@@ -45,7 +45,7 @@ impl Log {
         let loading = store.clone();
         let load = move || {
             if is_planted(Planted::LogForgetsItsEnd) {
-                loading.drop_last_entry()?;
+                loading.truncate(loading.last_log())?;
             }
             let vote = loading.get("vote")?;
             let purged: Option<LogId> = loading.get("purged")?;
@@ -65,9 +65,9 @@ impl Log {
         (cached.bytes_kept(), cached.purged().map_or(0, |id| id.index))
     }
 
-    /// The indices up to which the log can be purged one after the other until about `tail` bytes stay, about `step` at a time.
-    pub(crate) fn purgeable(&self, tail: u64, step: u64) -> Vec<u64> {
-        self.shared.cached().purgeable(tail, step)
+    /// The index up to which the log can be purged so that about `tail` bytes stay.
+    pub(crate) fn purgeable(&self, tail: u64) -> Option<u64> {
+        self.shared.cached().purgeable(tail)
     }
 }
 

@@ -5,13 +5,11 @@ use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 
 use openraft::{OptionalSend, RaftLogReader};
-use redb::ReadableDatabase;
 
 use super::Log;
-use crate::codec::{corrupt, decode_entry};
+use crate::codec::corrupt;
 use crate::runtime::run_blocking;
 use crate::types::{Entry, TypeConfig, Vote};
-use crate::volume::{LOG, guarded, storage_error};
 
 /// Entries of one append message: many of them are in flight, and a frame stays far below its limit.
 const READ_BYTES_MAX: u64 = 1 << 20;
@@ -66,16 +64,7 @@ impl Log {
         }
         let store = self.shared.store.clone();
         let wanted = in_file.clone();
-        let read = run_blocking(move || {
-            guarded(|| {
-                let transaction = store.database.begin_read().map_err(storage_error)?;
-                let table = transaction.open_table(LOG).map_err(storage_error)?;
-                let rows = table.range(wanted).map_err(storage_error)?;
-                rows.map(|row| decode_entry(&bytes::Bytes::copy_from_slice(row.map_err(storage_error)?.1.value())))
-                    .collect::<io::Result<Vec<_>>>()
-            })
-        })
-        .await?;
+        let read = run_blocking(move || store.entries(wanted)).await?;
         // A purge may have run meanwhile and taken entries from the front; a gap anywhere else is damage.
         let missing = in_file.end - in_file.start - read.len() as u64;
         let first = read.first().map_or(in_file.end, |entry| entry.log_id.index);

@@ -83,12 +83,10 @@ fn stopped() -> io::Error {
 #[cfg(test)]
 mod tests {
     use openraft::EntryPayload;
-    use redb::{ReadableDatabase, ReadableTableMetadata};
 
     use super::*;
     use crate::fault::Faults;
     use crate::types::LeaderId;
-    use crate::volume::{LOG, LOG_FILE, Store, open_database};
     use crate::world::{MemoryVolume, run};
 
     fn entry(index: u64) -> Entry {
@@ -99,15 +97,11 @@ mod tests {
     fn a_truncation_is_in_the_file_when_it_is_done() {
         run(|| async {
             let volume = MemoryVolume::default();
-            let who = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
-            let options = crate::Options::new(who, "c0-0".parse().unwrap(), vec![]);
-            let fill = |database: &redb::Database| Store::fill(database, &options, cell_types::VolumeId::new(1));
-            let store = Arc::new(Store::new(open_database(&volume, LOG_FILE, 1 << 20, fill).unwrap()).unwrap());
-            let rows = || store.database.begin_read().unwrap().open_table(LOG).unwrap().len().unwrap();
-            let mut log = Log::open(store.clone(), Faults::new(), 1 << 20).await.unwrap();
+            let mut log = Log::open(Arc::new(volume.store(0).unwrap()), Faults::new(), 1 << 20).await.unwrap();
             log.append((0..10).map(entry), IOFlushed::noop()).await.unwrap();
             log.truncate_after(Some(entry(3).log_id)).await.unwrap();
-            assert_eq!(rows(), 4);
+            volume.cut_power();
+            assert_eq!(volume.store(1).unwrap().entries(0..10).unwrap().len(), 4);
         });
     }
 }

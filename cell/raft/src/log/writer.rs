@@ -1,4 +1,4 @@
-//! The one writer of the log file: takes whatever waits, makes it durable with one commit, reports in order.
+//! The one writer of the log: takes whatever waits, makes it durable in order, reports in order.
 //!
 //! After a failed commit nothing is known of the file: the writer ends, every later write is refused, the process
 //! exits. It never retries.
@@ -9,14 +9,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cell_types::planted::{Planted, is_planted};
 use openraft::storage::IOFlushed;
-use redb::{Database, Durability};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::Shared;
-use crate::codec::encode_row;
 use crate::runtime::run_blocking;
 use crate::types::{LogId, TypeConfig, Vote};
-use crate::volume::{LOG, META, guarded, storage_error};
+use crate::volume::{Store, guarded};
 
 /// Writes of one commit: enough to group all that a busy leader has in flight.
 const GROUP_MAX: usize = 1024;
@@ -41,7 +39,8 @@ enum Report {
 }
 
 enum Change {
-    Insert(u64, Bytes),
+    /// Entries from this index on.
+    Append(u64, Vec<Bytes>),
     Vote(Vote),
     Truncate(u64),
     Purge(LogId),
@@ -53,7 +52,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut waiting: mpsc::Receiver<Write>)
         let mut changes = Vec::new();
         let reports: Vec<_> = group.drain(..).filter_map(|write| take_apart(write, &mut changes)).collect();
         let store = shared.store.clone();
-        let result = run_blocking(move || guarded(|| commit(&store.database, changes))).await;
+        let result = run_blocking(move || guarded(|| commit(&store, changes))).await;
         if let Err(error) = &result {
             shared.faults.raise_io("failed to write the log", error);
             // First the door, then the news: nobody may wait for room that never comes.
@@ -73,7 +72,12 @@ fn take_apart(write: Write, changes: &mut Vec<Change>) -> Option<Report> {
     match write {
         Write::Append { rows, truncations, callback, room } => {
             let end = rows.last().map_or(0, |(index, _)| index + 1);
-            changes.extend(rows.into_iter().map(|(index, row)| Change::Insert(index, row)));
+            for (index, row) in rows {
+                match changes.last_mut() {
+                    Some(Change::Append(first, rows)) if *first + rows.len() as u64 == index => rows.push(row),
+                    _ => changes.push(Change::Append(index, vec![row])),
+                }
+            }
             Some(Report::Appended { end, truncations, callback, room })
         }
         Write::Vote { vote, done } => {
@@ -111,25 +115,12 @@ impl Report {
     }
 }
 
-fn commit(database: &Database, changes: Vec<Change>) -> io::Result<()> {
-    let mut transaction = database.begin_write().map_err(storage_error)?;
-    let durability = if is_planted(Planted::AckBeforeFsync) { Durability::None } else { Durability::Immediate };
-    transaction.set_durability(durability).map_err(storage_error)?;
-    {
-        let mut log = transaction.open_table(LOG).map_err(storage_error)?;
-        let mut meta = transaction.open_table(META).map_err(storage_error)?;
-        for change in changes {
-            match change {
-                Change::Insert(index, row) => drop(log.insert(index, row.as_ref()).map_err(storage_error)?),
-                Change::Vote(_) if is_planted(Planted::VoteNotPersisted) => {}
-                Change::Vote(vote) => drop(meta.insert("vote", encode_row(&vote).as_slice()).map_err(storage_error)?),
-                Change::Truncate(keep) => log.retain_in(keep.., |_, _| false).map_err(storage_error)?,
-                Change::Purge(upto) => {
-                    log.retain_in(..=upto.index, |_, _| false).map_err(storage_error)?;
-                    meta.insert("purged", encode_row(&upto).as_slice()).map_err(storage_error)?;
-                }
-            }
-        }
-    }
-    transaction.commit().map_err(storage_error)
+fn commit(store: &Store, changes: Vec<Change>) -> io::Result<()> {
+    changes.into_iter().try_for_each(|change| match change {
+        Change::Append(first, rows) => store.append(first, &rows),
+        Change::Vote(_) if is_planted(Planted::VoteNotPersisted) => Ok(()),
+        Change::Vote(vote) => store.set_vote(&vote),
+        Change::Truncate(keep) => store.truncate(keep),
+        Change::Purge(upto) => store.purge(&upto),
+    })
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{Machine, Shared, Snapshot};
 use crate::leisure::{at_leisure, give_way};
@@ -29,14 +29,6 @@ const HASTY_PERIOD: Duration = Duration::from_secs(2);
 /// An order to openraft that has no effect by then was dropped.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
 
-/// Bytes of the log that go with one commit, at about a millisecond each megabyte, and the pause after it: people wait for the
-/// same commits.
-const PURGED_AT_ONCE: u64 = 256 << 10;
-const PURGE_PAUSE: Duration = Duration::from_millis(1);
-
-/// The pause while there is time: about a step with each entry of a busy cell.
-const PURGE_PAUSE_AT_LEISURE: Duration = Duration::from_millis(20);
-
 /// When checkpoints are due, and what stays of the log behind them ([`crate::Options`]).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
@@ -54,8 +46,7 @@ impl Limits {
 pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeConfig, Machine>) {
     loop {
         machine.until_due().await;
-        let leisure = machine.leisure();
-        if machine.write_checkpoint(leisure).await.is_err() {
+        if machine.write_checkpoint(machine.leisure()).await.is_err() {
             // The fault is raised; the replica stops.
             return;
         }
@@ -68,16 +59,10 @@ pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeCon
             machine.unpin_all();
         }
         let kept = machine.pinned_at().map_or(durable.index, |at| at.index.min(durable.index));
-        let until = Instant::now() + leisure;
-        for upto in log.purgeable(machine.shared.limits.tail_bytes, PURGED_AT_ONCE) {
-            if raft.trigger().purge_log(upto.min(kept)).await.is_err() {
-                return;
-            }
-            if upto >= kept {
-                break;
-            }
-            let has_time = Instant::now() < until && !machine.is_due();
-            sleep(if has_time { PURGE_PAUSE_AT_LEISURE } else { PURGE_PAUSE }).await;
+        if let Some(upto) = log.purgeable(machine.shared.limits.tail_bytes)
+            && raft.trigger().purge_log(upto.min(kept)).await.is_err()
+        {
+            return;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::{CORRUPT_MARKER, DIVERGED_MARKER, INCOMING_FILE, LOG_FILE, STATE_FILE};
+use super::{CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, INCOMING_FILE, LOG_FILE, STATE_FILE};
 use crate::seams::Volume;
 
 const PREFIX: &str = "set-aside-";
@@ -10,18 +10,17 @@ const PREFIX: &str = "set-aside-";
 /// Renames every file of the volume to `set-aside-<n>.<name>`. The next open finds an empty volume.
 pub(crate) fn set_aside(volume: &dyn Volume) -> io::Result<String> {
     let number = numbers(volume)?.max().unwrap_or(0) + 1;
-    // A half-received snapshot proves nothing; a marker has said what it had to say.
-    for name in [INCOMING_FILE, CORRUPT_MARKER, DIVERGED_MARKER] {
-        if volume.exists(name)? && name == INCOMING_FILE {
-            volume.remove(name)?;
-        }
+    // A half-received snapshot proves nothing.
+    if volume.exists(INCOMING_FILE)? {
+        volume.remove(INCOMING_FILE)?;
     }
     // The log goes last: while it is there, an interrupted setting-aside is begun again.
-    for name in [STATE_FILE, LOG_FILE] {
+    for name in [STATE_FILE, ENTRIES_FILE, LOG_FILE] {
         if volume.exists(name)? {
             volume.rename(name, &format!("{PREFIX}{number}.{name}"))?;
         }
     }
+    // A marker has said what it had to say.
     for name in [CORRUPT_MARKER, DIVERGED_MARKER] {
         if volume.exists(name)? {
             volume.remove(name)?;

@@ -1,10 +1,11 @@
 //! The volume: which files it has, how they are created, opened, checked and set aside.
 //!
-//! `log.redb` holds the Raft log and what the replica knows of itself; `state.redb` is the core's. A file that is
-//! present is complete: it is made under a temporary name and renamed.
+//! `log.entries` holds the entries of the Raft log, `log.redb` the rest of it and what the replica knows of itself; `state.redb` is
+//! the core's. A database that is present is complete: it is made under a temporary name and renamed.
 
 mod aside;
 mod database;
+mod entries;
 mod open;
 mod recover;
 mod store;
@@ -13,11 +14,12 @@ pub(crate) use aside::{mark, remove_set_aside, set_aside};
 pub use database::open_database;
 pub(crate) use database::{guarded, storage_error};
 pub(crate) use open::{Opened, core_error, open};
-pub(crate) use store::{KnownBoot, LOG, META, Store};
+pub(crate) use store::{KnownBoot, Store};
 
 use cell_types::Incarnation;
 
 pub(crate) const LOG_FILE: &str = "log.redb";
+pub(crate) const ENTRIES_FILE: &str = "log.entries";
 pub(crate) const STATE_FILE: &str = "state.redb";
 /// A snapshot that is being received.
 pub(crate) const INCOMING_FILE: &str = "incoming.redb";
@@ -27,7 +29,7 @@ pub(crate) const CORRUPT_MARKER: &str = "corrupt.marker";
 pub(crate) const DIVERGED_MARKER: &str = "diverged.marker";
 
 /// Of the rows and tables described in `docs/storage-format.md`.
-pub(crate) const FORMAT: u32 = 1;
+pub(crate) const FORMAT: u32 = 2;
 
 /// Why a volume cannot be used as it is.
 #[derive(Debug, thiserror::Error)]

@@ -2,20 +2,19 @@
 
 use cell_core::State;
 use cell_types::VolumeId;
-use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata};
 
 use super::aside::marked;
 use super::recover::{is_what_is_left, recover};
 use super::store::Identity;
-use super::{CORRUPT_MARKER, DIVERGED_MARKER, Error, FORMAT, LOG, LOG_FILE, STATE_FILE, Store, open_database};
-use super::{guarded, storage_error};
-use crate::codec::{corrupt, decode_entry};
+use super::{CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, Error, FORMAT, LOG_FILE, STATE_FILE, Store};
+use super::{guarded, open_database};
+use crate::codec::corrupt;
 use crate::options::Options;
 use crate::seams::{Entropy, Volume};
 use crate::types::LogId;
 
-/// redb's own cache for the log file: entries are cached decoded, above it.
-const LOG_PAGES_BYTES: usize = 8 << 20;
+/// redb's cache for `log.redb`, which has a few small rows.
+const LOG_PAGES_BYTES: usize = 1 << 20;
 
 /// An open, checked volume.
 pub(crate) struct Opened {
@@ -49,12 +48,13 @@ pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options
     if found > FORMAT {
         return Err(Error::Newer { found });
     }
-    let store = Store::new(log).map_err(|e| Error::from_io(LOG_FILE, e))?;
-    let is_left = is_what_is_left(&store.identity, options);
+    let identity = Store::identity(&log).map_err(|e| Error::from_io(LOG_FILE, e))?;
+    let is_left = is_what_is_left(&identity, options);
     if !is_left {
-        check_identity(&store.identity, options)?;
+        check_identity(&identity, options)?;
     }
-    guarded(|| check_log(&store)).map_err(|e| Error::from_io(LOG_FILE, e))?;
+    let store = guarded(|| Store::open(volume, log, entropy.u64(), options.log_growth_bytes()))
+        .map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
     let state = guarded(|| Ok(State::open(state))).map_err(|e| Error::from_io(STATE_FILE, e))?;
     let state = state.map_err(|error| match error {
         cell_core::Error::NewerFormat { found, .. } => Error::Newer { found },
@@ -83,29 +83,6 @@ fn check_identity(found: &Identity, options: &Options) -> Result<(), Error> {
         format!("cluster {}, cell {} (incarnation {}), replica {}", of.cluster, of.cell, of.incarnation, of.replica)
     };
     Err(Error::Foreign { found: name(found), expected: name(&expected) })
-}
-
-/// Every entry is readable, and there is no gap. The log is bounded, so this reads some tens of megabytes at most.
-fn check_log(store: &Store) -> std::io::Result<()> {
-    let purged: Option<LogId> = store.get("purged")?;
-    let transaction = store.database.begin_read().map_err(storage_error)?;
-    let table = transaction.open_table(LOG).map_err(storage_error)?;
-    let rows = table.len().map_err(storage_error)?;
-    let mut expected = purged.map(|id| id.index + 1);
-    let mut seen = 0;
-    for row in table.iter().map_err(storage_error)? {
-        let (index, value) = row.map_err(storage_error)?;
-        let entry = decode_entry(&bytes::Bytes::copy_from_slice(value.value()))?;
-        if entry.log_id.index != index.value() || expected.is_some_and(|e| e != index.value()) {
-            return Err(corrupt(format!("log entry {} stands where {expected:?} is expected", index.value())));
-        }
-        expected = Some(index.value() + 1);
-        seen += 1;
-    }
-    if seen != rows {
-        return Err(corrupt(format!("the log has {seen} of {rows} entries")));
-    }
-    Ok(())
 }
 
 /// The log must reach back to the last durable checkpoint.

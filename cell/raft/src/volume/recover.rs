@@ -5,11 +5,10 @@ use std::io;
 use cell_core::{LogPosition, Recovery, State};
 use cell_types::{HistoryEpoch, NodeId};
 use openraft::EntryPayload;
-use redb::ReadableDatabase;
 
 use super::store::Identity;
-use super::{Error, LOG, LOG_FILE, STATE_FILE, Store, core_error, guarded, storage_error};
-use crate::codec::{decode_entry, encode_membership};
+use super::{ENTRIES_FILE, Error, LOG_FILE, STATE_FILE, Store, core_error, guarded};
+use crate::codec::encode_membership;
 use crate::options::Options;
 use crate::seams::Entropy;
 use crate::types::{Member, Membership, Vote, log_id, position};
@@ -30,7 +29,7 @@ pub(super) fn is_what_is_left(found: &Identity, options: &Options) -> bool {
 pub(super) fn recover(store: Store, mut state: State, entropy: &dyn Entropy, options: &Options) -> Result<(), Error> {
     let node = store.node().map_err(|e| Error::from_io(LOG_FILE, e))?;
     let node = node.ok_or(Error::NotRecoverable("it never belonged to a cell"))?;
-    guarded(|| apply_log(&store, &mut state)).map_err(|e| Error::from_io(LOG_FILE, e))?;
+    guarded(|| apply_log(&store, &mut state)).map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
     let Some(last) = state.applied().0.filter(|_| state.identity().is_some()) else {
         return Err(Error::NotRecoverable("it has not seen the founding of its cell"));
     };
@@ -63,12 +62,8 @@ fn alone(node: NodeId, options: &Options) -> io::Result<Membership> {
 }
 
 fn apply_log(store: &Store, state: &mut State) -> io::Result<()> {
-    let transaction = store.database.begin_read().map_err(storage_error)?;
-    let table = transaction.open_table(LOG).map_err(storage_error)?;
     let first = state.applied().0.map_or(0, |at| at.index + 1);
-    for row in table.range(first..).map_err(storage_error)? {
-        let (_, value) = row.map_err(storage_error)?;
-        let entry = decode_entry(&bytes::Bytes::copy_from_slice(value.value()))?;
+    for entry in store.entries(first..u64::MAX)? {
         let at = position(&entry.log_id);
         match &entry.payload {
             EntryPayload::Blank => state.note(at, None),

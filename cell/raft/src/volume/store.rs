@@ -1,24 +1,28 @@
-//! The rows in `log.redb` beside the log: who this replica is, how often it started, what it knows of its peers.
+//! The log's two files: its entries, and the rows of `log.redb`: the vote, who this replica is, how often it started, what it knows of its peers.
 //!
 //! Every method blocks; every write is durable when it returns.
 
 use std::io;
+use std::ops::Range;
 
+use bytes::Bytes;
 use cell_types::{BootCount, CellName, ClusterId, Incarnation, NodeId, ReplicaName, VolumeId};
-use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::entries::{EXTENTS, Entries};
 use super::{FORMAT, storage_error};
 use crate::codec::{decode_row, encode_row};
 use crate::options::Options;
 use crate::replica::FoundingRecord;
-use crate::types::{LogId, Vote};
+use crate::seams::Volume;
+use crate::types::{Entry, LogId, Vote};
 
-/// Log entries by index ([`crate::codec::encode_entry`]).
-pub(crate) const LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
+/// Where format 1 kept the log's entries, by index.
+const OLD_LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
 /// Named rows ([`crate::codec::encode_row`]).
-pub(crate) const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
+const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
 /// The highest start known of each node id.
 const BOOTS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("boots");
 
@@ -53,10 +57,11 @@ pub(crate) struct KnownBoot {
     pub(crate) start: u64,
 }
 
-/// An open `log.redb`.
+/// An open log.
 #[derive(Debug)]
 pub(crate) struct Store {
-    pub(crate) database: Database,
+    database: Database,
+    entries: Entries,
     pub(crate) identity: Identity,
 }
 
@@ -64,25 +69,93 @@ impl Store {
     /// Fills a new file.
     pub(crate) fn fill(database: &Database, options: &Options, volume: VolumeId) -> io::Result<()> {
         let identity = Identity::of(volume, options);
-        let transaction = database.begin_write().map_err(storage_error)?;
-        {
-            transaction.open_table(LOG).map_err(storage_error)?;
-            transaction.open_table(BOOTS).map_err(storage_error)?;
-            let mut meta = transaction.open_table(META).map_err(storage_error)?;
-            meta.insert("format", encode_row(&FORMAT).as_slice()).map_err(storage_error)?;
-            meta.insert("identity", encode_row(&identity).as_slice()).map_err(storage_error)?;
-        }
-        transaction.commit().map_err(storage_error)
+        change(database, |transaction| transaction.open_table(BOOTS).map(drop).map_err(Into::into))?;
+        put_rows(database, &[("format", encode_row(&FORMAT)), ("identity", encode_row(&identity))])
     }
 
     pub(crate) fn format(database: &Database) -> io::Result<u32> {
         read(database, "format")?.ok_or_else(|| crate::codec::corrupt("the format row is missing"))
     }
 
-    pub(crate) fn new(database: Database) -> io::Result<Self> {
-        let identity =
-            read(&database, "identity")?.ok_or_else(|| crate::codec::corrupt("the identity row is missing"))?;
-        Ok(Self { database, identity })
+    pub(super) fn identity(database: &Database) -> io::Result<Identity> {
+        read(database, "identity")?.ok_or_else(|| crate::codec::corrupt("the identity row is missing"))
+    }
+
+    /// Opens and checks the entries that belong to a `log.redb`, and brings both to this format. `salt` is random; their file
+    /// grows by multiples of `growth` bytes.
+    pub(crate) fn open(volume: &dyn Volume, database: Database, salt: u64, growth: u64) -> io::Result<Self> {
+        let is_old = Self::format(&database)? == 1;
+        if is_old {
+            // An attempt that was cut off may be out of date: the older program can have run since.
+            change(&database, |transaction| {
+                transaction.open_table(META)?.remove(EXTENTS).map(drop).map_err(Into::into)
+            })?;
+        }
+        let (identity, entries) = (Self::identity(&database)?, Entries::open(volume, &database, salt, growth)?);
+        let store = Self { database, entries, identity };
+        if is_old {
+            store.take_old_entries()?;
+        }
+        Ok(store)
+    }
+
+    /// Until its last commit the volume is one of format 1.
+    fn take_old_entries(&self) -> io::Result<()> {
+        let (mut first, mut entries) = (None, Vec::new());
+        let table = self.database.begin_read().map_err(storage_error)?.open_table(OLD_LOG).map_err(storage_error)?;
+        for row in table.iter().map_err(storage_error)? {
+            let (index, entry) = row.map_err(storage_error)?;
+            first.get_or_insert(index.value());
+            entries.push(Bytes::copy_from_slice(entry.value()));
+        }
+        let purged: Option<LogId> = self.get("purged")?;
+        if let Some(first) = first {
+            if purged.is_some_and(|purged| purged.index + 1 != first) {
+                return Err(crate::codec::corrupt(format!("the log begins with {first}, after {purged:?} was purged")));
+            }
+            self.append(first, &entries)?;
+            // Finds damage and gaps.
+            self.entries(first..u64::MAX)?;
+        }
+        change(&self.database, |transaction| {
+            transaction.delete_table(OLD_LOG)?;
+            transaction.open_table(META)?.insert("format", encode_row(&FORMAT).as_slice())?;
+            Ok(())
+        })
+    }
+
+    /// Adds encoded entries, of which the first has this index.
+    pub(crate) fn append(&self, first: u64, entries: &[Bytes]) -> io::Result<()> {
+        self.entries.append(&self.database, first, entries)
+    }
+
+    /// Removes the entries from this index on.
+    pub(crate) fn truncate(&self, keep: u64) -> io::Result<()> {
+        self.entries.truncate(&self.database, keep)
+    }
+
+    /// Removes the entries up to and including this one.
+    pub(crate) fn purge(&self, upto: &LogId) -> io::Result<()> {
+        self.entries.purge(&self.database, upto)
+    }
+
+    /// For an orderly end: the next start then knows where the log ends, whatever happens to its bytes.
+    pub(crate) fn seal(&self) -> io::Result<()> {
+        self.entries.seal(&self.database)
+    }
+
+    /// The entries of a range that are kept.
+    pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        self.entries.read(range)
+    }
+
+    /// The index of the first entry that is kept, and the bytes of each.
+    pub(crate) fn sizes(&self) -> (u64, Vec<u64>) {
+        self.entries.sizes()
+    }
+
+    pub(crate) fn set_vote(&self, vote: &Vote) -> io::Result<()> {
+        self.put("vote", vote)
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
@@ -90,18 +163,7 @@ impl Store {
     }
 
     fn put<T: Serialize>(&self, name: &str, value: &T) -> io::Result<()> {
-        self.put_rows(&[(name, encode_row(value))])
-    }
-
-    fn put_rows(&self, rows: &[(&str, Vec<u8>)]) -> io::Result<()> {
-        let transaction = self.database.begin_write().map_err(storage_error)?;
-        {
-            let mut meta = transaction.open_table(META).map_err(storage_error)?;
-            for (name, row) in rows {
-                meta.insert(*name, row.as_slice()).map_err(storage_error)?;
-            }
-        }
-        transaction.commit().map_err(storage_error)
+        put_rows(&self.database, &[(name, encode_row(value))])
     }
 
     /// Counts one more start and names it `fresh`. One that no quorum has confirmed yet goes on instead, under its own
@@ -112,7 +174,7 @@ impl Store {
             return Ok((BootCount::new(boot), start));
         }
         let boot = BootCount::new(boot + 1);
-        self.put_rows(&[("boot", encode_row(&boot)), ("unconfirmed", encode_row(&Some(fresh)))])?;
+        put_rows(&self.database, &[("boot", encode_row(&boot)), ("unconfirmed", encode_row(&Some(fresh)))])?;
         Ok((boot, fresh))
     }
 
@@ -142,39 +204,27 @@ impl Store {
 
     /// Both or none: a founder without its node id would answer no peer's question about a start.
     pub(crate) fn set_founding(&self, record: &FoundingRecord, node: NodeId) -> io::Result<()> {
-        self.put_rows(&[("founding", encode_row(record)), ("node", encode_row(&node))])
+        put_rows(&self.database, &[("founding", encode_row(record)), ("node", encode_row(&node))])
     }
 
     /// The last entry of the log, or the last one that was purged; 0 before the first.
-    pub(crate) fn last_log(&self) -> io::Result<u64> {
-        let transaction = self.database.begin_read().map_err(storage_error)?;
-        let log = transaction.open_table(LOG).map_err(storage_error)?;
-        let last = log.last().map_err(storage_error)?.map(|(index, _)| index.value());
-        let purged = self.get::<LogId>("purged")?.map(|id| id.index);
-        Ok(last.max(purged).unwrap_or(0))
+    pub(crate) fn last_log(&self) -> u64 {
+        self.entries.end().saturating_sub(1)
     }
 
     /// Begins a log after `upto` that knows nothing of other replicas: all at once, because this is what says that a recovery is done.
-    pub(super) fn begin_anew(&self, identity: &Identity, vote: &Vote, upto: &LogId) -> io::Result<()> {
-        let transaction = self.database.begin_write().map_err(storage_error)?;
-        {
-            transaction.open_table(LOG).map_err(storage_error)?.retain(|_, _| false).map_err(storage_error)?;
-            transaction.open_table(BOOTS).map_err(storage_error)?.retain(|_, _| false).map_err(storage_error)?;
-            let mut meta = transaction.open_table(META).map_err(storage_error)?;
-            meta.remove("founding").map_err(storage_error)?;
+    pub(super) fn begin_anew(self, identity: &Identity, vote: &Vote, upto: &LogId) -> io::Result<()> {
+        change(&self.database, |transaction| {
+            transaction.open_table(BOOTS)?.retain(|_, _| false)?;
+            let mut meta = transaction.open_table(META)?;
+            meta.remove(EXTENTS)?;
+            meta.remove("founding")?;
             let rows = [("identity", encode_row(identity)), ("vote", encode_row(vote)), ("purged", encode_row(upto))];
             for (name, row) in rows {
-                meta.insert(name, row.as_slice()).map_err(storage_error)?;
+                meta.insert(name, row.as_slice())?;
             }
-        }
-        transaction.commit().map_err(storage_error)
-    }
-
-    /// Takes the last log entry away, as a planted bug does.
-    pub(crate) fn drop_last_entry(&self) -> io::Result<()> {
-        let transaction = self.database.begin_write().map_err(storage_error)?;
-        transaction.open_table(LOG).map_err(storage_error)?.pop_last().map_err(storage_error)?;
-        transaction.commit().map_err(storage_error)
+            Ok(())
+        })
     }
 
     pub(crate) fn known_boot(&self, node: NodeId) -> io::Result<Option<KnownBoot>> {
@@ -184,16 +234,34 @@ impl Store {
     }
 
     pub(crate) fn set_known_boot(&self, node: NodeId, known: KnownBoot) -> io::Result<()> {
-        let transaction = self.database.begin_write().map_err(storage_error)?;
-        {
-            let mut table = transaction.open_table(BOOTS).map_err(storage_error)?;
-            table.insert(node.get(), encode_row(&known).as_slice()).map_err(storage_error)?;
-        }
-        transaction.commit().map_err(storage_error)
+        change(&self.database, |transaction| {
+            transaction.open_table(BOOTS)?.insert(node.get(), encode_row(&known).as_slice())?;
+            Ok(())
+        })
     }
 }
 
-fn read<T: DeserializeOwned>(database: &Database, name: &str) -> io::Result<Option<T>> {
+/// One durable commit.
+fn change(database: &Database, change: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>) -> io::Result<()> {
+    let mut transaction = database.begin_write().map_err(storage_error)?;
+    // Otherwise redb takes damage to its last commit for a torn write and goes back to the one before, without a vote or an extent.
+    transaction.set_two_phase_commit(true);
+    change(&transaction).map_err(storage_error)?;
+    transaction.commit().map_err(storage_error)
+}
+
+/// All or none.
+pub(super) fn put_rows(database: &Database, rows: &[(&str, Vec<u8>)]) -> io::Result<()> {
+    change(database, |transaction| {
+        let mut meta = transaction.open_table(META)?;
+        for (name, row) in rows {
+            meta.insert(*name, row.as_slice())?;
+        }
+        Ok(())
+    })
+}
+
+pub(super) fn read<T: DeserializeOwned>(database: &Database, name: &str) -> io::Result<Option<T>> {
     let transaction = database.begin_read().map_err(storage_error)?;
     let meta = transaction.open_table(META).map_err(storage_error)?;
     meta.get(name).map_err(storage_error)?.map(|row| decode_row(row.value())).transpose()

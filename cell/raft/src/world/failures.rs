@@ -130,7 +130,7 @@ fn a_damaged_log_file_is_set_aside_until_the_replica_is_rebuilt() {
 }
 
 #[test]
-fn any_damage_to_either_file_is_either_noticed_or_harmless() {
+fn damage_to_any_file_is_either_noticed_or_harmless() {
     run(|| async {
         let mut world = World::founded(3).await;
         for _ in 0..10 {
@@ -139,7 +139,8 @@ fn any_damage_to_either_file_is_either_noticed_or_harmless() {
         world.replica(2).shutdown().await;
         world.kill(2);
         let whole = world.slots[2].volume.copy();
-        for (name, at) in ["log.redb", "state.redb"].into_iter().flat_map(|name| (0..12).map(move |n| (name, n))) {
+        let names = ["log.entries", "log.redb", "state.redb"];
+        for (name, at) in names.into_iter().flat_map(|name| (0..12).map(move |n| (name, n))) {
             world.slots[2].volume.put_back(whole.clone());
             let len = whole[name].len();
             // Spread over the file, other bits each time.

@@ -102,7 +102,7 @@ fn a_recovery_that_was_cut_off_is_begun_anew() {
         world.kill(0);
         // The state was rewritten, and the log was not.
         let mut halfway = world.slots[0].volume.copy();
-        halfway.insert("log.redb".to_owned(), before["log.redb"].clone());
+        halfway.extend(before.into_iter().filter(|(name, _)| name.starts_with("log.")));
         world.slots[0].volume.put_back(halfway);
         for n in 0..3 {
             world.start(n).await;

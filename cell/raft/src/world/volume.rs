@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use redb::StorageBackend;
 
 use crate::seams::Volume;
+use crate::volume::{LOG_FILE, Store, open_database};
 
 #[derive(Debug, Default)]
 struct Disk {
@@ -59,6 +60,19 @@ impl MemoryVolume {
 
     pub(crate) fn names(&self) -> Vec<String> {
         self.disk().files.keys().cloned().collect()
+    }
+
+    /// Its `log.redb`, made if there is none.
+    pub(crate) fn log_database(&self) -> redb::Database {
+        let who = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
+        let options = crate::Options::new(who, "c0-0".parse().unwrap(), vec![]);
+        let fill = |database: &redb::Database| Store::fill(database, &options, cell_types::VolumeId::new(1));
+        open_database(self, LOG_FILE, 1 << 20, fill).unwrap()
+    }
+
+    /// Its log, without a replica around it.
+    pub(crate) fn store(&self, salt: u64) -> io::Result<Store> {
+        Store::open(self, self.log_database(), salt, 16 << 10)
     }
 }
 

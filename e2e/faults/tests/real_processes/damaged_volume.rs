@@ -9,6 +9,11 @@ async fn a_follower_whose_log_has_flipped_bits_is_rebuilt() -> anyhow::Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_follower_whose_entries_have_flipped_bits_is_rebuilt() -> anyhow::Result<()> {
+    heals_from(|folder| flip_bytes(&Store::Entries.path(folder))).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_follower_whose_state_has_flipped_bits_is_rebuilt() -> anyhow::Result<()> {
     heals_from(|folder| flip_bytes(&Store::State.path(folder))).await
 }

@@ -1,0 +1,87 @@
+//! Which parts of `log.entries` hold the log, and where more of it goes. Pure.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+/// A gap smaller than this part of the file's growth is not worth the commit that an extent takes.
+const GAP_PART_MIN: u64 = 8;
+
+/// Of a gap no more is taken than this multiple of it, unless one frame needs that: an extent is read, and becomes free, as a whole.
+const TAKEN_MULTIPLE_MAX: u64 = 8;
+
+/// Frames, one behind the other, whose entries follow each other without a gap.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Extent {
+    /// Bytes of the file.
+    pub(super) place: Range<u64>,
+    /// Another one for each extent, so that nothing counts that was written for an earlier one.
+    pub(super) salt: u64,
+    /// Index of its first entry.
+    pub(super) first: u64,
+    /// The index after its last entry; none while it is open, which only the last one can be.
+    pub(super) end: Option<u64>,
+}
+
+/// In the order of the log; no two overlap.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Extents(pub(super) Vec<Extent>);
+
+impl Extents {
+    /// Ends the open one, if there is one, before an index and an offset. The rest of its place is free.
+    pub(super) fn close(&mut self, end: u64, offset: u64) {
+        if let Some(open) = self.0.last_mut().filter(|last| last.end.is_none()) {
+            (open.end, open.place.end) = (Some(end), offset);
+        }
+    }
+
+    /// Without the entries from this index on. All are closed.
+    pub(super) fn truncate(&mut self, keep: u64) {
+        self.0.retain(|extent| extent.first < keep);
+        self.0.iter_mut().for_each(|extent| extent.end = extent.end.min(Some(keep)));
+    }
+
+    /// Without the extents that have nothing from this index on. All are closed.
+    pub(super) fn purge(&mut self, first: u64) {
+        self.0.retain(|extent| extent.end > Some(first));
+    }
+
+    /// The first free place for a frame of `len` bytes and those after it; it reaches past the file's end if there is none, to a
+    /// multiple of `growth`.
+    pub(super) fn find_room(&self, len: u64, file_len: u64, growth: u64) -> Range<u64> {
+        let (gap_min, taken_max) = (growth / GAP_PART_MIN, growth * TAKEN_MULTIPLE_MAX);
+        let mut taken: Vec<_> = self.0.iter().map(|extent| extent.place.clone()).collect();
+        taken.sort_unstable_by_key(|place| place.start);
+        let mut start = 0;
+        for next in taken.into_iter().chain(std::iter::once(file_len..0)) {
+            if next.start >= start + len.max(gap_min) {
+                return start..next.start.min(start + len.max(taken_max));
+            }
+            start = start.max(next.end);
+        }
+        start..(start + len + gap_min).next_multiple_of(growth)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn room(taken: &[(u64, u64)], len: u64, file_len: u64) -> Range<u64> {
+        let extent = |&(start, end): &(u64, u64)| Extent { place: start..end, salt: 0, first: 0, end: Some(1) };
+        Extents(taken.iter().map(extent).collect()).find_room(len, file_len, 1_000)
+    }
+
+    #[test]
+    fn the_first_gap_that_is_large_enough_is_taken() {
+        let taken = [(3_000, 4_000), (8, 1_000)];
+        assert_eq!(room(&taken, 8, 99_000), 1_000..3_000);
+        assert_eq!(room(&taken, 3_000, 99_000), 4_000..12_000);
+    }
+
+    #[test]
+    fn without_a_gap_the_file_grows() {
+        assert_eq!(room(&[], 8, 0), 0..1_000);
+        assert_eq!(room(&[(0, 992)], 16, 1_000), 992..2_000);
+    }
+}

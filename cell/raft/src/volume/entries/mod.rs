@@ -1,0 +1,283 @@
+//! The entries of the Raft log, in a file of their own: an append is one write and one sync (ADR 0023).
+//!
+//! All else is a commit of `log.redb`, whose row `extents` says which parts of the file count. **Invariant:** a byte that the
+//! durable row counts is never written with another value, so a crash leaves the log as it was before a change or after it.
+//! After an error nothing more may be changed. Every method blocks.
+
+mod extents;
+mod frame;
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::Range;
+use std::sync::{Mutex, MutexGuard};
+
+use bytes::Bytes;
+use cell_types::planted::{Planted, is_planted};
+use redb::{Database, StorageBackend};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::ENTRIES_FILE;
+use super::store::{put_rows, read};
+use crate::codec::{corrupt, decode_entry, encode_row};
+use crate::seams::Volume;
+use crate::types::{Entry, LogId};
+use extents::{Extent, Extents};
+
+/// The row of `log.redb` that names the extents.
+pub(super) const EXTENTS: &str = "extents";
+
+/// An open, checked `log.entries`.
+#[derive(Debug)]
+pub(super) struct Entries {
+    file: Box<dyn StorageBackend>,
+    /// Bytes by multiples of which the file grows. They are written as zeros at once, so that later syncs have nothing to do for
+    /// the file system.
+    growth: u64,
+    /// Held by whoever changes something.
+    tail: Mutex<Tail>,
+    /// Held while the file is read: what has been taken out of it may be overwritten.
+    kept: Mutex<Kept>,
+}
+
+/// Where the next frame goes.
+#[derive(Debug)]
+struct Tail {
+    extents: Extents,
+    /// The index of the next entry and the offset of its frame, if an extent is open.
+    index: u64,
+    offset: u64,
+    /// Of the next extent.
+    salt: u64,
+    /// What the file and the row hold is not known any more.
+    has_failed: bool,
+}
+
+/// Where the entries are that are durable and not purged, from the index `first` on.
+#[derive(Debug, Default)]
+struct Kept {
+    first: u64,
+    places: VecDeque<Range<u64>>,
+}
+
+impl Entries {
+    /// Reads and checks every entry: some tens of megabytes at most. `salt` is random. Damage is `InvalidData` or `UnexpectedEof`.
+    pub(super) fn open(volume: &dyn Volume, database: &Database, salt: u64, growth: u64) -> io::Result<Self> {
+        if !volume.exists(ENTRIES_FILE)? {
+            // A name is durable only by a rename.
+            let fresh = format!("new.{ENTRIES_FILE}");
+            volume.open(&fresh)?.sync_data()?;
+            volume.rename(&fresh, ENTRIES_FILE)?;
+        }
+        let file = volume.open(ENTRIES_FILE)?;
+        // The last process may have been killed between a write and its sync.
+        file.sync_data()?;
+        let extents: Extents = read(database, EXTENTS)?.unwrap_or_default();
+        let first = read::<LogId>(database, "purged")?.map(|purged| purged.index + 1);
+        let first = first.or(extents.0.first().map(|extent| extent.first)).unwrap_or(0);
+        let mut kept = Kept { first, places: VecDeque::new() };
+        let mut tail = Tail { extents, index: 0, offset: 0, salt, has_failed: false };
+        for extent in &tail.extents.0 {
+            (tail.index, tail.offset) = kept.load(&*file, extent)?;
+        }
+        // Never continued: behind its last frame may be pieces of a torn one.
+        tail.close();
+        Ok(Self { file, growth, tail: Mutex::new(tail), kept: Mutex::new(kept) })
+    }
+
+    /// Makes encoded entries durable, of which the first has this index. It follows the last one kept, if there is any.
+    pub(super) fn append(&self, database: &Database, first: u64, mut entries: &[Bytes]) -> io::Result<()> {
+        self.change(|tail| {
+            self.kept().go_on_with(first)?;
+            while !entries.is_empty() {
+                let frame;
+                (frame, entries) = entries.split_at(fit_one_frame(entries, 2 * self.growth));
+                let index = self.kept().end();
+                let places = self.write(database, tail, index, frame)?;
+                self.kept().places.extend(places);
+            }
+            Ok(())
+        })
+    }
+
+    /// Durably removes the entries from this index on.
+    pub(super) fn truncate(&self, database: &Database, keep: u64) -> io::Result<()> {
+        self.change(|tail| {
+            self.kept().truncate(keep);
+            tail.close();
+            tail.extents.truncate(keep);
+            put_rows(database, &[tail.row()])
+        })
+    }
+
+    /// Durably removes the entries up to and including this one, which may lie beyond the last.
+    pub(super) fn purge(&self, database: &Database, upto: &LogId) -> io::Result<()> {
+        self.change(|tail| {
+            self.kept().purge(upto.index + 1);
+            tail.close();
+            tail.extents.purge(upto.index + 1);
+            put_rows(database, &[tail.row(), ("purged", encode_row(upto))])
+        })
+    }
+
+    /// Writes down where the log ends: from then on damage to its last frame cannot be taken for a torn write.
+    pub(super) fn seal(&self, database: &Database) -> io::Result<()> {
+        self.change(|tail| {
+            tail.close();
+            put_rows(database, &[tail.row()])
+        })
+    }
+
+    /// The entries of a range that are kept.
+    pub(super) fn read(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        let kept = self.kept();
+        let entry = |index: u64| {
+            let place = &kept.places[(index - kept.first) as usize];
+            decode_at(index, &read_place(&*self.file, place)?)
+        };
+        (range.start.max(kept.first)..range.end.min(kept.end())).map(entry).collect()
+    }
+
+    /// The index of the first entry that is kept, and the bytes of each.
+    pub(super) fn sizes(&self) -> (u64, Vec<u64>) {
+        let kept = self.kept();
+        (kept.first, kept.places.iter().map(|place| place.end - place.start).collect())
+    }
+
+    /// The index after the last entry that is kept or was purged.
+    pub(super) fn end(&self) -> u64 {
+        self.kept().end()
+    }
+
+    /// One frame, in the open extent if it fits there.
+    fn write(
+        &self,
+        database: &Database,
+        tail: &mut Tail,
+        first: u64,
+        entries: &[Bytes],
+    ) -> io::Result<Vec<Range<u64>>> {
+        let len = frame::len(entries);
+        let fits = |last: &Extent| last.end.is_none() && tail.index == first && tail.offset + len <= last.place.end;
+        let begins_extent = !tail.extents.0.last().is_some_and(fits);
+        if begins_extent {
+            tail.close();
+            let file_len = self.file.len()?;
+            let place = tail.extents.find_room(len, file_len, self.growth);
+            if place.end > file_len {
+                self.file.set_len(place.end)?;
+                let empty = file_len.max(place.start + len);
+                self.file.write(empty, &vec![0; (place.end - empty) as usize])?;
+            }
+            tail.begin(place, first);
+        }
+        let salt = tail.extents.0.last().expect("one is open").salt;
+        let (frame, places) = frame::encode(entries, salt, tail.offset);
+        self.file.write(tail.offset, &frame)?;
+        if !is_planted(Planted::AckBeforeFsync) || begins_extent {
+            self.file.sync_data()?;
+        }
+        if begins_extent {
+            put_rows(database, &[tail.row()])?;
+        }
+        (tail.index, tail.offset) = (first + entries.len() as u64, tail.offset + len);
+        Ok(places)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Tail) -> io::Result<()>) -> io::Result<()> {
+        let failed = || io::Error::other("an earlier write of the log has failed");
+        // redb panics on some damage.
+        let mut tail = self.tail.lock().map_err(|_| failed())?;
+        if tail.has_failed {
+            return Err(failed());
+        }
+        change(&mut tail).inspect_err(|_| tail.has_failed = true)
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().expect("no panic under this lock")
+    }
+}
+
+impl Tail {
+    fn close(&mut self) {
+        self.extents.close(self.index, self.offset);
+    }
+
+    fn begin(&mut self, place: Range<u64>, first: u64) {
+        (self.index, self.offset) = (first, place.start);
+        self.extents.0.push(Extent { place, salt: self.salt, first, end: None });
+        // Not the next number: offsets are added to it.
+        self.salt = xxh3_64(&self.salt.to_le_bytes());
+    }
+
+    fn row(&self) -> (&'static str, Vec<u8>) {
+        (EXTENTS, encode_row(&self.extents))
+    }
+}
+
+impl Kept {
+    fn end(&self) -> u64 {
+        self.first + self.places.len() as u64
+    }
+
+    /// Takes in the next extent; returns the index and the offset behind it.
+    fn load(&mut self, file: &dyn StorageBackend, extent: &Extent) -> io::Result<(u64, u64)> {
+        let bytes = read_place(file, &extent.place)?;
+        let (places, offset) = frame::scan(extent, &bytes)?;
+        let (end, start) = (extent.first + places.len() as u64, extent.place.start);
+        for (index, place) in (extent.first..).zip(places).skip(self.first.saturating_sub(extent.first) as usize) {
+            if index != self.end() {
+                return Err(corrupt(format!("log entry {index} stands where {} is expected", self.end())));
+            }
+            decode_at(index, &bytes.slice((place.start - start) as usize..(place.end - start) as usize))?;
+            self.places.push_back(place);
+        }
+        Ok((end, offset))
+    }
+
+    fn go_on_with(&mut self, index: u64) -> io::Result<()> {
+        if self.places.is_empty() {
+            self.first = index;
+        }
+        if index != self.end() {
+            return Err(io::Error::other(format!("log entry {index} was appended where {} is next", self.end())));
+        }
+        Ok(())
+    }
+
+    fn truncate(&mut self, keep: u64) {
+        self.places.truncate(keep.saturating_sub(self.first) as usize);
+    }
+
+    fn purge(&mut self, first: u64) {
+        self.places.drain(..(first.clamp(self.first, self.end()) - self.first) as usize);
+        self.first = self.first.max(first);
+    }
+}
+
+/// How many of these go into the next frame, which is to fit the gaps that others have left: one at least.
+fn fit_one_frame(entries: &[Bytes], len_max: u64) -> usize {
+    let mut len = 0;
+    let fits = |entry: &&Bytes| {
+        len += entry.len() as u64;
+        len <= len_max
+    };
+    entries.iter().take_while(fits).count().max(1)
+}
+
+fn read_place(file: &dyn StorageBackend, place: &Range<u64>) -> io::Result<Bytes> {
+    let mut bytes = vec![0; (place.end - place.start) as usize];
+    file.read(place.start, &mut bytes)?;
+    Ok(bytes.into())
+}
+
+fn decode_at(index: u64, bytes: &Bytes) -> io::Result<Entry> {
+    let entry = decode_entry(bytes)?;
+    if entry.log_id.index != index {
+        return Err(corrupt(format!("log entry {} stands where {index} is expected", entry.log_id.index)));
+    }
+    Ok(entry)
+}
