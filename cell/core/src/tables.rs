@@ -158,13 +158,14 @@ impl Tables {
 
     /// After an entry: brings the indexes up to date, and notes what changed in ranges that leave.
     pub(crate) fn settle(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
-        let mut touched = Vec::new();
-        each_table!(&mut *self, table => touched.extend(table.take_touched().iter().map(RowKey::to_bytes)));
-        for key in &touched {
-            self.changes.iter_mut().for_each(|changes| changes.note(key.as_slice(), self.index));
-        }
+        let (mut changes, index, mut indexed) = (std::mem::take(&mut self.changes), self.index, Vec::new());
+        each_table!(&mut *self, table => for key in table.take_touched().iter().map(RowKey::to_bytes) {
+            changes.iter_mut().for_each(|changes| changes.note(key.as_slice(), index));
+            indexed.extend(table.is_indexed().then_some(key));
+        });
+        self.changes = changes;
         let (mut due, mut ending) = (BTreeSet::new(), BTreeSet::new());
-        for key in touched {
+        for key in indexed {
             if let Some(user) = PushKey::from_bytes(key.as_slice()) {
                 self.push_users.set(&user, self.pushes.get(&user)?.is_some());
                 continue;

@@ -56,7 +56,7 @@ pub(super) fn give_all(
     }
     let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
     for (place, participant) in conversation.participants.iter().enumerate() {
-        let to = Addressee { user: &participant.user, key: participant.user.key(), since: Cseq::ZERO };
+        let to = Addressee { user: &participant.user, key: participant.key(), since: Cseq::ZERO };
         let introduction = MailboxKind::Conversation { conversation: id, with: conversation.peer_of(place).clone() };
         give(tables, effects, happened, to, &introduction, prev)?;
     }
@@ -73,7 +73,7 @@ pub(super) fn adds_to_backlog(tables: &Tables, id: ConversationId) -> Result<boo
         group.present().map(|member| member.key).collect()
     } else {
         let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
-        conversation.participants.iter().map(|participant| participant.user.key()).collect()
+        conversation.participants.iter().map(|participant| participant.key()).collect()
     };
     is_new_elsewhere(tables, id, members)
 }

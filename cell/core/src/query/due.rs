@@ -159,7 +159,7 @@ impl State {
         let known = known.0.as_mut().expect("it was just set");
         let group = known.group.clone();
         let direct = || {
-            let place = conversation.participants.iter().position(|one| one.user.key() == key.member);
+            let place = conversation.participants.iter().position(|one| one.key() == key.member);
             let place = expect_row(place, "member")?;
             let with = conversation.peer_of(place).clone();
             Ok::<_, Error>((

@@ -1,6 +1,8 @@
 //! A conversation at its home: the numbers given out, and the members.
 
-use cell_types::{ConversationId, Cseq, Eseq, Timestamp, Ttl, UserId};
+use std::sync::OnceLock;
+
+use cell_types::{ConversationId, Cseq, Eseq, Timestamp, Ttl, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::store::codec::postcard_row;
@@ -51,6 +53,18 @@ pub(crate) struct Participant {
     pub(crate) blocks: bool,
     /// Of a conversation of two: messages up to this one are not shown to this member, whose data were erased then.
     pub(crate) since: Cseq,
+    #[serde(skip)]
+    key: KnownKey,
+}
+
+/// A user's key once it was computed, which takes a SHA-256. No part of the row.
+#[derive(Debug, Clone, Default, Eq)]
+struct KnownKey(OnceLock<UserKey>);
+
+impl PartialEq for KnownKey {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl Conversation {
@@ -118,7 +132,12 @@ impl Participant {
             forgotten: Cseq::ZERO,
             blocks: false,
             since: Cseq::ZERO,
+            key: KnownKey::default(),
         }
+    }
+
+    pub(crate) fn key(&self) -> UserKey {
+        *self.key.0.get_or_init(|| self.user.key())
     }
 }
 

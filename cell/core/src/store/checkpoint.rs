@@ -104,8 +104,8 @@ impl<K: RowKey + Send + Sync, V: Row + Send + Sync> Frozen for Generation<K, V> 
         Box::new(self.iter().map(|(key, slot)| {
             let key = key.to_bytes();
             let write: WriteRow<'_> = Box::new(move |out| match &slot.value {
-                Some(row) => {
-                    codec::encode(key.as_slice(), &**row, out);
+                Some(value) => {
+                    value.encode(key.as_slice(), out);
                     true
                 }
                 None => false,

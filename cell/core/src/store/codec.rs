@@ -42,7 +42,12 @@ pub(crate) fn encode<R: Row>(key: &[u8], row: &R, out: &mut Vec<u8>) {
 }
 
 pub(crate) fn decode<R: Row>(key: &[u8], bytes: &[u8]) -> Result<R, Error> {
-    let corrupt = |why: &str| Error::Corrupt(format!("{} row {}: {why}", R::NAME, hex(key)));
+    R::read(check::<R>(key, bytes)?).ok_or_else(|| corrupt::<R>(key, "not readable"))
+}
+
+/// The payload of a row that is as it was written, and of a format that this program knows.
+pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Error> {
+    let corrupt = |why| corrupt::<R>(key, why);
     let (format, _) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
     let body_len = bytes.len().checked_sub(CHECKSUM_LEN).ok_or_else(|| corrupt("too short"))?;
     let (body, sum) = bytes.split_at(body_len);
@@ -52,16 +57,19 @@ pub(crate) fn decode<R: Row>(key: &[u8], bytes: &[u8]) -> Result<R, Error> {
     if *format > ROW_FORMAT {
         return Err(Error::NewerFormat { found: u32::from(*format), known: u32::from(ROW_FORMAT) });
     }
-    let payload = if R::IS_BLOCK {
+    if R::IS_BLOCK {
         let header = body.get(1..=BLOCK_HEADER.len()).ok_or_else(|| corrupt("too short"))?;
         if header != BLOCK_HEADER {
             return Err(Error::NewerFormat { found: u32::from(header[0]), known: 0 });
         }
-        &body[1 + BLOCK_HEADER.len()..]
+        Ok(&body[1 + BLOCK_HEADER.len()..])
     } else {
-        body.get(1..).ok_or_else(|| corrupt("too short"))?
-    };
-    R::read(payload).ok_or_else(|| corrupt("not readable"))
+        body.get(1..).ok_or_else(|| corrupt("too short"))
+    }
+}
+
+fn corrupt<R: Row>(key: &[u8], why: &str) -> Error {
+    Error::Corrupt(format!("{} row {}: {why}", R::NAME, hex(key)))
 }
 
 /// Depends on the key too, so that a row in another row's place is found.

@@ -6,19 +6,20 @@ use std::sync::Arc;
 
 use super::codec::Row;
 use super::disk::StoredRow;
-use super::table::Slot;
+use super::key::RowKey;
+use super::table::{Slot, Value};
 use crate::Error;
 
 /// Where the uppermost source has a row. One that nobody reads is not decoded.
-pub(crate) enum Found<V> {
-    InMemory(Arc<V>),
+pub(crate) enum Found<'a, V> {
+    InMemory(&'a Value<V>),
     OnDisk(StoredRow),
 }
 
-impl<V: Row> Found<V> {
-    pub(crate) fn read(self) -> Result<Arc<V>, Error> {
+impl<V: Row> Found<'_, V> {
+    pub(crate) fn read(self, key: &impl RowKey) -> Result<Arc<V>, Error> {
         match self {
-            Self::InMemory(value) => Ok(value),
+            Self::InMemory(value) => value.read(key),
             Self::OnDisk(row) => row.decode().map(Arc::new),
         }
     }
@@ -41,8 +42,8 @@ impl<'a, K, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Merged<'a, K, 
     }
 }
 
-impl<K: Copy + Ord, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Iterator for Merged<'_, K, V, D> {
-    type Item = Result<(K, Found<V>), Error>;
+impl<'a, K: Copy + Ord, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Iterator for Merged<'a, K, V, D> {
+    type Item = Result<(K, Found<'a, V>), Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -58,7 +59,7 @@ impl<K: Copy + Ord, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Iterat
             let base = self.base.next_if(|(at, _)| **at == key);
             let disk = if on_disk == Some(key) { self.disk.next().and_then(Result::ok) } else { None };
             let found = match active.or(base) {
-                Some((_, slot)) => slot.value.clone().map(Found::InMemory),
+                Some((_, slot)) => slot.value.as_ref().map(Found::InMemory),
                 None => disk.map(|(_, row)| Found::OnDisk(row)),
             };
             if let Some(found) = found {

@@ -30,9 +30,52 @@ pub(crate) struct Freeze<K, V> {
 
 /// A row in memory; deleted if it has no value.
 pub(crate) struct Slot<V> {
-    pub(crate) value: Option<Arc<V>>,
+    pub(crate) value: Option<Value<V>>,
     /// Nothing below has this key, so deleting the row leaves nothing to write.
     is_fresh: bool,
+}
+
+/// How a row is kept in memory.
+pub(crate) enum Value<V> {
+    Decoded(Arc<V>),
+    /// As it came from another cell, until it is changed: most such rows are only written, and need less memory so.
+    Encoded(Box<[u8]>),
+}
+
+impl<V: Row> Value<V> {
+    pub(crate) fn read(&self, key: &impl RowKey) -> Result<Arc<V>, Error> {
+        match self {
+            Self::Decoded(row) => Ok(Arc::clone(row)),
+            Self::Encoded(bytes) => codec::decode(key.to_bytes().as_slice(), bytes).map(Arc::new),
+        }
+    }
+
+    /// Replaces what is in `out` by the row's bytes.
+    pub(crate) fn encode(&self, key: &[u8], out: &mut Vec<u8>) {
+        match self {
+            Self::Decoded(row) => codec::encode(key, &**row, out),
+            Self::Encoded(bytes) => (**bytes).clone_into(out),
+        }
+    }
+
+    fn change(&mut self, key: &impl RowKey) -> Result<&mut V, Error>
+    where
+        V: Clone,
+    {
+        match self {
+            Self::Decoded(row) => Ok(Arc::make_mut(row)),
+            Self::Encoded(_) => {
+                *self = Self::Decoded(self.read(key)?);
+                self.change(key)
+            }
+        }
+    }
+}
+
+impl<V: Row> Slot<V> {
+    fn read(&self, key: &impl RowKey) -> Result<Option<Arc<V>>, Error> {
+        self.value.as_ref().map(|value| value.read(key)).transpose()
+    }
 }
 
 impl<K: RowKey, V: Row + Clone> Table<K, V> {
@@ -50,16 +93,21 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         self.touched.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
+    /// Whether an index says which of these rows there are.
+    pub(crate) const fn is_indexed(&self) -> bool {
+        K::IS_INDEXED
+    }
+
     /// Something about the row has changed that it does not say itself.
     pub(crate) fn touch(&mut self, key: K) {
-        if let Some(touched) = &mut self.touched {
+        if let Some(touched) = self.touched.as_mut().filter(|touched| touched.last() != Some(&key)) {
             touched.push(key);
         }
     }
 
     pub(crate) fn get(&self, key: &K) -> Result<Option<Arc<V>>, Error> {
         match self.active.get(key) {
-            Some(slot) => Ok(slot.value.clone()),
+            Some(slot) => slot.read(key),
             None => below(&self.base, &self.disk, key),
         }
     }
@@ -70,11 +118,11 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let slot = match self.active.entry(*key) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(place) => match below(&self.base, &self.disk, key)? {
-                Some(value) => place.insert(Slot { value: Some(value), is_fresh: false }),
+                Some(value) => place.insert(Slot { value: Some(Value::Decoded(value)), is_fresh: false }),
                 None => return Ok(None),
             },
         };
-        Ok(slot.value.as_mut().map(Arc::make_mut))
+        slot.value.as_mut().map(|value| value.change(key)).transpose()
     }
 
     /// The row, to be changed, made if there is none.
@@ -83,12 +131,12 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let slot = match self.active.entry(*key) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(place) => {
-                let value = below(&self.base, &self.disk, key)?;
+                let value = below(&self.base, &self.disk, key)?.map(Value::Decoded);
                 let is_fresh = value.is_none();
                 place.insert(Slot { value, is_fresh })
             }
         };
-        Ok(Arc::make_mut(slot.value.get_or_insert_with(|| Arc::new(make()))))
+        slot.value.get_or_insert_with(|| Value::Decoded(Arc::new(make()))).change(key)
     }
 
     /// Adds a row whose key is known to be free, which saves looking for it.
@@ -96,7 +144,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         self.touch(key);
         let slot = self.active.entry(key).or_insert(Slot { value: None, is_fresh: true });
         debug_assert!(slot.value.is_none(), "{} row {:?} is not new", V::NAME, key.to_bytes());
-        slot.value = Some(Arc::new(value));
+        slot.value = Some(Value::Decoded(Arc::new(value)));
     }
 
     /// Deletes a row; one that is not there is no matter.
@@ -111,10 +159,10 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// Rows from `first` to `last`, both included, in key order.
     pub(crate) fn range(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, Arc<V>), Error>>, Error> {
-        Ok(self.merged(first, last)?.map(|row| row.and_then(|(key, found)| Ok((key, found.read()?)))))
+        Ok(self.merged(first, last)?.map(|row| row.and_then(|(key, found)| Ok((key, found.read(&key)?)))))
     }
 
-    fn merged(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, Found<V>), Error>>, Error> {
+    fn merged(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, Found<'_, V>), Error>>, Error> {
         let disk = self.disk.range(&first, &last)?;
         Ok(Merged::new(self.active.range(first..=last), self.base.range(first..=last), disk))
     }
@@ -127,12 +175,17 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// A row's bytes as they are stored. The outer `None`: this table has no such keys.
     pub(crate) fn bytes(&self, key: &[u8]) -> Result<Option<Option<Vec<u8>>>, Error> {
         let Some(typed) = K::from_bytes(key) else { return Ok(None) };
-        let bytes = |row: Arc<V>| {
+        let Some(slot) = self.active.get(&typed).or_else(|| self.base.get(&typed)) else {
+            let stored = self.disk.raw(key)?;
+            stored.iter().try_for_each(|bytes| codec::check::<V>(key, bytes).map(drop))?;
+            return Ok(Some(stored));
+        };
+        let bytes = |value: &Value<V>| {
             let mut bytes = Vec::new();
-            codec::encode(key, &*row, &mut bytes);
+            value.encode(key, &mut bytes);
             bytes
         };
-        Ok(Some(self.get(&typed)?.map(bytes)))
+        Ok(Some(slot.value.as_ref().map(bytes)))
     }
 
     /// Puts a row from another cell in its place, or takes it out. `None`: this table has no such keys. An error: the bytes
@@ -143,14 +196,13 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
             self.remove(&typed);
             return Some(Ok(()));
         };
-        let row = match codec::decode::<V>(key, value) {
-            Ok(row) => row,
-            Err(error) => return Some(Err(error)),
-        };
+        if let Err(error) = codec::decode::<V>(key, value) {
+            return Some(Err(error));
+        }
         self.touch(typed);
         // Whoever puts a row for the first time knows that nothing is below; who replaces one has looked at it.
         let slot = self.active.entry(typed).or_insert(Slot { value: None, is_fresh: false });
-        slot.value = Some(Arc::new(row));
+        slot.value = Some(Value::Encoded(value.into()));
         Some(Ok(()))
     }
 
@@ -195,7 +247,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
 fn below<K: RowKey, V: Row>(base: &Generation<K, V>, disk: &Disk, key: &K) -> Result<Option<Arc<V>>, Error> {
     match base.get(key) {
-        Some(slot) => Ok(slot.value.clone()),
+        Some(slot) => slot.read(key),
         None => Ok(disk.get(key)?.map(Arc::new)),
     }
 }
@@ -224,6 +276,12 @@ mod tests {
 
     fn row(value: u64) -> Outbox {
         Outbox { taken: Eseq::new(value) }
+    }
+
+    fn encoded(n: u8, value: u64) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        codec::encode(key(n).to_bytes().as_slice(), &row(value), &mut bytes);
+        bytes
     }
 
     impl Tested {
@@ -259,7 +317,7 @@ mod tests {
 
         #[test]
         fn a_table_reads_like_a_map_wherever_its_rows_are(
-            steps in proptest::collection::vec((0..6_u8, 0..12_u8, 1..1_000_u64), 1..80),
+            steps in proptest::collection::vec((0..7_u8, 0..12_u8, 1..1_000_u64), 1..80),
         ) {
             let (mut tested, mut model) = (Tested::new(), BTreeMap::new());
             for (step, n, value) in steps {
@@ -278,11 +336,17 @@ mod tests {
                         model.remove(&n);
                     }
                     4 => tested.begin(),
+                    5 => {
+                        tested.table.put_bytes(key(n).to_bytes().as_slice(), Some(&encoded(n, value))).unwrap().unwrap();
+                        model.insert(n, value);
+                    }
                     _ => tested.end(),
                 }
                 for n in 0..12 {
                     let found = tested.table.get(&key(n)).unwrap().map(|found| found.taken.get());
                     prop_assert_eq!(found, model.get(&n).copied());
+                    let bytes = tested.table.bytes(key(n).to_bytes().as_slice()).unwrap().unwrap();
+                    prop_assert_eq!(bytes, found.map(|value| encoded(n, value)));
                 }
                 let listed: Vec<_> = tested.table.range(key(2), key(9)).unwrap()
                     .map(|found| found.map(|(key, row)| (key.member.tag as u8, row.taken.get())).unwrap()).collect();
