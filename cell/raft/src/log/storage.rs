@@ -38,21 +38,21 @@ impl RaftLogStorage<TypeConfig> for Log {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let mut rows = Vec::new();
-        let mut bytes = 0;
+        let (mut rows, mut end, mut bytes) = (Vec::new(), 0, 0);
         let truncations = {
             let mut cached = self.shared.cached();
             for entry in entries {
                 let row = encode_entry(&entry);
                 bytes += row.len();
-                rows.push((entry.log_id.index, row.clone()));
+                end = entry.log_id.index + 1;
                 cached.append(entry, row.len());
+                rows.push(row);
             }
             cached.truncations()
         };
         let kib = u32::try_from(bytes >> 10).unwrap_or(u32::MAX).clamp(1, UNFLUSHED_KIB_MAX);
         let room = Semaphore::acquire_many_owned(Arc::clone(&self.shared.room), kib).await.map_err(|_| stopped())?;
-        self.write(Write::Append { rows, truncations, callback, room }).await
+        self.write(Write::Append { rows, end, truncations, callback, room }).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {

@@ -20,10 +20,25 @@ use crate::volume::{Store, guarded};
 const GROUP_MAX: usize = 1024;
 
 pub(super) enum Write {
-    Append { rows: Vec<(u64, Bytes)>, truncations: u64, callback: IOFlushed<TypeConfig>, room: OwnedSemaphorePermit },
-    Vote { vote: Vote, done: oneshot::Sender<io::Result<()>> },
-    Truncate { keep: u64, done: oneshot::Sender<io::Result<()>> },
-    Purge { upto: LogId },
+    /// Entries up to, but not including, the index `end`.
+    Append {
+        rows: Vec<Bytes>,
+        end: u64,
+        truncations: u64,
+        callback: IOFlushed<TypeConfig>,
+        room: OwnedSemaphorePermit,
+    },
+    Vote {
+        vote: Vote,
+        done: oneshot::Sender<io::Result<()>>,
+    },
+    Truncate {
+        keep: u64,
+        done: oneshot::Sender<io::Result<()>>,
+    },
+    Purge {
+        upto: LogId,
+    },
 }
 
 /// Whom to tell when a write is durable.
@@ -70,13 +85,12 @@ pub(super) async fn run(shared: Arc<Shared>, mut waiting: mpsc::Receiver<Write>)
 
 fn take_apart(write: Write, changes: &mut Vec<Change>) -> Option<Report> {
     match write {
-        Write::Append { rows, truncations, callback, room } => {
-            let end = rows.last().map_or(0, |(index, _)| index + 1);
-            for (index, row) in rows {
-                match changes.last_mut() {
-                    Some(Change::Append(first, rows)) if *first + rows.len() as u64 == index => rows.push(row),
-                    _ => changes.push(Change::Append(index, vec![row])),
-                }
+        Write::Append { rows, end, truncations, callback, room } => {
+            let index = end - rows.len() as u64;
+            match changes.last_mut() {
+                _ if rows.is_empty() => {}
+                Some(Change::Append(first, before)) if *first + before.len() as u64 == index => before.extend(rows),
+                _ => changes.push(Change::Append(index, rows)),
             }
             Some(Report::Appended { end, truncations, callback, room })
         }

@@ -40,13 +40,7 @@ pub(crate) fn remove_set_aside(volume: &dyn Volume) -> io::Result<usize> {
 
 /// Leaves a durable note for the next start.
 pub(crate) fn mark(volume: &dyn Volume, marker: &str, reason: &str) -> io::Result<()> {
-    let fresh = format!("new.{marker}");
-    let file = volume.open(&fresh)?;
-    file.set_len(reason.len() as u64)?;
-    file.write(0, reason.as_bytes())?;
-    file.sync_data()?;
-    drop(file);
-    volume.rename(&fresh, marker)
+    super::create_file(volume, marker, reason.as_bytes())
 }
 
 /// What a marker says, if it is there.

@@ -6,6 +6,7 @@
 mod aside;
 mod database;
 mod entries;
+mod format_1;
 mod open;
 mod recover;
 mod store;
@@ -17,6 +18,8 @@ pub(crate) use open::{Opened, core_error, open};
 pub(crate) use store::{KnownBoot, Store};
 
 use cell_types::Incarnation;
+
+use crate::seams::Volume;
 
 pub(crate) const LOG_FILE: &str = "log.redb";
 pub(crate) const ENTRIES_FILE: &str = "log.entries";
@@ -64,4 +67,15 @@ impl Error {
             _ => Self::Io(error),
         }
     }
+}
+
+/// Makes a whole file or none; a name is durable only by a rename.
+fn create_file(volume: &dyn Volume, name: &str, content: &[u8]) -> std::io::Result<()> {
+    let fresh = format!("new.{name}");
+    let file = volume.open(&fresh)?;
+    file.set_len(content.len() as u64)?;
+    file.write(0, content)?;
+    file.sync_data()?;
+    drop(file);
+    volume.rename(&fresh, name)
 }

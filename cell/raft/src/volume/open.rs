@@ -54,7 +54,7 @@ pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options
         check_identity(&identity, options)?;
     }
     let store = guarded(|| Store::open(volume, log, entropy.u64(), options.log_growth_bytes()))
-        .map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
+        .map_err(|e| Error::from_io(&format!("{ENTRIES_FILE}, or what {LOG_FILE} says of it"), e))?;
     let state = guarded(|| Ok(State::open(state))).map_err(|e| Error::from_io(STATE_FILE, e))?;
     let state = state.map_err(|error| match error {
         cell_core::Error::NewerFormat { found, .. } => Error::Newer { found },

@@ -7,22 +7,20 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cell_types::{BootCount, CellName, ClusterId, Incarnation, NodeId, ReplicaName, VolumeId};
-use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction};
+use redb::{Database, ReadableDatabase, TableDefinition, WriteTransaction};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::entries::{EXTENTS, Entries};
-use super::{FORMAT, storage_error};
+use super::{FORMAT, format_1, storage_error};
 use crate::codec::{decode_row, encode_row};
 use crate::options::Options;
 use crate::replica::FoundingRecord;
 use crate::seams::Volume;
 use crate::types::{Entry, LogId, Vote};
 
-/// Where format 1 kept the log's entries, by index.
-const OLD_LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
 /// Named rows ([`crate::codec::encode_row`]).
-const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
+pub(super) const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
 /// The highest start known of each node id.
 const BOOTS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("boots");
 
@@ -69,8 +67,10 @@ impl Store {
     /// Fills a new file.
     pub(crate) fn fill(database: &Database, options: &Options, volume: VolumeId) -> io::Result<()> {
         let identity = Identity::of(volume, options);
-        change(database, |transaction| transaction.open_table(BOOTS).map(drop).map_err(Into::into))?;
-        put_rows(database, &[("format", encode_row(&FORMAT)), ("identity", encode_row(&identity))])
+        change(database, |transaction| {
+            transaction.open_table(BOOTS)?;
+            insert_rows(transaction, &[("format", encode_row(&FORMAT)), ("identity", encode_row(&identity))])
+        })
     }
 
     pub(crate) fn format(database: &Database) -> io::Result<u32> {
@@ -84,44 +84,9 @@ impl Store {
     /// Opens and checks the entries that belong to a `log.redb`, and brings both to this format. `salt` is random; their file
     /// grows by multiples of `growth` bytes.
     pub(crate) fn open(volume: &dyn Volume, database: Database, salt: u64, growth: u64) -> io::Result<Self> {
-        let is_old = Self::format(&database)? == 1;
-        if is_old {
-            // An attempt that was cut off may be out of date: the older program can have run since.
-            change(&database, |transaction| {
-                transaction.open_table(META)?.remove(EXTENTS).map(drop).map_err(Into::into)
-            })?;
-        }
-        let (identity, entries) = (Self::identity(&database)?, Entries::open(volume, &database, salt, growth)?);
-        let store = Self { database, entries, identity };
-        if is_old {
-            store.take_old_entries()?;
-        }
-        Ok(store)
-    }
-
-    /// Until its last commit the volume is one of format 1.
-    fn take_old_entries(&self) -> io::Result<()> {
-        let (mut first, mut entries) = (None, Vec::new());
-        let table = self.database.begin_read().map_err(storage_error)?.open_table(OLD_LOG).map_err(storage_error)?;
-        for row in table.iter().map_err(storage_error)? {
-            let (index, entry) = row.map_err(storage_error)?;
-            first.get_or_insert(index.value());
-            entries.push(Bytes::copy_from_slice(entry.value()));
-        }
-        let purged: Option<LogId> = self.get("purged")?;
-        if let Some(first) = first {
-            if purged.is_some_and(|purged| purged.index + 1 != first) {
-                return Err(crate::codec::corrupt(format!("the log begins with {first}, after {purged:?} was purged")));
-            }
-            self.append(first, &entries)?;
-            // Finds damage and gaps.
-            self.entries(first..u64::MAX)?;
-        }
-        change(&self.database, |transaction| {
-            transaction.delete_table(OLD_LOG)?;
-            transaction.open_table(META)?.insert("format", encode_row(&FORMAT).as_slice())?;
-            Ok(())
-        })
+        let open = || Entries::open(volume, &database, salt, growth);
+        let entries = if Self::format(&database)? == 1 { format_1::convert(&database, open)? } else { open()? };
+        Ok(Self { identity: Self::identity(&database)?, database, entries })
     }
 
     /// Adds encoded entries, of which the first has this index.
@@ -141,7 +106,7 @@ impl Store {
 
     /// For an orderly end: the next start then knows where the log ends, whatever happens to its bytes.
     pub(crate) fn seal(&self) -> io::Result<()> {
-        self.entries.seal(&self.database)
+        self.truncate(u64::MAX)
     }
 
     /// The entries of a range that are kept.
@@ -216,14 +181,11 @@ impl Store {
     pub(super) fn begin_anew(self, identity: &Identity, vote: &Vote, upto: &LogId) -> io::Result<()> {
         change(&self.database, |transaction| {
             transaction.open_table(BOOTS)?.retain(|_, _| false)?;
-            let mut meta = transaction.open_table(META)?;
-            meta.remove(EXTENTS)?;
-            meta.remove("founding")?;
-            let rows = [("identity", encode_row(identity)), ("vote", encode_row(vote)), ("purged", encode_row(upto))];
-            for (name, row) in rows {
-                meta.insert(name, row.as_slice())?;
+            for name in [EXTENTS, "founding"] {
+                transaction.open_table(META)?.remove(name)?;
             }
-            Ok(())
+            let rows = [("identity", encode_row(identity)), ("vote", encode_row(vote)), ("purged", encode_row(upto))];
+            insert_rows(transaction, &rows)
         })
     }
 
@@ -242,7 +204,10 @@ impl Store {
 }
 
 /// One durable commit.
-fn change(database: &Database, change: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>) -> io::Result<()> {
+pub(super) fn change(
+    database: &Database,
+    change: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
+) -> io::Result<()> {
     let mut transaction = database.begin_write().map_err(storage_error)?;
     // Otherwise redb takes damage to its last commit for a torn write and goes back to the one before, without a vote or an extent.
     transaction.set_two_phase_commit(true);
@@ -252,13 +217,15 @@ fn change(database: &Database, change: impl FnOnce(&WriteTransaction) -> Result<
 
 /// All or none.
 pub(super) fn put_rows(database: &Database, rows: &[(&str, Vec<u8>)]) -> io::Result<()> {
-    change(database, |transaction| {
-        let mut meta = transaction.open_table(META)?;
-        for (name, row) in rows {
-            meta.insert(*name, row.as_slice())?;
-        }
-        Ok(())
-    })
+    change(database, |transaction| insert_rows(transaction, rows))
+}
+
+pub(super) fn insert_rows(transaction: &WriteTransaction, rows: &[(&str, Vec<u8>)]) -> Result<(), redb::Error> {
+    let mut meta = transaction.open_table(META)?;
+    for (name, row) in rows {
+        meta.insert(*name, row.as_slice())?;
+    }
+    Ok(())
 }
 
 pub(super) fn read<T: DeserializeOwned>(database: &Database, name: &str) -> io::Result<Option<T>> {

@@ -19,8 +19,8 @@ use cell_types::planted::{Planted, is_planted};
 use redb::{Database, StorageBackend};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::ENTRIES_FILE;
 use super::store::{put_rows, read};
+use super::{ENTRIES_FILE, create_file};
 use crate::codec::{corrupt, decode_entry, encode_row};
 use crate::seams::Volume;
 use crate::types::{Entry, LogId};
@@ -66,10 +66,7 @@ impl Entries {
     /// Reads and checks every entry: some tens of megabytes at most. `salt` is random. Damage is `InvalidData` or `UnexpectedEof`.
     pub(super) fn open(volume: &dyn Volume, database: &Database, salt: u64, growth: u64) -> io::Result<Self> {
         if !volume.exists(ENTRIES_FILE)? {
-            // A name is durable only by a rename.
-            let fresh = format!("new.{ENTRIES_FILE}");
-            volume.open(&fresh)?.sync_data()?;
-            volume.rename(&fresh, ENTRIES_FILE)?;
+            create_file(volume, ENTRIES_FILE, &[])?;
         }
         let file = volume.open(ENTRIES_FILE)?;
         // The last process may have been killed between a write and its sync.
@@ -102,7 +99,8 @@ impl Entries {
         })
     }
 
-    /// Durably removes the entries from this index on.
+    /// Durably removes the entries from this index on, and writes down where the log ends: from then on damage to its last frame
+    /// cannot be taken for a torn write.
     pub(super) fn truncate(&self, database: &Database, keep: u64) -> io::Result<()> {
         self.change(|tail| {
             self.kept().truncate(keep);
@@ -119,14 +117,6 @@ impl Entries {
             tail.close();
             tail.extents.purge(upto.index + 1);
             put_rows(database, &[tail.row(), ("purged", encode_row(upto))])
-        })
-    }
-
-    /// Writes down where the log ends: from then on damage to its last frame cannot be taken for a torn write.
-    pub(super) fn seal(&self, database: &Database) -> io::Result<()> {
-        self.change(|tail| {
-            tail.close();
-            put_rows(database, &[tail.row()])
         })
     }
 
@@ -160,7 +150,7 @@ impl Entries {
         entries: &[Bytes],
     ) -> io::Result<Vec<Range<u64>>> {
         let len = frame::len(entries);
-        let fits = |last: &Extent| last.end.is_none() && tail.index == first && tail.offset + len <= last.place.end;
+        let fits = |last: &Extent| last.end.is_none() && tail.offset + len <= last.place.end;
         let begins_extent = !tail.extents.0.last().is_some_and(fits);
         if begins_extent {
             tail.close();

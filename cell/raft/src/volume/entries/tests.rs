@@ -6,8 +6,8 @@ use redb::TableDefinition;
 
 use super::*;
 use crate::codec::encode_entry;
-use crate::types::{LeaderId, Record};
-use crate::volume::{FORMAT, LOG_FILE, Store};
+use crate::types::{LeaderId, Record, Vote};
+use crate::volume::{FORMAT, LOG_FILE, Store, open_database};
 use crate::world::MemoryVolume;
 
 const SECTOR_LEN: usize = 512;
@@ -58,6 +58,36 @@ fn after_an_orderly_end_damage_to_the_last_entry_is_noticed() {
     store.seal().unwrap();
     volume.damage(ENTRIES_FILE, |bytes| bytes[400] ^= 1);
     assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::InvalidData);
+}
+
+#[test]
+fn damage_to_the_last_commit_is_no_way_back_to_the_one_before() {
+    let (volume, store) = three_appends();
+    let vote = Vote::new(0x1234_5678, 3);
+    store.set_vote(&vote).unwrap();
+    let row = encode_row(&vote);
+    volume.damage(LOG_FILE, |bytes| {
+        let at = bytes.windows(row.len()).position(|found| found == row).unwrap();
+        bytes[at] ^= 1;
+    });
+    volume.cut_power();
+    let opened = open_database(&volume, LOG_FILE, 1 << 20, |_| Ok(()));
+    assert_eq!(opened.unwrap_err().kind(), io::ErrorKind::InvalidData);
+}
+
+#[test]
+fn a_removal_that_is_cut_off_leaves_the_log_as_it_was() {
+    let removals: [fn(&Store) -> io::Result<()>; 2] =
+        [|store| store.truncate(1), |store| store.purge(&entry(1, 1, 0).log_id)];
+    for remove in removals {
+        let (volume, store) = three_appends();
+        let before = all(&store);
+        volume.fail_syncs(true);
+        assert!(remove(&store).is_err());
+        volume.fail_syncs(false);
+        assert!(append(&store, &[entry(2, store.last_log() + 1, 100)]).is_err(), "the room is not free yet");
+        assert_eq!(found_again(&volume).unwrap(), before);
+    }
 }
 
 #[test]

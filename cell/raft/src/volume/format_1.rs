@@ -1,0 +1,43 @@
+//! Bringing a volume of format 1, which had the log's entries in `log.redb`, to format 2.
+
+use std::io;
+
+use bytes::Bytes;
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
+
+use super::entries::{EXTENTS, Entries};
+use super::storage_error;
+use super::store::{META, change, insert_rows, read};
+use crate::codec::{corrupt, encode_row};
+use crate::types::LogId;
+
+/// The entries, by index.
+const LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
+
+/// Moves the entries to the file that `open` opens. Until the last commit the volume is one of format 1.
+pub(super) fn convert(database: &Database, open: impl FnOnce() -> io::Result<Entries>) -> io::Result<Entries> {
+    // An attempt that was cut off may be out of date: the older program can have run since.
+    change(database, |transaction| transaction.open_table(META)?.remove(EXTENTS).map(drop).map_err(Into::into))?;
+    let entries = open()?;
+    let (mut first, mut rows) = (None, Vec::new());
+    let table = database.begin_read().map_err(storage_error)?.open_table(LOG).map_err(storage_error)?;
+    for row in table.iter().map_err(storage_error)? {
+        let (index, entry) = row.map_err(storage_error)?;
+        first.get_or_insert(index.value());
+        rows.push(Bytes::copy_from_slice(entry.value()));
+    }
+    let purged: Option<LogId> = read(database, "purged")?;
+    if let Some(first) = first {
+        if purged.is_some_and(|purged| purged.index + 1 != first) {
+            return Err(corrupt(format!("the log begins with {first}, after {purged:?} was purged")));
+        }
+        entries.append(database, first, &rows)?;
+        // Finds damage and gaps.
+        entries.read(first..u64::MAX)?;
+    }
+    change(database, |transaction| {
+        transaction.delete_table(LOG)?;
+        insert_rows(transaction, &[("format", encode_row(&2_u32))])
+    })?;
+    Ok(entries)
+}
