@@ -58,13 +58,14 @@ impl Machine {
     fn apply_entry(&self, entry: &Entry) -> Result<Replies, cell_core::Error> {
         let at = position(&entry.log_id);
         let mut effects = Vec::new();
-        let (replies, is_due) = {
+        let (replies, is_due_changed) = {
             // Decoding needs no lock.
             let batch = match &entry.payload {
                 EntryPayload::Normal(record) => Some(record.take_batch()?),
                 _ => None,
             };
             let mut slot = self.slot();
+            let due_at = slot.due_at(self.shared.limits);
             let replies = match (&entry.payload, batch) {
                 (EntryPayload::Membership(membership), _) => {
                     slot.state.note(at, Some(encode_membership(membership)));
@@ -78,11 +79,10 @@ impl Machine {
                 }
             };
             self.shared.press_checkpoint(slot.state.since_checkpoint());
-            let first = slot.unwritten_since.is_none();
             slot.unwritten_since.get_or_insert_with(Instant::now);
-            (replies, first || self.shared.limits.is_due(slot.state.since_checkpoint()))
+            (replies, slot.due_at(self.shared.limits) != due_at)
         };
-        if is_due {
+        if is_due_changed {
             self.shared.dirty.notify_one();
         }
         if !effects.is_empty() {

@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
 use tokio::time::Instant;
 
-use super::{Machine, Shared, Snapshot};
+use super::{Machine, Shared, Slot, Snapshot};
 use crate::leisure::{at_leisure, give_way};
 use crate::log::Log;
 use crate::runtime::run_blocking;
@@ -22,6 +22,16 @@ const COMMANDS_MAX: u64 = 60_000;
 
 /// A quiet cell's changes reach the state file within this time, so that its log does not grow old.
 const AGE_MAX: Duration = Duration::from_secs(30);
+
+/// After this time a checkpoint is written early, if that costs little more than writing it later: a large one takes the cores from
+/// people for long, and much memory (ADR 0024). A cell at full load has one due sooner.
+const AGE_EARLY: Duration = Duration::from_secs(2);
+
+/// An early checkpoint has at least one part in so many of the bytes that make one due.
+const EARLY_PARTS: u64 = 8;
+
+/// And so many bytes of commands for each row: its rows are mostly new and full then. Others would be written again and again.
+const EARLY_ROW_BYTES: u64 = 512;
 
 /// Checkpoints that fall due sooner after each other are written as fast as possible. Of any time beyond it, half is for leisure.
 const HASTY_PERIOD: Duration = Duration::from_secs(2);
@@ -39,6 +49,17 @@ pub(crate) struct Limits {
 impl Limits {
     pub(super) fn is_due(self, (commands, bytes): (u64, u64)) -> bool {
         commands >= COMMANDS_MAX || bytes >= self.checkpoint_bytes
+    }
+
+    /// How long after the oldest of these changes, which are in so many rows, their checkpoint begins.
+    fn age_max(self, changed @ (_, bytes): (u64, u64), rows: u64) -> Duration {
+        if self.is_due(changed) {
+            Duration::ZERO
+        } else if bytes >= (self.checkpoint_bytes / EARLY_PARTS).max(rows * EARLY_ROW_BYTES) {
+            AGE_EARLY
+        } else {
+            AGE_MAX
+        }
     }
 }
 
@@ -97,20 +118,12 @@ impl Machine {
     async fn until_due(&self) {
         loop {
             let noticed = self.shared.dirty.notified();
-            let (due, since) = {
-                let slot = self.slot();
-                (self.shared.limits.is_due(slot.state.since_checkpoint()), slot.unwritten_since)
-            };
-            if due {
-                return;
-            }
-            match since {
+            let due_at = self.slot().due_at(self.shared.limits);
+            match due_at {
                 None => noticed.await,
-                Some(since) => {
-                    if tokio::time::timeout_at(since + AGE_MAX, noticed).await.is_err() {
-                        return;
-                    }
-                }
+                Some(at) if at <= Instant::now() => return,
+                // Whether it is still due then is looked at again.
+                Some(at) => drop(tokio::time::timeout_at(at, noticed).await),
             }
         }
     }
@@ -142,7 +155,9 @@ impl Machine {
 
     /// How long the checkpoint that is due may take its time, so that it is written well before the next one is due.
     fn leisure(&self) -> Duration {
-        self.slot().unwritten_since.map_or(Duration::ZERO, |since| since.elapsed().saturating_sub(HASTY_PERIOD) / 2)
+        let age = self.slot().unwritten_since.map_or(Duration::ZERO, |since| since.elapsed());
+        // Nothing waits for one that is not full: the next is merely a little larger.
+        if self.is_due() { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
     }
 
     async fn write_checkpoint(&self, leisure: Duration) -> io::Result<()> {
@@ -166,6 +181,14 @@ impl Machine {
             slot.state.end_checkpoint(written);
         }
         Ok(())
+    }
+}
+
+impl Slot {
+    /// When the next checkpoint begins if nothing more is applied; never if nothing was.
+    pub(super) fn due_at(&self, limits: Limits) -> Option<Instant> {
+        let rows = self.state.stats().rows_changed as u64;
+        Some(self.unwritten_since? + limits.age_max(self.state.since_checkpoint(), rows))
     }
 }
 
@@ -211,5 +234,17 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
             self.machine.checkpoint().await?;
         }
         self.machine.newest_snapshot()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checkpoint_is_early_if_it_is_worth_a_commit_and_its_rows_are_full() {
+        let limits = Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0 };
+        let age_max = |mib: u64, rows| limits.age_max((14_000, mib << 20), rows).as_secs();
+        assert_eq!([age_max(3, 1), age_max(4, 5_000), age_max(4, 25_000), age_max(32, 99_000)], [30, 2, 30, 0]);
     }
 }

@@ -33,6 +33,19 @@ fn the_log_is_purged_only_behind_a_durable_checkpoint() {
 }
 
 #[test]
+fn many_bytes_are_written_within_seconds_and_few_wait() {
+    for (count, is_early) in [(200, true), (20, false)] {
+        run(|| async move {
+            let mut world = World::founded(1).await;
+            let before = world.status(0).applied;
+            world.send_many(count, 3_500).await;
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            assert_eq!(world.status(0).durable > before, is_early);
+        });
+    }
+}
+
+#[test]
 fn a_replica_that_was_away_for_long_gets_a_snapshot_and_resumes_it_after_a_cut() {
     run(|| async {
         let mut world = World::founded(3).await;
