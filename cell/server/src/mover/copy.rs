@@ -34,6 +34,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Between attempts while the target does not take what it is sent.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// The range's load is looked at again after this time: it changes, and a leader that has just begun knows nothing of it.
+const LOAD_AGE_MAX: Duration = Duration::from_secs(1);
+
 /// A copy under way.
 pub(super) struct Copy<'a> {
     tools: &'a Tools,
@@ -41,8 +44,9 @@ pub(super) struct Copy<'a> {
     term: u64,
     source: CellName,
     progress: CopyProgress,
-    /// Mailbox entries per second that the range got when the copy began.
+    /// Mailbox entries per second that the range gets, and when that was looked at.
     entries_per_s: u64,
+    load_seen: Instant,
     /// How long the target took for the last message.
     took: Duration,
     /// When the next chunk may go, by the rate.
@@ -89,6 +93,7 @@ impl<'a> Copy<'a> {
             source,
             progress: CopyProgress::default(),
             entries_per_s: load(tools, outgoing) / 1_000,
+            load_seen: Instant::now(),
             took: Duration::ZERO,
             next_at: Instant::now(),
             hurries: false,
@@ -267,6 +272,9 @@ impl<'a> Copy<'a> {
         let Some((_, last)) = parts.last().cloned() else { return Ok(()) };
         let bytes: usize = parts.iter().flat_map(|(rows, _)| rows).map(weigh).sum();
         if !self.hurries {
+            if self.load_seen.elapsed() >= LOAD_AGE_MAX {
+                (self.entries_per_s, self.load_seen) = (load(self.tools, self.outgoing) / 1_000, Instant::now());
+            }
             sleep(self.next_at.saturating_duration_since(Instant::now())).await;
         }
         let (source, attempt, term) = (&self.source, self.outgoing.attempt, self.term);
