@@ -71,10 +71,10 @@ pub fn flip_bytes(path: &Path) -> anyhow::Result<()> {
     file.sync_all().context("failed to sync")
 }
 
-/// Cuts a file in the middle.
-pub fn cut_in_half(path: &Path) -> anyhow::Result<()> {
+/// Leaves so many bytes of a file.
+pub fn cut_short(path: &Path, len: u64) -> anyhow::Result<()> {
     let file = open(path)?;
-    file.set_len(file.metadata()?.len() / 2)?;
+    file.set_len(len)?;
     file.sync_all().context("failed to sync")
 }
 
@@ -97,7 +97,7 @@ mod tests {
         flip_bytes(&Store::Log.path(&here)).unwrap();
         let damaged = fs::read(Store::Log.path(&here)).unwrap();
         assert_eq!(damaged.iter().filter(|byte| **byte != 7).count(), 4);
-        cut_in_half(&Store::Log.path(&here)).unwrap();
+        cut_short(&Store::Log.path(&here), 2048).unwrap();
         assert_eq!(fs::read(Store::Log.path(&here)).unwrap().len(), 2048);
         assert_eq!(fs::read(Store::Log.path(&there)).unwrap(), vec![7; 4096]);
         empty(&here).unwrap();

@@ -1,6 +1,6 @@
 //! Damaged files on a replica's volume: said, set aside, rebuilt, never served.
 
-use e2e_faults::folder::{Store, cut_in_half, flip_bytes};
+use e2e_faults::folder::{Store, cut_short, flip_bytes};
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -20,7 +20,8 @@ async fn a_follower_whose_state_has_flipped_bits_is_rebuilt() -> anyhow::Result<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_whose_log_is_cut_short_is_rebuilt() -> anyhow::Result<()> {
-    heals_from(|folder| cut_in_half(&Store::Log.path(folder))).await
+    // Its header and one page: the second half of the file is often unused, and losing that is no damage.
+    heals_from(|folder| cut_short(&Store::Log.path(folder), 8 << 10)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
