@@ -5,6 +5,7 @@
 //! Commands are applied in the order of their submission.
 
 use std::collections::VecDeque;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -130,15 +131,6 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
     // Entries that openraft refused for want of a lease, in order; they go before everything else.
     let mut refused: VecDeque<Entry> = VecDeque::new();
     loop {
-        while refused.is_empty()
-            && !pending.is_empty()
-            && (is_urgent || may_go(in_flight.len(), pending.len(), next_at))
-        {
-            next_at = Instant::now() + pace.interval();
-            let entry = pack(&mut pending, stamp());
-            in_flight.push_back(write(&raft, entry).await);
-            is_urgent &= !pending.is_empty();
-        }
         // Refused ones wait for those behind them: if one of these was taken, order forbids to try again.
         if !refused.is_empty() && in_flight.is_empty() {
             tokio::time::sleep(LEASE_RETRY_PAUSE).await;
@@ -146,7 +138,10 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
                 in_flight.push_back(write(&raft, entry).await);
             }
         }
+        let may_propose =
+            refused.is_empty() && !pending.is_empty() && (is_urgent || may_go(in_flight.len(), pending.len(), next_at));
         tokio::select! {
+            // Outcomes come first: after a stall one of them may be a refusal, which a new entry would overtake.
             biased;
             Some((entry, written)) = in_flight.next(), if !in_flight.is_empty() => {
                 let took = entry.first_try.elapsed();
@@ -155,6 +150,12 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
                     pace.note(took);
                     refused.drain(..).for_each(|entry| answer_all(entry, &Unavailable::NotLeader { leader: None }));
                 }
+            }
+            () = ready(()), if may_propose => {
+                next_at = Instant::now() + pace.interval();
+                let entry = pack(&mut pending, stamp());
+                in_flight.push_back(write(&raft, entry).await);
+                is_urgent &= !pending.is_empty();
             }
             taken = waiting.recv_many(&mut arrived, ENTRY_COMMANDS_MAX), if pending.len() < ENTRY_COMMANDS_MAX => {
                 if taken == 0 {

@@ -1,6 +1,9 @@
 //! Founding, proposing, leading, restarting, joining, leaving.
 
+use std::ops::Range;
 use std::time::Duration;
+
+use tokio::time::sleep;
 
 use super::{World, message, run};
 use crate::Role;
@@ -139,7 +142,7 @@ fn a_leader_without_a_quorum_answers_no_read_and_no_command() {
         world.send().await;
         let leader = world.leader().await;
         world.isolate(leader, true);
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        sleep(Duration::from_secs(2)).await;
         assert!(world.replica(leader).read_index().await.is_err());
         assert!(world.replica(leader).propose(message(999)).await.is_err());
         world.isolate(leader, false);
@@ -178,7 +181,7 @@ fn a_live_voter_is_not_replaced_by_a_second_process_of_its_slot() {
         let other = super::cell::Slot::new(world.slots[slot].name.clone());
         let process = super::Process::new();
         let second = other.launch(&process, world.net.peers(&other.name), world.names()).await.unwrap();
-        tokio::time::sleep(Duration::from_secs(90)).await;
+        sleep(Duration::from_secs(90)).await;
         assert!(!second.status().borrow().voter);
         assert!(world.status(slot).is_ready());
         assert_eq!(world.status(slot).node.unwrap().get(), slot as u64 + 1);
@@ -191,7 +194,7 @@ fn a_live_voter_is_not_replaced_by_a_second_process_of_its_slot() {
 fn a_volume_is_forgotten_a_minute_after_it_registered_however_long_the_leader_leads() {
     run(|| async {
         let world = World::founded(3).await;
-        tokio::time::sleep(Duration::from_secs(90)).await;
+        sleep(Duration::from_secs(90)).await;
         let leader = world.leader().await;
         let other = super::cell::Slot::new(world.slots[(leader + 1) % 3].name.clone());
         let process = super::Process::new();
@@ -200,9 +203,9 @@ fn a_volume_is_forgotten_a_minute_after_it_registered_however_long_the_leader_le
         // Before it says anything.
         process.kill();
         let is_retired = |state: &cell_core::State| state.registry().iter().any(|known| known.retired);
-        tokio::time::sleep(Duration::from_secs(30)).await;
+        sleep(Duration::from_secs(30)).await;
         assert!(!world.replica(leader).read(is_retired).unwrap(), "it may only be slow");
-        tokio::time::sleep(Duration::from_secs(60)).await;
+        sleep(Duration::from_secs(60)).await;
         assert!(world.replica(leader).read(is_retired).unwrap());
     });
 }
@@ -237,10 +240,10 @@ fn a_leader_with_a_clock_far_ahead_hands_over_and_log_time_stays_sane() {
         let mut world = World::founded(3).await;
         world.send().await;
         let wrong = world.leader().await;
-        tokio::time::sleep(Duration::from_secs(3)).await;
+        sleep(Duration::from_secs(3)).await;
         *world.slots[wrong].clock.skew_millis.lock().unwrap() = 3_600_000;
         world.send().await;
-        tokio::time::sleep(Duration::from_secs(8)).await;
+        sleep(Duration::from_secs(8)).await;
         let right = world.leader().await;
         assert_ne!(right, wrong);
         let now = crate::seams::Clock::now(&*world.slots[right].clock);
@@ -264,5 +267,31 @@ fn a_restarted_replica_has_caught_up_once_a_leader_has_reached_it() {
         assert!(!world.until(follower, "it is a voter", |status| status.is_ready()).await.has_caught_up);
         world.net.hide(None);
         world.until(follower, "it has caught up", |status| status.has_caught_up).await;
+    });
+}
+
+#[test]
+fn commands_that_wait_through_a_stall_are_applied_in_order_and_none_is_refused() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let leader = world.leader().await;
+        let propose = |numbers: Range<u128>| world.replica(leader).propose_many(numbers.map(message).collect());
+        let cut = |is_cut| (0..3).for_each(|n| world.isolate(n, is_cut));
+        let later = async |millis, numbers| {
+            sleep(Duration::from_millis(millis)).await;
+            propose(numbers).await
+        };
+        cut(true);
+        // The first is in the log. The second entry is refused, because the lease has ended; the third finds no room.
+        let answers = tokio::join!(propose(0..1), later(460, 1..101), later(465, 101..201), async {
+            sleep(Duration::from_millis(470)).await;
+            cut(false);
+        });
+        let number = |answer| match answer {
+            Ok(cell_core::Reply::Sent { cseq, .. }) => cseq.get(),
+            other => panic!("{other:?}"),
+        };
+        let numbers: Vec<_> = [answers.0, answers.1, answers.2].into_iter().flatten().map(number).collect();
+        assert_eq!(numbers, (0..201).map(|n| n / 50 + 1).collect::<Vec<_>>());
     });
 }
