@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use e2e_load::chat::{Config, Load, Progress, Report, Run, Senders};
+use e2e_load::measure::{Gap, StallProbe, longest_without_stalls, stalled_ms};
 use e2e_load::net::{Target, Transport};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -30,17 +31,23 @@ const PROOF: u64 = 1_000;
 /// For [`PROOF`]: an election, a restart with its longest back-off, and the messages themselves.
 const PROOF_LIMIT: Duration = Duration::from_secs(30);
 
+/// Gaps that a verdict names: half of the least limit of a test.
+const GAP_SHOWN_MS: u64 = 500;
+
 /// A chat on a cluster.
 #[derive(Debug)]
 pub struct Chat {
     run: Run,
     progress: watch::Receiver<Progress>,
+    probe: StallProbe,
 }
 
 /// What the checker found.
 #[derive(Debug)]
 pub struct Verdict {
     pub report: Report,
+    /// When the machine itself stood still.
+    pub stalls: Vec<Gap>,
 }
 
 impl Chat {
@@ -83,8 +90,9 @@ impl Chat {
         config.seconds = SECONDS_MAX;
         config.server_pids = servers.iter().copied().map(u32::from).collect();
         let run = Run::connect(config).await.context("the chat did not start")?;
+        let probe = StallProbe::start().context("the probe for stalls did not start")?;
         run.start();
-        let mut chat = Self { progress: run.progress(), run };
+        let mut chat = Self { progress: run.progress(), run, probe };
         chat.goes_on().await.context("before anything was broken")?;
         Ok(chat)
     }
@@ -119,7 +127,8 @@ impl Chat {
     /// Stops sending, waits until everything arrived, reads the stored histories, and says what was wrong.
     pub async fn end(self) -> Verdict {
         self.run.stopper().stop();
-        Verdict { report: self.run.finish().await }
+        let report = self.run.finish().await;
+        Verdict { report, stalls: self.probe.end().expect("the probe for stalls can write its page") }
     }
 }
 
@@ -130,13 +139,18 @@ impl Verdict {
         let Report { total, closes, errors, .. } = &self.report;
         println!("{} acked, {} sent again, {} reconnects", total.acked, total.retries, total.reconnects);
         println!("longest gap {:?}; closes {closes:?}; temporary errors {errors:?}", self.longest_gap());
+        for gap in self.report.gaps.iter().filter(|gap| gap.length_ms >= GAP_SHOWN_MS) {
+            let Gap { start_unix_ms, length_ms } = gap;
+            let stalled = stalled_ms(*gap, &self.stalls);
+            println!("no ack for {length_ms} ms from {start_unix_ms}; the machine stood still for {stalled} of them");
+        }
         self.report.assert_clean();
         assert_eq!(self.report.unanswered, 0, "sends were never answered");
         assert!(self.report.history.messages >= self.report.total.acked, "the histories hold fewer than were acked");
     }
 
-    /// The longest time in which nobody's send was acked.
+    /// The longest time in which nobody's send was acked, without stalls of the machine.
     pub fn longest_gap(&self) -> Duration {
-        Duration::from_millis(self.report.gaps.iter().map(|gap| gap.length_ms).max().unwrap_or(0))
+        longest_without_stalls(&self.report.gaps, &self.stalls)
     }
 }

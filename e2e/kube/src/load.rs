@@ -4,6 +4,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use e2e_load::measure::{Gap, StallProbe, longest_without_stalls};
 use serde_json::{Value, json};
 
 use crate::{Cluster, tell, until};
@@ -18,13 +19,14 @@ const SECONDS_MAX: u64 = 900;
 pub struct Load<'a> {
     cluster: &'a Cluster,
     pod: String,
+    probe: StallProbe,
 }
 
 /// What it found.
 #[derive(Debug)]
 pub struct Outcome {
     pub acked: u64,
-    /// The longest time in which nobody's send was acked.
+    /// The longest time in which nobody's send was acked, without stalls of the machine.
     pub longest_gap: Duration,
     /// The longest time that one sender waited.
     pub sender_gap: Duration,
@@ -76,7 +78,7 @@ impl<'a> Load<'a> {
             },
         });
         cluster.kubectl_with("apply -f -", &manifest.to_string()).await?;
-        let load = Self { cluster, pod };
+        let load = Self { cluster, pod, probe: StallProbe::start()? };
         until(&format!("{} chats", load.pod), Duration::from_secs(90), async || {
             Ok(load.logs().await?.lines().any(|line| line.contains("acked") && !line.contains("acked       0/s")))
         })
@@ -106,9 +108,10 @@ impl<'a> Load<'a> {
         ensure!(phase == "Succeeded", "{} found broken promises: {}", self.pod, summary["violations"]);
         ensure!(summary["unanswered"] == 0, "{}: sends were never answered: {}", self.pod, summary["unanswered"]);
         let milliseconds = |value: &Value| Duration::from_secs_f64(value.as_f64().unwrap_or(f64::MAX) / 1000.0);
+        let gaps: Vec<Gap> = serde_json::from_value(summary["gaps"].clone()).context("the result has no gaps")?;
         let outcome = Outcome {
             acked: summary["total"]["acked"].as_u64().unwrap_or_default(),
-            longest_gap: milliseconds(&summary["longest_gap_ms"]),
+            longest_gap: longest_without_stalls(&gaps, &self.probe.end()?),
             sender_gap: milliseconds(&summary["sender_gap_max_ms"]),
         };
         tell(format!("{}: {outcome:?}, errors {}", self.pod, summary["errors"]));

@@ -6,6 +6,7 @@ use anyhow::Context;
 use clap::Parser;
 use e2e_faults::{LocalCluster, Options, Status, Verdict};
 use e2e_load::chat::{Config, Load, Run};
+use e2e_load::measure::{Gap, StallProbe, stalled_ms};
 
 const SENDERS: u32 = 100;
 
@@ -42,6 +43,7 @@ async fn main() -> anyhow::Result<()> {
     (config.warmup_seconds, config.seconds) = (SECONDS_BEFORE as f64, 600.0);
     config.check()?;
     let run = Run::connect(config).await?;
+    let probe = StallProbe::start()?;
     run.start();
     let (mut progress, stopper) = (run.progress(), run.stopper());
     let scale = async {
@@ -57,13 +59,20 @@ async fn main() -> anyhow::Result<()> {
         anyhow::Ok(())
     };
     let ((), report) = tokio::try_join!(scale, async { Ok(run.finish().await) })?;
-    let verdict = Verdict { report };
+    let verdict = Verdict { report, stalls: probe.end()? };
     print!("{}", verdict.report.summary());
     let hand_overs = hand_overs(&cluster)?;
     let frozen: Vec<_> = hand_overs.iter().map(|(_, frozen)| frozen).collect();
     let felt = |(end, frozen): &(u64, u64)| verdict.report.waits.longest_ms(end - frozen..=end + AFTERMATH_MS);
     let felt: Vec<_> = hand_overs.iter().filter_map(felt).collect();
     println!("{:<34} {frozen:?}\n{:<34} {felt:?}", "ranges were frozen for, ms", "longest wait of a sender then, ms");
+    let stalled = |(end, frozen): &(u64, u64)| {
+        stalled_ms(Gap { start_unix_ms: end - frozen, length_ms: frozen + AFTERMATH_MS }, &verdict.stalls)
+    };
+    let stalled: Vec<_> = hand_overs.iter().map(stalled).collect();
+    println!("{:<34} {stalled:?}", "the machine stood still then, ms");
+    let longest = verdict.stalls.iter().map(|stall| stall.length_ms).max().unwrap_or(0);
+    println!("{:<34} {}, the longest {longest} ms", "stalls of the machine", verdict.stalls.len());
     verdict.assert_clean();
     cluster.finish().await
 }

@@ -1,0 +1,105 @@
+//! Stalls of the machine: times in which it makes nothing durable, whatever runs on it.
+//!
+//! A virtual machine loses its cores for half a second at times, and on a file system that discards what is deleted, every sync waits
+//! for whoever removes a large folder. No server acks then, so a limit on gaps between acks holds for the rest of a gap only.
+
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use super::{Gap, GapFinder, common_gaps};
+use crate::clock::Clock;
+
+/// Between two syncs. A stall seems longer than it was by this at most.
+const REST: Duration = Duration::from_millis(20);
+
+/// Less is what a busy machine takes.
+const STALL_MS_MIN: u64 = 100;
+
+/// A thread that writes and syncs one page in the folder for temporary files, again and again. It ends when this is dropped.
+#[derive(Debug)]
+pub struct StallProbe {
+    stop: Sender<()>,
+    thread: JoinHandle<io::Result<Vec<Gap>>>,
+}
+
+impl StallProbe {
+    /// # Errors
+    /// If no file or no thread can be made.
+    pub fn start() -> io::Result<Self> {
+        let file = tempfile::tempfile()?;
+        Self::of(move || file.write_all_at(&[1; 4096], 0).and_then(|()| file.sync_data()))
+    }
+
+    fn of(mut sync: impl FnMut() -> io::Result<()> + Send + 'static) -> io::Result<Self> {
+        let (stop, stopped) = channel();
+        let clock = Clock::start();
+        let thread = std::thread::Builder::new().name("stall probe".into()).spawn(move || {
+            let mut stalls = GapFinder::new(clock, STALL_MS_MIN);
+            stalls.start(clock.now());
+            while stopped.recv_timeout(REST) == Err(RecvTimeoutError::Timeout) {
+                sync()?;
+                stalls.ack(clock.now());
+            }
+            Ok(stalls.gaps().to_vec())
+        })?;
+        Ok(Self { stop, thread })
+    }
+
+    /// The stalls since the start, in order. Blocks until a sync that is under way has ended.
+    ///
+    /// # Errors
+    /// If the page could not be written.
+    pub fn end(self) -> io::Result<Vec<Gap>> {
+        drop(self.stop);
+        self.thread.join().expect("the probe does not panic")
+    }
+}
+
+/// Milliseconds of a gap in which the machine stood still.
+pub fn stalled_ms(gap: Gap, stalls: &[Gap]) -> u64 {
+    common_gaps(&[gap], stalls, 0).iter().map(|common| common.length_ms).sum()
+}
+
+/// The longest of the gaps, each without the time in which the machine stood still.
+pub fn longest_without_stalls(gaps: &[Gap], stalls: &[Gap]) -> Duration {
+    Duration::from_millis(gaps.iter().map(|gap| gap.length_ms - stalled_ms(*gap, stalls)).max().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn gaps(all: &[(u64, u64)]) -> Vec<Gap> {
+        all.iter().map(|&(start_unix_ms, length_ms)| Gap { start_unix_ms, length_ms }).collect()
+    }
+
+    #[test]
+    fn only_stalls_during_a_gap_shorten_it() {
+        let longest =
+            |stalls| longest_without_stalls(&gaps(&[(1_000, 1_200), (5_000, 300)]), &gaps(stalls)).as_millis();
+        assert_eq!(longest(&[]), 1_200);
+        assert_eq!(longest(&[(0, 1_000), (2_200, 2_000)]), 1_200);
+        assert_eq!(longest(&[(900, 300), (1_500, 400)]), 600);
+        assert_eq!(longest(&[(900, 2_000)]), 300);
+    }
+
+    #[test]
+    fn a_sync_that_takes_long_is_a_stall_and_one_that_fails_an_error() {
+        let probe = |outcome: fn() -> io::Result<()>| {
+            let (begins, begun) = channel();
+            let probe = StallProbe::of(move || {
+                begins.send(()).unwrap();
+                #[expect(clippy::disallowed_methods, reason = "it is the slow disk")]
+                std::thread::sleep(Duration::from_millis(300));
+                outcome()
+            });
+            begun.recv().unwrap();
+            probe.unwrap().end()
+        };
+        assert!(probe(|| Ok(())).unwrap()[0].length_ms >= 300);
+        assert!(probe(|| Err(io::ErrorKind::StorageFull.into())).is_err());
+    }
+}
