@@ -52,6 +52,10 @@ pub(crate) async fn gracefully(health: &ReplicaHealth, gateway: &Arc<Gateway>, r
 }
 
 async fn hand_over(replica: &Replica) {
+    // Nobody needs a leader there, and the others end at the same moment: the last one would wait for them in vain.
+    if replica.read(|state| state.transfers().is_retired) == Some(true) {
+        return;
+    }
     match timeout(HAND_OVER_MAX, replica.hand_over(None)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::warn!(%error, "leadership was not handed over"),
