@@ -5,7 +5,6 @@ use std::io;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
-use tokio::time::Instant;
 
 use super::checkpoint::Builder;
 use super::{Machine, Snapshot};
@@ -65,7 +64,6 @@ impl Machine {
                 _ => None,
             };
             let mut slot = self.slot();
-            let due_at = slot.due_at(self.shared.limits);
             let replies = match (&entry.payload, batch) {
                 (EntryPayload::Membership(membership), _) => {
                     slot.state.note(at, Some(encode_membership(membership)));
@@ -79,8 +77,7 @@ impl Machine {
                 }
             };
             self.shared.press_checkpoint(slot.state.since_checkpoint());
-            slot.unwritten_since.get_or_insert_with(Instant::now);
-            (replies, slot.due_at(self.shared.limits) != due_at)
+            (replies, slot.note_unwritten(self.shared.limits))
         };
         if is_due_changed {
             self.shared.dirty.notify_one();

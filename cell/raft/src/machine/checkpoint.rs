@@ -118,7 +118,7 @@ impl Machine {
     async fn until_due(&self) {
         loop {
             let noticed = self.shared.dirty.notified();
-            let due_at = self.slot().due_at(self.shared.limits);
+            let due_at = self.slot().unwritten.map(|unwritten| unwritten.due_at);
             match due_at {
                 None => noticed.await,
                 Some(at) if at <= Instant::now() => return,
@@ -155,7 +155,7 @@ impl Machine {
 
     /// How long the checkpoint that is due may take its time, so that it is written well before the next one is due.
     fn leisure(&self) -> Duration {
-        let age = self.slot().unwritten_since.map_or(Duration::ZERO, |since| since.elapsed());
+        let age = self.slot().unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
         // Nothing waits for one that is not full: the next is merely a little larger.
         if self.is_due() { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
     }
@@ -167,7 +167,7 @@ impl Machine {
             let Some(checkpoint) = slot.state.begin_checkpoint() else {
                 return Ok(());
             };
-            slot.unwritten_since = None;
+            slot.unwritten = None;
             (checkpoint, slot.generation)
         };
         let _writing = Writing::begin(&self.shared);
@@ -184,11 +184,21 @@ impl Machine {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Unwritten {
+    /// When the oldest change was applied.
+    since: Instant,
+    /// When their checkpoint begins if nothing more is applied.
+    due_at: Instant,
+}
+
 impl Slot {
-    /// When the next checkpoint begins if nothing more is applied; never if nothing was.
-    pub(super) fn due_at(&self, limits: Limits) -> Option<Instant> {
-        let rows = self.state.stats().rows_changed as u64;
-        Some(self.unwritten_since? + limits.age_max(self.state.since_checkpoint(), rows))
+    /// After an entry was applied. Whether the next checkpoint begins at another time now.
+    pub(super) fn note_unwritten(&mut self, limits: Limits) -> bool {
+        let since = self.unwritten.map_or_else(Instant::now, |unwritten| unwritten.since);
+        let age_max = limits.age_max(self.state.since_checkpoint(), self.state.stats().rows_changed as u64);
+        let unwritten = Unwritten { since, due_at: since + age_max };
+        self.unwritten.replace(unwritten) != Some(unwritten)
     }
 }
 

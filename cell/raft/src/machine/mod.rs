@@ -10,7 +10,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use cell_core::State;
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
 use crate::fault::{Fault, Faults};
 use crate::replica::EffectSink;
@@ -49,8 +48,8 @@ struct Slot {
     state: State,
     /// Counts installed snapshots: a checkpoint of an earlier state is none of this one.
     generation: u64,
-    /// When the oldest change that is in no checkpoint was applied.
-    unwritten_since: Option<Instant>,
+    /// Of the changes that are in no checkpoint, if there are any.
+    unwritten: Option<checkpoint::Unwritten>,
 }
 
 impl Machine {
@@ -61,7 +60,7 @@ impl Machine {
         volume: Arc<dyn Volume>,
         limits: Limits,
     ) -> Self {
-        let slot = Mutex::new(Slot { state, generation: 0, unwritten_since: None });
+        let slot = Mutex::new(Slot { state, generation: 0, unwritten: None });
         let shared = Shared {
             slot,
             pin: Mutex::new(None),

@@ -118,7 +118,7 @@ impl Machine {
         let replaced = {
             let mut slot = self.slot();
             let generation = slot.generation + 1;
-            std::mem::replace(&mut *slot, Slot { state, generation, unwritten_since: None })
+            std::mem::replace(&mut *slot, Slot { state, generation, unwritten: None })
         };
         run_blocking(move || drop(replaced)).await;
         self.shared.sink.applied(vec![cell_core::Effect::CellChanged, cell_core::Effect::KeyringChanged]);

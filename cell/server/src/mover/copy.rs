@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::drive::Tools;
 use super::moment::{Aim, Rounds};
+use super::rate::LatestLoad;
 use crate::calls::{Line, Told};
 
 /// Bytes of one log entry at the target, which others' commands wait behind.
@@ -34,9 +35,6 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Between attempts while the target does not take what it is sent.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The range's load is looked at again after this time: it changes, and a leader that has just begun knows nothing of it.
-const LOAD_AGE_MAX: Duration = Duration::from_secs(1);
-
 /// A copy under way.
 pub(super) struct Copy<'a> {
     tools: &'a Tools,
@@ -44,9 +42,7 @@ pub(super) struct Copy<'a> {
     term: u64,
     source: CellName,
     progress: CopyProgress,
-    /// Mailbox entries per second that the range gets, and when that was looked at.
-    entries_per_s: u64,
-    load_seen: Instant,
+    load: LatestLoad,
     /// How long the target took for the last message.
     took: Duration,
     /// When the next chunk may go, by the rate.
@@ -92,8 +88,7 @@ impl<'a> Copy<'a> {
             term,
             source,
             progress: CopyProgress::default(),
-            entries_per_s: load(tools, outgoing) / 1_000,
-            load_seen: Instant::now(),
+            load: LatestLoad::new(load(tools, outgoing)),
             took: Duration::ZERO,
             next_at: Instant::now(),
             hurries: false,
@@ -272,9 +267,7 @@ impl<'a> Copy<'a> {
         let Some((_, last)) = parts.last().cloned() else { return Ok(()) };
         let bytes: usize = parts.iter().flat_map(|(rows, _)| rows).map(weigh).sum();
         if !self.hurries {
-            if self.load_seen.elapsed() >= LOAD_AGE_MAX {
-                (self.entries_per_s, self.load_seen) = (load(self.tools, self.outgoing) / 1_000, Instant::now());
-            }
+            self.load.refresh(|| load(self.tools, self.outgoing));
             sleep(self.next_at.saturating_duration_since(Instant::now())).await;
         }
         let (source, attempt, term) = (&self.source, self.outgoing.attempt, self.term);
@@ -286,7 +279,7 @@ impl<'a> Copy<'a> {
             match line.call(commands.clone()).await.map(|mut told| told.pop()) {
                 Ok(Some(Told::Copied(progress))) if progress == last => {
                     self.took = sent.elapsed();
-                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.entries_per_s);
+                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.load.entries_per_s());
                     self.tools.progress.add_bytes(attempt, bytes);
                     self.progress = progress;
                     return Ok(());
@@ -310,7 +303,7 @@ impl<'a> Copy<'a> {
 
     fn chunks_at_once(&self) -> usize {
         let rate = self.tools.rate;
-        let bytes = (rate.bytes_per_s() / MESSAGES_PER_S).max(rate.arrears(self.took, self.entries_per_s));
+        let bytes = (rate.bytes_per_s() / MESSAGES_PER_S).max(rate.arrears(self.took, self.load.entries_per_s()));
         (bytes / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
     }
 
