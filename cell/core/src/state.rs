@@ -11,7 +11,7 @@ use crate::digest::{self, Recent};
 use crate::record::Batch;
 use crate::store::Disk;
 use crate::tables::Tables;
-use crate::transfer::{RangeReader, StagedRow, Transfers};
+use crate::transfer::{ChangedRows, RangeReader, StagedRow, Transfers};
 use crate::view::{Identity, OwnedRange, Registered, Settings, SigningKey, Stats};
 use crate::{Effect, Reply, command};
 
@@ -175,10 +175,9 @@ impl State {
     }
 
     /// Keys of the rows that may have changed after an entry in a range that leaves. `None`: that is not known (any more), and
-    /// the copy has to begin anew.
-    pub fn changed_rows(&self, attempt: Attempt, after: u64) -> Option<Vec<Bytes>> {
-        let changes = self.tables.changes.iter().find(|changes| changes.attempt == attempt)?;
-        Some(changes.after(after)?.map(Bytes::copy_from_slice).collect())
+    /// the copy has to begin anew. Takes as long as rows have changed since the last [`crate::record::NoteCopied`].
+    pub fn changed_rows(&self, attempt: Attempt, after: u64) -> Option<ChangedRows> {
+        self.tables.changes.iter().find(|changes| changes.attempt == attempt)?.after(after)
     }
 
     /// Rows as they are now.

@@ -160,7 +160,7 @@ impl Tables {
     pub(crate) fn settle(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
         let (mut changes, index, mut indexed) = (std::mem::take(&mut self.changes), self.index, Vec::new());
         each_table!(&mut *self, table => for key in table.take_touched().iter().map(RowKey::to_bytes) {
-            changes.iter_mut().for_each(|changes| changes.note(key.as_slice(), index));
+            changes.iter_mut().for_each(|changes| changes.note(key, index));
             indexed.extend(table.is_indexed().then_some(key));
         });
         self.changes = changes;

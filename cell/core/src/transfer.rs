@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::codec::postcard_row;
 
+pub use changes::ChangedRows;
 pub(crate) use changes::Changes;
 pub use digest::{RangeDigest, RunningDigest};
 pub(crate) use patch::restore;

@@ -123,7 +123,7 @@ impl Two {
         meanwhile(self);
         self.cells[from].apply(FreezeRange { attempt });
         let state = &self.cells[from].state;
-        let keys: Vec<Bytes> = state.changed_rows(attempt, progress.as_of).unwrap();
+        let keys: Vec<Bytes> = state.changed_rows(attempt, progress.as_of).unwrap().keys().collect();
         let rows = state.rows(&keys).unwrap();
         let mut digest = RunningDigest::of(reader, range).unwrap();
         let rows = digest.change(&rows).unwrap();
@@ -326,14 +326,14 @@ fn a_new_leader_knows_what_changed_and_a_restarted_replica_says_that_it_does_not
     for (from, to) in [("alice", "bob"), ("alice", "carol"), ("carol", "dave"), ("bob", "dave")] {
         two.send(from, to, "hello");
     }
-    assert!(two.cells[0].state.changed_rows(attempt, start).is_some_and(|rows| rows.len() > 5));
+    assert!(two.cells[0].state.changed_rows(attempt, start).is_some_and(|rows| rows.keys().count() > 5));
     let noted = two.cells[0].log.last().unwrap().0.index;
     two.cells[0].apply(NoteCopied { attempt, as_of: noted });
-    assert_eq!(two.cells[0].state.changed_rows(attempt, start), None);
-    assert_eq!(two.cells[0].state.changed_rows(attempt, noted), Some(Vec::new()));
+    assert!(two.cells[0].state.changed_rows(attempt, start).is_none());
+    assert_eq!(two.cells[0].state.changed_rows(attempt, noted).unwrap().keys().count(), 0);
     two.cells[0].checkpoint();
     two.cells[0].crash_and_replay();
-    assert_eq!(two.cells[0].state.changed_rows(attempt, noted), None);
+    assert!(two.cells[0].state.changed_rows(attempt, noted).is_none());
 }
 
 #[test]

@@ -94,7 +94,7 @@ impl Entity {
 }
 
 /// An encoded key, without an allocation.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KeyBytes {
     bytes: [u8; KEY_LEN_MAX],
     len: usize,

@@ -1,14 +1,22 @@
 //! Which rows of a range changed while it is copied, on every replica: so that a new leader can go on.
+//!
+//! A long copy leaves millions of keys, and people wait for whatever holds the state. So they are kept in generations: one that is
+//! sealed is shared with its reader instead of copied, is forgotten as a whole, and freed bit by bit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
+use std::sync::Arc;
 
+use bytes::Bytes;
 use cell_types::{Attempt, KeyRange};
 
 use crate::store::Entity;
-use crate::store::key::moves;
+use crate::store::key::{KeyBytes, moves};
 
 /// Rows that are followed at most, at about a hundred bytes each. Past it the range changes faster than it can be copied.
 const ROWS_MAX: usize = 4_000_000;
+
+/// Forgotten keys that are freed with each one that is noted: about a microsecond.
+const FREED_AT_ONCE: usize = 16;
 
 /// In memory only: after a restart it knows what changed since the state file was written.
 #[derive(Debug)]
@@ -17,41 +25,136 @@ pub(crate) struct Changes {
     range: KeyRange,
     /// Everything that changed after this entry is known.
     since: u64,
+    /// The oldest first.
+    sealed: Vec<Arc<Generation>>,
+    open: Generation,
+    /// What is still to be freed.
+    forgotten: Vec<btree_map::IntoIter<KeyBytes, u64>>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Generation {
     /// Keys, and the last entry that may have changed them.
-    rows: BTreeMap<Vec<u8>, u64>,
+    rows: BTreeMap<KeyBytes, u64>,
+    /// The last of those entries.
+    last: u64,
+}
+
+/// The rows that may have changed after an entry, as they were known at one moment; to be read without the state.
+#[derive(Debug)]
+pub struct ChangedRows {
+    after: u64,
+    generations: Vec<Arc<Generation>>,
 }
 
 impl Changes {
     pub(crate) fn new(attempt: Attempt, range: KeyRange, since: u64) -> Self {
-        Self { attempt, range, since, rows: BTreeMap::new() }
+        Self { attempt, range, since, sealed: Vec::new(), open: Generation::default(), forgotten: Vec::new() }
     }
 
-    pub(crate) fn note(&mut self, key: &[u8], index: u64) {
-        let is_inside = moves(key) && Entity::of_key(key).is_some_and(|entity| self.range.contains(entity.placement()));
-        if !is_inside {
+    pub(crate) fn note(&mut self, key: KeyBytes, index: u64) {
+        let is_inside = |key| moves(key) && Entity::of_key(key).is_some_and(|of| self.range.contains(of.placement()));
+        if !is_inside(key.as_slice()) {
             return;
         }
-        if self.rows.len() >= ROWS_MAX {
-            self.rows.clear();
-            self.since = index;
+        if self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len() >= ROWS_MAX {
+            self.forget(index);
         }
-        match self.rows.get_mut(key) {
-            Some(last) => *last = index,
-            None => drop(self.rows.insert(key.to_vec(), index)),
-        }
+        self.forgotten.pop_if(|rows| rows.nth(FREED_AT_ONCE - 1).is_none());
+        self.open.rows.insert(key, index);
+        self.open.last = index;
     }
 
-    /// What changed up to this entry has been copied.
+    /// What changed up to this entry has been copied. Seals what is there.
     pub(crate) fn forget(&mut self, upto: u64) {
-        if upto > self.since {
-            self.since = upto;
-            self.rows.retain(|_, index| *index > upto);
-        }
+        self.since = self.since.max(upto);
+        self.sealed.push(Arc::new(std::mem::take(&mut self.open)));
+        let copied = self.sealed.extract_if(.., |sealed| sealed.last <= self.since).filter_map(Arc::into_inner);
+        self.forgotten.extend(copied.map(|generation| generation.rows.into_iter()).filter(|rows| rows.len() > 0));
     }
 
-    /// Keys that may have changed after an entry; `None` if that is not known any more.
-    pub(crate) fn after(&self, index: u64) -> Option<impl Iterator<Item = &[u8]>> {
-        let rows = self.rows.iter().filter(move |(_, last)| **last > index);
-        (index >= self.since).then(|| rows.map(|(key, _)| key.as_slice()))
+    /// `None` if that is not known any more. Copies the keys that are not sealed.
+    pub(crate) fn after(&self, index: u64) -> Option<ChangedRows> {
+        if index < self.since {
+            return None;
+        }
+        let all = self.sealed.iter().cloned().chain([Arc::new(self.open.clone())]);
+        Some(ChangedRows { after: index, generations: all.filter(|generation| generation.last > index).collect() })
+    }
+}
+
+impl ChangedRows {
+    /// Each key once.
+    pub fn keys(&self) -> Box<dyn Iterator<Item = Bytes> + Send + '_> {
+        Box::new(self.generations.iter().enumerate().flat_map(move |(place, generation)| {
+            let comes_later = move |key| self.generations[place + 1..].iter().any(|later| later.rows.contains_key(key));
+            let rows = generation.rows.iter().filter(move |(key, last)| **last > self.after && !comes_later(*key));
+            rows.map(|(key, _)| Bytes::copy_from_slice(key.as_slice()))
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::{PlacementKey, UserKey};
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::store::key::RowKey;
+
+    fn key(tag: u8) -> KeyBytes {
+        UserKey { placement: PlacementKey::new(1), tag: tag.into() }.to_bytes()
+    }
+
+    fn changes() -> Changes {
+        Changes::new(Attempt::new(1), KeyRange::ALL, 1)
+    }
+
+    #[test]
+    fn sealed_keys_are_shared_with_their_reader_and_go_when_they_are_copied() {
+        let mut changes = changes();
+        changes.note(key(1), 2);
+        changes.forget(1);
+        let read = changes.after(1).unwrap();
+        assert!(matches!(&read.generations[..], [only] if Arc::ptr_eq(only, &changes.sealed[0])));
+        changes.forget(2);
+        assert!(changes.sealed.is_empty());
+        assert_eq!(read.keys().collect::<Vec<_>>(), [key(1).as_slice()]);
+    }
+
+    #[test]
+    fn forgotten_keys_are_freed_while_others_are_noted() {
+        let mut changes = changes();
+        (0..100).for_each(|n| changes.note(key(n), 2));
+        changes.forget(2);
+        let left = [0; 7].map(|n| {
+            changes.note(key(n), 3);
+            changes.forgotten.iter().map(ExactSizeIterator::len).sum::<usize>()
+        });
+        assert_eq!(left, [84, 68, 52, 36, 20, 4, 0]);
+    }
+
+    proptest! {
+        #[test]
+        fn generations_read_like_one_map(steps in proptest::collection::vec((0..3_u8, 0..8_u8), 1..40)) {
+            let (mut changes, mut model, mut since) = (changes(), BTreeMap::new(), 1);
+            for (index, (step, n)) in (2_u64..).zip(steps) {
+                if step == 0 {
+                    let upto = index.saturating_sub(n.into());
+                    changes.forget(upto);
+                    since = upto.max(since);
+                } else {
+                    changes.note(key(n), index);
+                    model.insert(n, index);
+                }
+                prop_assert!(changes.after(since - 1).is_none());
+                for after in since..=index {
+                    let mut found: Vec<_> = changes.after(after).unwrap().keys().collect();
+                    found.sort_unstable();
+                    let expected = model.iter().filter(|(_, last)| **last > after);
+                    prop_assert_eq!(found, expected.map(|(n, _)| key(*n).as_slice().to_vec()).collect::<Vec<_>>());
+                }
+            }
+        }
     }
 }

@@ -1,11 +1,12 @@
 //! Copying a range while people chat: a checkpoint of it first, then what has changed since, until little is left.
 
+use std::iter::Peekable;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cell_core::Command;
 use cell_core::record::{NoteCopied, OfferRange, StageRows};
-use cell_core::transfer::{CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow};
+use cell_core::transfer::{ChangedRows, CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow};
 use cell_raft::runtime::run_blocking;
 use cell_types::CellName;
 use tokio::task::yield_now;
@@ -28,6 +29,9 @@ const CHUNKS_MAX: usize = 4;
 /// busy with others after the last look, or a busy range would change faster than it is looked at.
 const ROWS_PER_LOOK: usize = 50;
 const ROWS_PER_LOOK_MAX: usize = 500;
+
+/// After a round of more rows, the keys of the next one are sealed first: copying so many holds the state for a millisecond.
+const UNSEALED_ROWS_MAX: usize = 10_000;
 
 /// A target that cannot take the range in this time is given up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -72,6 +76,9 @@ pub(super) type Parts = Vec<(Vec<StagedRow>, CopyProgress)>;
 
 /// Rows of one message, in chunks, and whether they are the last ones.
 type Batch = (Vec<Vec<StagedRow>>, bool);
+
+/// Of the rows of a round that were not looked up yet.
+type Keys<'a> = Peekable<Box<dyn Iterator<Item = Bytes> + Send + 'a>>;
 
 /// Why a step did not succeed.
 enum Stop {
@@ -192,16 +199,19 @@ impl<'a> Copy<'a> {
     ) -> Result<Option<RunningDigest>, Stop> {
         let aim = if digest.is_some() { Aim::Freeze } else { Aim::CatchUp };
         let (mut rounds, began) = (Rounds::new(aim), Instant::now());
+        let mut last_count = None;
         for round in 0.. {
+            self.note_copied(last_count).await;
             self.still_on()?;
             let round_began = Instant::now();
-            let (keys, as_of) = self.changed()?;
-            let count = keys.len();
+            let (changed, as_of) = self.changed()?;
             // The first round with a digest has what changed while that was computed, which may be much.
             self.hurries = digest.is_some() && round > 0;
-            let (mut left, mut unsent) = (keys.as_slice(), Vec::new());
-            while !left.is_empty() {
+            let (mut left, mut unsent, mut count) = (changed.keys().peekable(), Vec::new(), 0);
+            while left.peek().is_some() {
                 let mut rows = self.look_up(&mut left).await?;
+                count += rows.len();
+                let is_last = left.peek().is_none();
                 if let Some(before) = digest.take() {
                     let (after, different) = take_in(before, rows.clone()).await?;
                     digest = Some(after);
@@ -212,10 +222,10 @@ impl<'a> Copy<'a> {
                 }
                 unsent.append(&mut rows);
                 // Patches are small, and each message waits for the target's log.
-                if !left.is_empty() && unsent.iter().map(weigh).sum::<usize>() < CHUNK_BYTES {
+                if !is_last && unsent.iter().map(weigh).sum::<usize>() < CHUNK_BYTES {
                     continue;
                 }
-                let as_of = if left.is_empty() { as_of } else { self.progress.as_of };
+                let as_of = if is_last { as_of } else { self.progress.as_of };
                 for message in messages(std::mem::take(&mut unsent), &self.progress, as_of) {
                     self.stage(line, message).await?;
                 }
@@ -223,24 +233,28 @@ impl<'a> Copy<'a> {
             if rounds.end_with(count, round_began.elapsed(), began.elapsed()) {
                 break;
             }
-            // Only memory depends on what becomes of it.
-            let note = Command::NoteCopied(NoteCopied { attempt: self.outgoing.attempt, as_of: self.progress.as_of });
-            if count == 0 {
-                drop(self.tools.caller.replica.propose(note).await);
-            } else {
-                self.tools.caller.replica.submit(note, drop);
-            }
+            last_count = Some(count);
         }
         Ok(digest)
     }
 
+    /// Has every replica forget what the target has, and seal the rest; before a round whose predecessor had so many rows. Only memory
+    /// and speed depend on what becomes of it.
+    async fn note_copied(&self, last_count: Option<usize>) {
+        let note = Command::NoteCopied(NoteCopied { attempt: self.outgoing.attempt, as_of: self.progress.as_of });
+        match last_count {
+            Some(1..=UNSEALED_ROWS_MAX) => self.tools.caller.replica.submit(note, drop),
+            // Much may have changed. Or nothing has, and only an entry tells that from a cell that is stuck.
+            _ => drop(self.tools.caller.replica.propose(note).await),
+        }
+    }
+
     /// Rows for one message, which the target's own users wait behind. Their keys are not left afterwards.
-    async fn look_up(&self, left: &mut &[Bytes]) -> Result<Vec<StagedRow>, Stop> {
+    async fn look_up(&self, left: &mut Keys<'_>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes, mut at_once) = (Vec::new(), 0, ROWS_PER_LOOK);
-        while bytes < CHUNK_BYTES * self.chunks_at_once() && !left.is_empty() {
-            let keys;
-            (keys, *left) = left.split_at(at_once.min(left.len()));
-            let found = self.tools.caller.replica.query(|state| state.rows(keys)).ok_or(Stop::Ended)?;
+        while bytes < CHUNK_BYTES * self.chunks_at_once() && left.peek().is_some() {
+            let keys: Vec<_> = left.take(at_once).collect();
+            let found = self.tools.caller.replica.query(|state| state.rows(&keys)).ok_or(Stop::Ended)?;
             bytes += found.iter().map(weigh).sum::<usize>();
             rows.extend(found);
             let since = Instant::now();
@@ -251,7 +265,7 @@ impl<'a> Copy<'a> {
     }
 
     /// Keys of the rows that changed since the target has them, and up to which entry.
-    fn changed(&self) -> Result<(Vec<Bytes>, u64), Stop> {
+    fn changed(&self) -> Result<(ChangedRows, u64), Stop> {
         let Self { outgoing, progress, .. } = self;
         let changed = self.tools.caller.replica.read(|state| {
             let applied = state.applied().0.map_or(0, |at| at.index);

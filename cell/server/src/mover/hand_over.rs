@@ -84,7 +84,8 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: Ready) ->
     let Ready { progress, mut digest, load } = ready;
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
     let found = tools.caller.replica.query(|state| {
-        let Some(keys) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
+        let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
+        let keys: Vec<_> = changed.keys().collect();
         let as_of = state.applied().0.map_or(0, |at| at.index);
         Ok(Some((state.rows(&keys)?, as_of, state.log_time())))
     });
