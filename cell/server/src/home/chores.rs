@@ -203,17 +203,28 @@ impl Home {
         behind.into_iter().for_each(|place| self.catch_up(place));
     }
 
-    /// How many bytes each range has: read through slowly, when ranges have changed and now and then.
+    /// How many bytes each range has: read through slowly by a new leader, when ranges have changed, and now and then.
     async fn measure(self: Arc<Self>) {
-        let mut changes = self.cell_changes();
+        let (mut changes, mut status, mut term) = (self.cell_changes(), self.replica.status(), None);
         loop {
             sleep(MEASURE_DELAY).await;
-            if let Ok(Err(_)) = timeout(MEASURE_PERIOD, changes.changed()).await {
+            let leads_anew = async {
+                let goes_on = status.wait_for(|now| now.role == Role::Leader && Some(now.term) != term).await.is_ok();
+                // Its clients come first.
+                sleep(MEASURE_DELAY).await;
+                goes_on
+            };
+            let goes_on = tokio::select! {
+                changed = timeout(MEASURE_PERIOD, changes.changed()) => !matches!(changed, Ok(Err(_))),
+                goes_on = leads_anew => goes_on,
+            };
+            if !goes_on {
                 return;
             }
             if !self.leads() {
                 continue;
             }
+            term = Some(status.borrow().term);
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let mut measured = Vec::with_capacity(ranges.len());
             for (range, _) in ranges {
