@@ -65,6 +65,9 @@ impl Batch {
     }
 }
 
+/// Between the small rows of a user and the blocks of a conversation.
+const STORED_ROW_BYTES: u64 = 1 << 10;
+
 impl Command {
     /// Roughly its bytes in the log.
     pub fn weight(&self) -> u64 {
@@ -83,6 +86,14 @@ impl Command {
             _ => 64,
         };
         bytes as u64
+    }
+
+    /// Roughly the bytes that a checkpoint has to go through for it. Removing a row is a short command, and as much work as writing it.
+    pub(crate) fn stored_weight(&self) -> u64 {
+        match self {
+            Self::ForgetRows(forget) => u64::from(forget.rows_max) * STORED_ROW_BYTES,
+            _ => self.weight(),
+        }
     }
 
     /// The users of a range are not served until it is applied, or the later it is, the longer they will not be.

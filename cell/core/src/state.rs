@@ -94,7 +94,7 @@ impl State {
         for command in &batch.commands {
             replies.push(command::run(&mut self.tables, &self.digests, command, effects)?);
             self.changed.0 += 1;
-            self.changed.1 += command.weight();
+            self.changed.1 += command.stored_weight();
         }
         self.tables.settle(effects)?;
         self.advance(at, &replies, &effects[first_effect..]);
@@ -120,7 +120,7 @@ impl State {
         (self.durable.applied, self.durable.membership.clone())
     }
 
-    /// (commands, approximate bytes) applied since the last checkpoint began.
+    /// (commands, approximate bytes) applied since the last checkpoint began; rows of a range that are removed count as bytes.
     pub fn since_checkpoint(&self) -> (u64, u64) {
         self.changed
     }
