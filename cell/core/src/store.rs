@@ -5,6 +5,7 @@ pub(crate) mod codec;
 pub(crate) mod disk;
 mod index;
 pub(crate) mod key;
+mod long_rows;
 pub(crate) mod merge;
 pub(crate) mod table;
 

@@ -5,8 +5,8 @@ use cell_types::{CellName, Claim, ConversationId, Useq, UserKey};
 
 use crate::record::{InstallRange, OfferRange, RefuseRange, StageRows};
 use crate::row::{BucketKey, PushKey};
-use crate::store::key::moves;
-use crate::store::{Entity, RowKey};
+use crate::store::RowKey;
+use crate::store::key::moves_with;
 use crate::tables::Tables;
 use crate::transfer::{CopyProgress, Incoming, RangeDigest, TRANSFERS_MAX, restore};
 use crate::{Effect, Error, Rejection, Reply};
@@ -98,9 +98,7 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
         if is_left_behind {
             continue;
         }
-        let is_inside =
-            moves(key) && Entity::of_key(key).is_some_and(|entity| incoming.range.contains(entity.placement()));
-        if !is_inside || !tables.put_bytes(key, value.as_deref()) {
+        if !moves_with(incoming.range, key) || !tables.put_bytes(key, value.as_deref()) {
             incoming.is_damaged = true;
             break;
         }

@@ -27,7 +27,7 @@ pub(crate) struct Conversation {
     pub(crate) ttl: Option<Ttl>,
     pub(crate) floor: Floor,
 }
-postcard_row!(Conversation, "conversation");
+postcard_row!(Conversation, "conversation", items: participants);
 
 /// What retention has removed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

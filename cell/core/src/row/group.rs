@@ -26,7 +26,7 @@ pub(crate) struct Group {
     /// The newest last: `mid`, and a hash of what it asked for.
     changes: Vec<(MessageId, u64)>,
 }
-postcard_row!(Group, "group");
+postcard_row!(Group, "group", items: members);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupMember {

@@ -27,6 +27,11 @@ pub(crate) trait Row: Sized {
 
     /// `None` if the payload is not one that [`Self::write`] makes.
     fn read(payload: &[u8]) -> Option<Self>;
+
+    /// How many users it lists, if it is looked at for each of them.
+    fn items(&self) -> usize {
+        0
+    }
 }
 
 /// Replaces what is in `out` by the row's bytes.
@@ -112,9 +117,9 @@ impl postcard::ser_flavors::Flavor for Appender<'_> {
     }
 }
 
-/// Implements [`Row`] by postcard for types that derive serde's traits.
+/// Implements [`Row`] by postcard for types that derive serde's traits; `items` names the field that [`Row::items`] counts.
 macro_rules! postcard_row {
-    ($type:ty, $name:literal) => {
+    ($type:ty, $name:literal $(, items: $list:tt)?) => {
         impl $crate::store::codec::Row for $type {
             const NAME: &'static str = $name;
 
@@ -125,6 +130,10 @@ macro_rules! postcard_row {
             fn read(payload: &[u8]) -> Option<Self> {
                 $crate::store::codec::read_postcard(payload)
             }
+
+            $(fn items(&self) -> usize {
+                self.$list.len()
+            })?
         }
     };
 }

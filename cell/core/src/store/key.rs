@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use cell_types::{ConversationId, PlacementKey, UserKey};
+use cell_types::{ConversationId, KeyRange, PlacementKey, UserKey};
 
 /// Placement key, entity kind and tag.
 const ENTITY_LEN: usize = 25;
@@ -220,6 +220,11 @@ pub(crate) use member_key;
 /// Whether the row goes with its range; some are the cell's own.
 pub(crate) fn moves(key: &[u8]) -> bool {
     Entity::of_key(key).is_some_and(|entity| !entity.is_cluster())
+}
+
+/// Whether the row goes with this range.
+pub(crate) fn moves_with(range: KeyRange, key: &[u8]) -> bool {
+    Entity::of_key(key).is_some_and(|entity| !entity.is_cluster() && range.contains(entity.placement()))
 }
 
 /// Exactly as many bytes as the array has.

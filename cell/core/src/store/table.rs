@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::codec::{self, Row};
 use super::key::RowKey;
+use super::long_rows::LongRows;
 use super::merge::{Found, Merged};
 use super::{Disk, Entity};
 use crate::Error;
@@ -15,6 +16,7 @@ pub(crate) struct Table<K, V> {
     active: Generation<K, V>,
     base: Arc<Generation<K, V>>,
     disk: Arc<Disk>,
+    long: LongRows<K, V>,
     /// Rows that may have changed since they were asked for, while somebody follows them.
     touched: Option<Vec<K>>,
 }
@@ -80,7 +82,8 @@ impl<V: Row> Slot<V> {
 
 impl<K: RowKey, V: Row + Clone> Table<K, V> {
     pub(crate) fn new(disk: Arc<Disk>) -> Self {
-        Self { active: BTreeMap::new(), base: Arc::default(), disk, touched: K::IS_INDEXED.then(Vec::new) }
+        let touched = K::IS_INDEXED.then(Vec::new);
+        Self { active: BTreeMap::new(), base: Arc::default(), disk, long: LongRows::new(), touched }
     }
 
     /// Begins or ends to note which rows change. What was noted stays: this may come in the middle of an entry.
@@ -98,18 +101,19 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         K::IS_INDEXED
     }
 
-    /// Something about the row has changed that it does not say itself.
+    /// The row is about to change, or something about it has that it does not say itself.
     pub(crate) fn touch(&mut self, key: K) {
+        self.long.forget(&key);
         if let Some(touched) = self.touched.as_mut().filter(|touched| touched.last() != Some(&key)) {
             touched.push(key);
         }
     }
 
     pub(crate) fn get(&self, key: &K) -> Result<Option<Arc<V>>, Error> {
-        match self.active.get(key) {
+        self.long.get_or(key, || match self.active.get(key) {
             Some(slot) => slot.read(key),
             None => below(&self.base, &self.disk, key),
-        }
+        })
     }
 
     /// The row, to be changed; `None` if there is none.
@@ -256,16 +260,21 @@ fn below<K: RowKey, V: Row>(base: &Generation<K, V>, disk: &Disk, key: &K) -> Re
 mod tests {
     use std::collections::BTreeMap;
 
-    use cell_types::{ConversationId, Eseq, PlacementKey, UserKey};
+    use cell_types::{ConversationId, PlacementKey, UserKey};
     use proptest::prelude::*;
 
     use super::*;
-    use crate::row::{Outbox, OutboxKey};
+    use crate::row::OutboxKey;
     use crate::store::Checkpoint;
     use crate::test_cell::Memory;
 
+    /// Some are long, and some not.
+    #[derive(Clone, serde::Serialize, serde::Deserialize)]
+    struct List(Vec<u8>);
+    codec::postcard_row!(List, "list", items: 0);
+
     struct Tested {
-        table: Table<OutboxKey, Outbox>,
+        table: Table<OutboxKey, List>,
         under_way: Option<Checkpoint>,
     }
 
@@ -274,11 +283,11 @@ mod tests {
         OutboxKey { conversation, member: UserKey { placement: PlacementKey::new(1), tag: n.into() } }
     }
 
-    fn row(value: u64) -> Outbox {
-        Outbox { taken: Eseq::new(value) }
+    fn row(len: usize) -> List {
+        List(vec![7; len])
     }
 
-    fn encoded(n: u8, value: u64) -> Vec<u8> {
+    fn encoded(n: u8, value: usize) -> Vec<u8> {
         let mut bytes = Vec::new();
         codec::encode(key(n).to_bytes().as_slice(), &row(value), &mut bytes);
         bytes
@@ -317,7 +326,7 @@ mod tests {
 
         #[test]
         fn a_table_reads_like_a_map_wherever_its_rows_are(
-            steps in proptest::collection::vec((0..7_u8, 0..12_u8, 1..1_000_u64), 1..80),
+            steps in proptest::collection::vec((0..7_u8, 0..12_u8, 1..40_usize), 1..80),
         ) {
             let (mut tested, mut model) = (Tested::new(), BTreeMap::new());
             for (step, n, value) in steps {
@@ -343,13 +352,13 @@ mod tests {
                     _ => tested.end(),
                 }
                 for n in 0..12 {
-                    let found = tested.table.get(&key(n)).unwrap().map(|found| found.taken.get());
+                    let found = tested.table.get(&key(n)).unwrap().map(|found| found.0.len());
                     prop_assert_eq!(found, model.get(&n).copied());
                     let bytes = tested.table.bytes(key(n).to_bytes().as_slice()).unwrap().unwrap();
                     prop_assert_eq!(bytes, found.map(|value| encoded(n, value)));
                 }
                 let listed: Vec<_> = tested.table.range(key(2), key(9)).unwrap()
-                    .map(|found| found.map(|(key, row)| (key.member.tag as u8, row.taken.get())).unwrap()).collect();
+                    .map(|found| found.map(|(key, row)| (key.member.tag as u8, row.0.len())).unwrap()).collect();
                 let expected: Vec<_> = model.range(2..=9).map(|(n, value)| (*n, *value)).collect();
                 prop_assert_eq!(listed, expected);
             }

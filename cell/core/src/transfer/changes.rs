@@ -9,8 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cell_types::{Attempt, KeyRange};
 
-use crate::store::Entity;
-use crate::store::key::{KeyBytes, moves};
+use crate::store::key::{KeyBytes, moves_with};
 
 /// Rows that are followed at most, at about a hundred bytes each. Past it the range changes faster than it can be copied.
 const ROWS_MAX: usize = 4_000_000;
@@ -53,8 +52,7 @@ impl Changes {
     }
 
     pub(crate) fn note(&mut self, key: KeyBytes, index: u64) {
-        let is_inside = |key| moves(key) && Entity::of_key(key).is_some_and(|of| self.range.contains(of.placement()));
-        if !is_inside(key.as_slice()) {
+        if !moves_with(self.range, key.as_slice()) {
             return;
         }
         if self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len() >= ROWS_MAX {
