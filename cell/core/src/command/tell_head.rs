@@ -1,13 +1,28 @@
 //! Telling the members of a big group how far it has got: a part of them in each entry, so that none takes long.
 
+use cell_types::ConversationId;
+
 use super::fan_out::{Happened, give_head, head, introduction, note_outbox};
 use crate::record::TellHead;
-use crate::row::{GroupKey, HeadsDue, HeadsDueKey, OutboxKey};
+use crate::row::{Group, GroupKey, GroupMember, HeadsDue, HeadsDueKey, OutboxKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
 /// Members of one entry, at some microseconds each.
 const MEMBERS_MAX: usize = 1_000;
+
+/// So few that are left of a round do not wait for a turn of their own.
+const REST_MAX: usize = MEMBERS_MAX / 4;
+
+/// Commands for a group's next turn: one, or two if the second ends the round with few members. Else one member more would make all
+/// wait twice as long.
+pub(crate) fn commands_per_turn(tables: &Tables, id: ConversationId) -> Result<usize, Error> {
+    let (Some(due), Some(group)) = (tables.heads_due.get(&HeadsDueKey(id))?, tables.groups.get(&GroupKey(id))?) else {
+        return Ok(1);
+    };
+    let rest = untold(&group, &due).len().saturating_sub(MEMBERS_MAX);
+    Ok(if (1..=REST_MAX).contains(&rest) { 2 } else { 1 })
+}
 
 /// Goes on where the last entry ended. As long as the row is there, some are not told yet.
 pub(super) fn tell_head(tables: &mut Tables, effects: &mut Vec<Effect>, tell: &TellHead) -> Result<Reply, Error> {
@@ -23,8 +38,8 @@ pub(super) fn tell_head(tables: &mut Tables, effects: &mut Vec<Effect>, tell: &T
     let happened = Happened { conversation: id, lineage, eseq, entry };
     let introduction = &introduction(id, &group, eseq, conversation.ttl);
     let mut told = if due.next == HeadsDue::NEW.next { eseq } else { due.told };
-    let from = group.members.partition_point(|member| member.key < due.next);
-    let (part, rest) = group.members[from..].split_at(MEMBERS_MAX.min(group.members.len() - from));
+    let untold = untold(&group, &due);
+    let (part, rest) = untold.split_at(MEMBERS_MAX.min(untold.len()));
     for member in part.iter().filter(|member| member.is_in()) {
         if tables.owns(member.key.placement) {
             give_head(tables, effects, &happened, member.into(), introduction)?;
@@ -45,6 +60,56 @@ pub(super) fn tell_head(tables: &mut Tables, effects: &mut Vec<Effect>, tell: &T
     Ok(Reply::Done)
 }
 
-fn row(tables: &mut Tables, id: cell_types::ConversationId) -> Result<&mut HeadsDue, Error> {
+/// In this round.
+fn untold<'a>(group: &'a Group, due: &HeadsDue) -> &'a [GroupMember] {
+    &group.members[group.members.partition_point(|member| member.key < due.next)..]
+}
+
+fn row(tables: &mut Tables, id: ConversationId) -> Result<&mut HeadsDue, Error> {
     expect_row(tables.heads_due.get_mut(&HeadsDueKey(id))?, "heads due")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use cell_types::{GroupHistory, MessageId};
+
+    use super::*;
+    use crate::record::MakeGroup;
+    use crate::test_cell::*;
+
+    /// With its maker.
+    fn group_of(cell: &mut TestCell, members: usize) -> ConversationId {
+        let users = (1..members).map(|n| user(&format!("u{n}"))).collect();
+        let (maker, mid) = (user("alice"), MessageId::from_u128(1));
+        match cell.apply(MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users }) {
+            Reply::Made { conversation } => conversation,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_few_members_more_take_no_turn_of_their_own() {
+        let turns = |members| {
+            let (mut cell, mut turns) = (TestCell::new(), Vec::new());
+            let conversation = group_of(&mut cell, members);
+            while cell.state.due_len() > 0 {
+                let commands = cell.state.heads_per_turn(conversation).unwrap();
+                cell.try_apply(vec![TellHead { conversation }.into(); commands]).unwrap();
+                turns.push(commands);
+            }
+            turns
+        };
+        assert_eq!([1_000, 1_001, 1_251, 2_250].map(turns), [vec![1], vec![2], vec![1, 1], vec![1, 2]]);
+    }
+
+    #[test]
+    fn a_group_that_is_on_disk_only_is_decoded_once() {
+        let mut cell = TestCell::new();
+        let id = group_of(&mut cell, 20);
+        (0..2).for_each(|_| cell.checkpoint());
+        let [one, other] = [id; 2].map(|id| cell.state.tables.group(id).unwrap().unwrap());
+        assert!(Arc::ptr_eq(&one, &other));
+    }
 }

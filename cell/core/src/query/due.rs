@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
 use super::{MESSAGE_OVERHEAD, entry_bytes};
-use crate::command::{introduced_after, introduction, shown_change};
+use crate::command::{commands_per_turn, introduced_after, introduction, shown_change};
 use crate::record::Decided;
 use crate::row::{
     Change, ChangeKey, Conversation, DeliveredMarkKey, Event, EventBlockKey, Group, GroupKey, GroupMember,
@@ -89,6 +89,11 @@ impl State {
     /// No more can be noted: only what waits already goes on.
     pub fn is_backlog_full(&self) -> bool {
         self.tables.due.is_full()
+    }
+
+    /// How many [`crate::record::TellHead`] a big group is to get at once now: one or two.
+    pub fn heads_per_turn(&self, group: ConversationId) -> Result<usize, Error> {
+        commands_per_turn(&self.tables, group)
     }
 
     /// The placement key of the user that it is for; `None` as for [`Self::due`].

@@ -42,16 +42,21 @@ impl Courier {
         loop {
             self.heads.has_some.notified().await;
             for conversation in self.heads.take() {
-                let courier = self.clone();
-                self.caller.replica.submit(Command::TellHead(TellHead { conversation }), move |outcome| {
-                    // A range that is being handed over is looked at again by whoever has it then.
-                    if outcome.is_err() && courier.leads() {
-                        courier.heads.note(conversation);
-                    }
-                });
+                let commands = self.caller.replica.query(|state| state.heads_per_turn(conversation));
+                (0..commands.unwrap_or_default()).for_each(|_| self.tell_head(conversation));
             }
             let is_full = self.caller.replica.read(cell_core::State::is_backlog_full).unwrap_or_default();
             sleep(if is_full { PERIOD_FULL } else { PERIOD }).await;
         }
+    }
+
+    fn tell_head(self: &Arc<Self>, conversation: ConversationId) {
+        let courier = self.clone();
+        self.caller.replica.submit(Command::TellHead(TellHead { conversation }), move |outcome| {
+            // A range that is being handed over is looked at again by whoever has it then.
+            if outcome.is_err() && courier.leads() {
+                courier.heads.note(conversation);
+            }
+        });
     }
 }
