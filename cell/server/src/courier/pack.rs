@@ -10,7 +10,7 @@ use cell_types::{ConversationId, Eseq};
 /// Grows until it is sent.
 #[derive(Default)]
 pub(super) struct Pack {
-    pub(super) keys: Vec<DueKey>,
+    keys: Vec<DueKey>,
     take: TakeParcels,
     /// Where each event is. A big group's newest one, and the head that stands for it, have the same number.
     places: HashMap<(ConversationId, Eseq, bool), u32>,
@@ -38,10 +38,6 @@ impl Pack {
         };
         self.keys.push(key);
         self.take.parcels.push(Parcel { conversation, lineage, to, what });
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.keys.is_empty()
     }
 
     pub(super) fn into_parts(self) -> (Vec<DueKey>, TakeParcels) {

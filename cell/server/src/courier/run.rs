@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_core::record::{Receipt, SettleParcels};
-use cell_core::{Command, DueKey, KnownGroup};
+use cell_core::record::{Receipt, SettleParcels, TakeParcels};
+use cell_core::{Command, DueKey, KnownGroup, State};
 use cell_raft::Role;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
@@ -149,16 +149,19 @@ impl Courier {
             self.has_noted.notified().await;
             let keys = std::mem::take(&mut *self.noted());
             keys.iter().filter_map(DueKey::group).for_each(|group| self.heads.note(group));
-            for keys in keys.chunks(LOOK_MAX) {
-                let homes = self
-                    .caller
-                    .replica
-                    .query(|state| keys.iter().map(|key| state.due_home(key)).collect::<Result<Vec<_>, _>>());
-                for (key, home) in keys.iter().zip(homes.unwrap_or_default()) {
-                    if let Some(home) = home {
-                        self.queue(key.clone(), home);
-                    }
-                }
+            keys.chunks(LOOK_MAX).for_each(|keys| self.queue_due(keys));
+        }
+    }
+
+    /// Those of these names that something is due for, by where their users are at home now; none unless this replica leads.
+    fn queue_due(self: &Arc<Self>, keys: &[DueKey]) {
+        if !self.leads() {
+            return;
+        }
+        let homes = |state: &State| keys.iter().map(|key| state.due_home(key)).collect::<Result<Vec<_>, _>>();
+        for (key, home) in keys.iter().zip(self.caller.replica.query(homes).unwrap_or_default()) {
+            if let Some(home) = home {
+                self.queue(key.clone(), home);
             }
         }
     }
@@ -204,7 +207,11 @@ impl Courier {
             if target.queue().may_go() {
                 target.has_more.notify_one();
             }
-            let has_taken = pack.is_empty() || self.bring(&mut line, &target, pack).await;
+            let (keys, take) = pack.into_parts();
+            let has_taken = keys.is_empty() || self.bring(&mut line, &keys, take).await;
+            keys.iter().for_each(|key| target.queue().back(key.clone(), false));
+            // Not simply into the same queue: a user who has moved meanwhile would be asked for there as long as anybody writes.
+            self.queue_due(&keys);
             target.queue().ends();
             if has_taken {
                 pause = PAUSE_MIN;
@@ -254,8 +261,7 @@ impl Courier {
     }
 
     /// False if the cell took nothing.
-    async fn bring(&self, line: &mut Line, target: &Target, pack: Pack) -> bool {
-        let (keys, take) = pack.into_parts();
+    async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> bool {
         if is_planted(Planted::DeliveredWhenSent) {
             let taken = keys.iter().map(|key| (key.clone(), u64::MAX)).collect();
             self.caller.replica.submit(Command::SettleParcels(SettleParcels { taken }), |_| {});
@@ -264,7 +270,6 @@ impl Courier {
             Ok(Some(Told::Taken(receipts))) => receipts,
             other => {
                 tracing::debug!(?other, "another cell did not take what is due");
-                keys.into_iter().for_each(|key| target.queue().back(key, true));
                 return false;
             }
         };
@@ -281,13 +286,6 @@ impl Courier {
         if !taken.is_empty() {
             // Whether it was written shows when the names are looked up again.
             drop(self.caller.replica.propose(Command::SettleParcels(SettleParcels { taken })).await);
-        }
-        let rest = self
-            .caller
-            .replica
-            .query(|state| keys.iter().map(|key| Ok(state.due_home(key)?.is_some())).collect::<Result<Vec<_>, _>>());
-        for (key, is_due) in keys.into_iter().zip(rest.unwrap_or_default()) {
-            target.queue().back(key, is_due);
         }
         has_taken
     }
