@@ -4,6 +4,7 @@
 
 mod conversations;
 mod due;
+mod events;
 mod history;
 mod mailbox;
 mod members;

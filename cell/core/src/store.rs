@@ -1,5 +1,6 @@
 //! How rows are kept: typed tables in memory over one redb database that changes only at checkpoints.
 
+mod blocks;
 pub(crate) mod checkpoint;
 pub(crate) mod codec;
 pub(crate) mod disk;
@@ -9,6 +10,7 @@ mod long_rows;
 pub(crate) mod merge;
 pub(crate) mod table;
 
+pub(crate) use blocks::Blocks;
 pub use checkpoint::Checkpoint;
 pub(crate) use disk::Disk;
 pub(crate) use index::{Index, IndexKey};

@@ -1,11 +1,10 @@
 //! A user's conversations by activity, from the user's own rows: no other cell is asked.
 
-use std::sync::Arc;
-
 use cell_types::{ConversationId, ConversationKind, Timestamp, Useq, UserId, UserKey};
 
 use super::frame_bytes;
 use crate::row::{ActivityKey, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, PersonalViewKey};
+use crate::store::Blocks;
 use crate::tables::expect_row;
 use crate::view::{ConversationPage, ConversationSummary, MailboxKind, Message, OwnSettings, With};
 use crate::{Error, Rejection, State};
@@ -46,7 +45,8 @@ impl State {
         let floor = self.tables.users.get(&user)?.map_or(Useq::ZERO, |row| row.floor);
         let shown = &rows[..rows.len().min(limit)];
         let next = shown.last().filter(|_| rows.len() > limit).map(|(key, _)| key.newest());
-        let mut reader = Recents { state: self, user, floor, bytes_left: bytes_max, block: None };
+        let blocks = Blocks::of(&self.tables.mailboxes);
+        let mut reader = Recents { state: self, user, floor, bytes_left: bytes_max, blocks };
         let mut conversations = Vec::with_capacity(shown.len());
         for (place, (_, conversation)) in shown.iter().enumerate() {
             let share = reader.bytes_left / (shown.len() - place);
@@ -62,8 +62,7 @@ struct Recents<'a> {
     user: UserKey,
     floor: Useq,
     bytes_left: usize,
-    /// The block read last: neighbours are often in one.
-    block: Option<(MailboxBlockKey, Arc<MailboxBlock>)>,
+    blocks: Blocks<'a, MailboxBlockKey, MailboxBlock>,
 }
 
 impl Recents<'_> {
@@ -111,14 +110,8 @@ impl Recents<'_> {
 
     /// `None` for news of another kind.
     fn message(&mut self, useq: Useq) -> Result<Option<Message>, Error> {
-        let key = MailboxBlockKey::of(self.user, useq);
-        let block = match &self.block {
-            Some((at, block)) if *at == key => Arc::clone(block),
-            _ => expect_row(self.state.tables.mailboxes.get(&key)?, "mailbox")?,
-        };
-        let entry = expect_row(block.get(useq).cloned(), "mailbox")?;
-        self.block = Some((key, block));
-        Ok(match &entry.kind {
+        let block = expect_row(self.blocks.get(MailboxBlockKey::of(self.user, useq))?, "mailbox")?;
+        Ok(match &expect_row(block.get(useq), "mailbox")?.kind {
             MailboxKind::Message { message, .. } => Some(message.clone().shown(self.state.tables.position.log_time)),
             _ => None,
         })

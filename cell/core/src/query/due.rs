@@ -4,16 +4,17 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
+use super::events::Events;
 use super::{MESSAGE_OVERHEAD, entry_bytes};
-use crate::command::{commands_per_turn, introduced_after, introduction, shown_change};
+use crate::command::{commands_per_turn, introduced_after, introduction};
 use crate::record::Decided;
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredMarkKey, Event, EventBlockKey, Group, GroupKey, GroupMember,
-    MessageBlockKey, OutboxKey, PersonalDueKey, ReadMarkKey,
+    Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupKey, GroupMember, OutboxKey, PersonalDueKey,
+    ReadMarkKey,
 };
 use crate::store::{Entity, RowKey};
 use crate::tables::expect_row;
-use crate::view::{Amendment, Lineage, MailboxKind, Message};
+use crate::view::{Lineage, MailboxKind};
 use crate::{DueKey, Error, State};
 
 /// For one user whose home may be elsewhere.
@@ -96,20 +97,21 @@ impl State {
         commands_per_turn(&self.tables, group)
     }
 
-    /// The placement key of the user that it is for; `None` as for [`Self::due`].
+    /// The placement key of the user that it is for; `None` as for [`Self::due`]. Mostly without reading a row.
     pub fn due_home(&self, key: &DueKey) -> Result<Option<PlacementKey>, Error> {
         let bytes = key.0.as_slice();
-        if !Entity::of_key(bytes).is_some_and(|entity| self.tables.owns(entity.placement())) {
+        let is_here = Entity::of_key(bytes).is_some_and(|entity| self.tables.owns(entity.placement()));
+        if !is_here || !self.tables.due.has(key) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {
-            return Ok(self.tables.outboxes.get(&key)?.map(|_| key.member.placement));
+            return Ok(Some(key.member.placement));
         }
         if let Some(key) = ReadMarkKey::from_bytes(bytes) {
-            return Ok(self.tables.read_marks.get(&key)?.map(|_| key.to.placement));
+            return Ok(Some(key.to.placement));
         }
         if let Some(key) = PersonalDueKey::from_bytes(bytes) {
-            return Ok(self.tables.personal_due.get(&key)?.map(|_| key.0.member.placement));
+            return Ok(Some(key.0.member.placement));
         }
         let Some(key) = DeliveredMarkKey::from_bytes(bytes) else { return Ok(None) };
         Ok(self.tables.delivered_marks.get(&key)?.map(|mark| mark.to.placement()))
@@ -189,9 +191,10 @@ impl State {
             }
         };
         let member = group.as_deref().and_then(|group| group.known(key.member));
+        let mut stored = Events::of(&self.tables, id, &conversation, group.as_deref());
         let (mut events, mut bytes, mut last) = (Vec::new(), 0, row.taken);
         while let Some(eseq) = self.next_event(id, &conversation, member, last)? {
-            let shown = self.event(id, eseq, group.as_deref())?;
+            let shown = stored.get(eseq)?;
             bytes += entry_bytes(&shown);
             if bytes > bytes_max && !events.is_empty() {
                 break;
@@ -201,7 +204,7 @@ impl State {
                 let (newest, cseq) = (conversation.eseq, conversation.head);
                 if let Some(gone) = member.filter(|member| !member.is_in()) {
                     let last = gone.previous_event(Eseq::new(u64::MAX));
-                    events.push((last, self.event(id, last, group.as_deref())?));
+                    events.push((last, stored.get(last)?));
                     break;
                 }
                 let upto = self.next_change_of(known, &to, eseq, newest)?.map_or(newest, |at| Eseq::new(at.get() - 1));
@@ -248,16 +251,6 @@ impl State {
         Ok(next(floor).or(Some(floor)))
     }
 
-    /// What is told of an event that retention has removed.
-    fn remnant(&self, id: ConversationId, eseq: Eseq) -> Result<MailboxKind, Error> {
-        if let Some(change) = self.tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })? {
-            return Ok(shown_change(id, &change));
-        }
-        let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
-        expect_row((eseq <= conversation.floor.eseq).then_some(()), "event")?;
-        Ok(MailboxKind::Head { conversation: id, cseq: conversation.head, eseq })
-    }
-
     /// The next event of a big group after one of them that concerns a member.
     fn next_change_of(
         &self,
@@ -277,63 +270,6 @@ impl State {
         }
         let changes = known.changes.iter().flat_map(|(_, changes)| changes);
         Ok(changes.filter(|(at, _)| *at > after).find(|(_, change)| change.user == *member).map(|(at, _)| *at))
-    }
-
-    /// `None` for one that retention has removed.
-    fn message(&self, id: ConversationId, cseq: Cseq) -> Result<Option<Message>, Error> {
-        let Some(block) = self.tables.messages.get(&MessageBlockKey::of(id, cseq))? else {
-            let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
-            return expect_row((cseq <= conversation.floor.cseq).then_some(None), "message");
-        };
-        Ok(Some(Message::clone(expect_row(block.get(cseq), "message")?).shown(self.tables.position.log_time)))
-    }
-
-    fn participant(&self, id: ConversationId, place: u32) -> Result<UserId, Error> {
-        let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
-        Ok(expect_row(conversation.participants.get(place as usize), "participant")?.user.clone())
-    }
-
-    /// An event as its members' mailboxes get it.
-    fn event(&self, id: ConversationId, eseq: Eseq, group: Option<&Group>) -> Result<MailboxKind, Error> {
-        let Some(block) = self.tables.events.get(&EventBlockKey::of(id, eseq))? else {
-            return self.remnant(id, eseq);
-        };
-        // To a message that retention has removed nothing more happens.
-        let gone = |cseq| {
-            let (ts, amendment) = (self.tables.position.log_time, Amendment::Deleted);
-            MailboxKind::Amended { conversation: id, cseq, revision: 0, ts, amendment, exp: None }
-        };
-        Ok(match expect_row(block.get(eseq), "event")? {
-            Event::Message(cseq) => match self.message(id, *cseq)? {
-                Some(message) => MailboxKind::Message { conversation: id, message },
-                None => self.remnant(id, eseq)?,
-            },
-            Event::Revised(cseq, ts) => {
-                // As it is now: what was edited may be deleted since.
-                let Some(Message { revision, body, exp, .. }) = self.message(id, *cseq)? else {
-                    return Ok(gone(*cseq));
-                };
-                let amendment = body.map_or(Amendment::Deleted, Amendment::Edited);
-                MailboxKind::Amended { conversation: id, cseq: *cseq, revision, ts: *ts, amendment, exp }
-            }
-            Event::Reacted { cseq, by, reaction, on } => {
-                let user = self.participant(id, *by)?;
-                let Some(Message { revision, ts, exp, .. }) = self.message(id, *cseq)? else { return Ok(gone(*cseq)) };
-                let amendment = Amendment::Reacted { user, reaction: reaction.clone(), on: *on };
-                MailboxKind::Amended { conversation: id, cseq: *cseq, revision, ts, amendment, exp }
-            }
-            Event::Made => {
-                let ttl = expect_row(self.tables.conversations.get(&id)?, "conversation")?.ttl;
-                introduction(id, expect_row(group, "group")?, eseq, ttl)
-            }
-            Event::Change => {
-                let change = self.tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
-                shown_change(id, &*expect_row(change, "change")?)
-            }
-            Event::Timer { ttl, by, ts } => {
-                MailboxKind::Timer { conversation: id, ttl: *ttl, by: self.participant(id, *by)?, ts: *ts }
-            }
-        })
     }
 }
 

@@ -7,8 +7,9 @@ use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, UserId};
 
 use super::frame_bytes;
 use crate::row::{
-    Conversation, Event, EventBlock, EventBlockKey, GroupMember, MessageBlock, MessageBlockKey, Personal, PersonalKey,
+    Conversation, Event, EventBlockKey, GroupMember, MessageBlock, MessageBlockKey, Personal, PersonalKey,
 };
+use crate::store::Blocks;
 use crate::tables::{Tables, expect_row};
 use crate::view::{History, HistoryPage, Message};
 use crate::{Error, Rejection, State};
@@ -32,7 +33,8 @@ impl State {
         let head = conversation.head;
         let (taken, limit) = (0, limit.max(1));
         let personal = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
-        let mut pager = Pager { state: self, id, floor, personal, block: None, taken, limit, bytes_left: bytes_max };
+        let blocks = Blocks::of(&self.tables.messages);
+        let mut pager = Pager { state: self, id, floor, personal, blocks, taken, limit, bytes_left: bytes_max };
         let messages = match page {
             HistoryPage::Newest => pager.backward(head)?,
             HistoryPage::Before(before) => pager.backward(head.min(Cseq::new(before.get().saturating_sub(1))))?,
@@ -79,8 +81,7 @@ struct Pager<'a> {
     floor: Cseq,
     /// What the asker does not want to see.
     personal: Option<Arc<Personal>>,
-    /// The block read last.
-    block: Option<(MessageBlockKey, Arc<MessageBlock>)>,
+    blocks: Blocks<'a, MessageBlockKey, MessageBlock>,
     taken: usize,
     limit: usize,
     bytes_left: usize,
@@ -131,20 +132,15 @@ impl Pager<'_> {
     /// Messages that are new or changed by the events after `since`, each once and as it is now.
     fn since(&mut self, since: Eseq, conversation: &Conversation) -> Result<History, Error> {
         let mut changed = BTreeSet::new();
-        let mut block: Option<(EventBlockKey, Arc<EventBlock>)> = None;
+        let mut blocks = Blocks::of(&self.state.tables.events);
         let mut messages = Vec::new();
         let mut eseq = since.max(conversation.floor.eseq).min(conversation.eseq);
         while eseq < conversation.eseq {
-            let key = EventBlockKey::of(self.id, eseq.next());
-            let events = match block.take() {
-                Some((at, events)) if at == key => events,
-                _ => expect_row(self.state.tables.events.get(&key)?, "event")?,
-            };
+            let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
                 Event::Message(cseq) | Event::Revised(cseq, _) | Event::Reacted { cseq, .. } => Some(*cseq),
                 Event::Made | Event::Change | Event::Timer { .. } => None,
             };
-            block = Some((key, events));
             if let Some(cseq) = changed_now
                 && cseq > self.floor
                 && changed.insert(cseq)
@@ -161,17 +157,12 @@ impl Pager<'_> {
 
     /// A message, unless the page is full.
     fn take(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
-        let key = MessageBlockKey::of(self.id, cseq);
-        let block = match self.block.take() {
-            Some((at, block)) if at == key => block,
-            _ => expect_row(self.state.tables.messages.get(&key)?, "message")?,
-        };
+        let block = expect_row(self.blocks.get(MessageBlockKey::of(self.id, cseq))?, "message")?;
         let mut message = Message::clone(expect_row(block.get(cseq), "message")?);
         if self.personal.as_ref().is_some_and(|personal| personal.hidden.contains(cseq)) {
             message.hide();
         }
         let message = message.shown(self.state.tables.position.log_time);
-        self.block = Some((key, block));
         let bytes = frame_bytes(&message);
         if self.taken == self.limit || (bytes > self.bytes_left && self.taken > 0) {
             return Ok(None);

@@ -1,0 +1,88 @@
+//! A conversation's events as its members' mailboxes get them, read back from its rows.
+
+use cell_types::{ConversationId, Cseq, Eseq, UserId};
+
+use crate::Error;
+use crate::command::{introduction, shown_change};
+use crate::row::{ChangeKey, Conversation, Event, EventBlock, EventBlockKey, Group, MessageBlock, MessageBlockKey};
+use crate::store::Blocks;
+use crate::tables::{Tables, expect_row};
+use crate::view::{Amendment, MailboxKind, Message};
+
+/// Quickest for events that follow each other.
+pub(super) struct Events<'a> {
+    tables: &'a Tables,
+    id: ConversationId,
+    conversation: &'a Conversation,
+    group: Option<&'a Group>,
+    events: Blocks<'a, EventBlockKey, EventBlock>,
+    messages: Blocks<'a, MessageBlockKey, MessageBlock>,
+}
+
+impl<'a> Events<'a> {
+    pub(super) fn of(
+        tables: &'a Tables,
+        id: ConversationId,
+        conversation: &'a Conversation,
+        group: Option<&'a Group>,
+    ) -> Self {
+        let (events, messages) = (Blocks::of(&tables.events), Blocks::of(&tables.messages));
+        Self { tables, id, conversation, group, events, messages }
+    }
+
+    pub(super) fn get(&mut self, eseq: Eseq) -> Result<MailboxKind, Error> {
+        let Self { tables, id, conversation, group, .. } = *self;
+        let Some(block) = self.events.get(EventBlockKey::of(id, eseq))? else { return self.remnant(eseq) };
+        // To a message that retention has removed nothing more happens.
+        let gone = |cseq| {
+            let (ts, amendment) = (tables.position.log_time, Amendment::Deleted);
+            MailboxKind::Amended { conversation: id, cseq, revision: 0, ts, amendment, exp: None }
+        };
+        Ok(match expect_row(block.get(eseq), "event")?.clone() {
+            Event::Message(cseq) => match self.message(cseq)? {
+                Some(message) => MailboxKind::Message { conversation: id, message },
+                None => self.remnant(eseq)?,
+            },
+            Event::Revised(cseq, ts) => {
+                // As it is now: what was edited may be deleted since.
+                let Some(Message { revision, body, exp, .. }) = self.message(cseq)? else { return Ok(gone(cseq)) };
+                let amendment = body.map_or(Amendment::Deleted, Amendment::Edited);
+                MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
+            }
+            Event::Reacted { cseq, by, reaction, on } => {
+                let user = self.participant(by)?;
+                let Some(Message { revision, ts, exp, .. }) = self.message(cseq)? else { return Ok(gone(cseq)) };
+                let amendment = Amendment::Reacted { user, reaction, on };
+                MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
+            }
+            Event::Made => introduction(id, expect_row(group, "group")?, eseq, conversation.ttl),
+            Event::Change => {
+                let change = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
+                shown_change(id, &*expect_row(change, "change")?)
+            }
+            Event::Timer { ttl, by, ts } => MailboxKind::Timer { conversation: id, ttl, by: self.participant(by)?, ts },
+        })
+    }
+
+    /// What is told of an event that retention has removed.
+    fn remnant(&self, eseq: Eseq) -> Result<MailboxKind, Error> {
+        let Self { tables, id, conversation, .. } = *self;
+        if let Some(change) = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })? {
+            return Ok(shown_change(id, &change));
+        }
+        expect_row((eseq <= conversation.floor.eseq).then_some(()), "event")?;
+        Ok(MailboxKind::Head { conversation: id, cseq: conversation.head, eseq })
+    }
+
+    /// `None` for one that retention has removed.
+    fn message(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
+        let Some(block) = self.messages.get(MessageBlockKey::of(self.id, cseq))? else {
+            return expect_row((cseq <= self.conversation.floor.cseq).then_some(None), "message");
+        };
+        Ok(Some(Message::clone(expect_row(block.get(cseq), "message")?).shown(self.tables.position.log_time)))
+    }
+
+    fn participant(&self, place: u32) -> Result<UserId, Error> {
+        Ok(expect_row(self.conversation.participants.get(place as usize), "participant")?.user.clone())
+    }
+}
