@@ -250,7 +250,7 @@ impl Tables {
     /// Freezes every table.
     pub(crate) fn freeze(&mut self) -> Checkpoint {
         let own = (self.cell.clone(), self.position.clone(), self.transfers.clone());
-        let indexes = self.due.freeze().chain(self.push_users.freeze()).chain(self.end_index.freeze()).collect();
+        let indexes = Box::new(self.due.freeze().chain(self.push_users.freeze()).chain(self.end_index.freeze()));
         let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), own, indexes);
         each_table!(self, table => checkpoint.add(table.freeze()));
         checkpoint

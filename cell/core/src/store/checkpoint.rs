@@ -22,8 +22,8 @@ pub struct Checkpoint {
     cell: Cell,
     position: Position,
     transfers: Transfers,
-    /// Rows of the indexes: whether they are there.
-    indexed: Vec<(Vec<u8>, bool)>,
+    /// Rows of the indexes: whether they are there. A backlog has a million, so they are made only when they are written.
+    indexed: Mutex<Box<dyn Iterator<Item = (Vec<u8>, bool)> + Send>>,
     /// The generation before. Freeing it takes as long as writing it, so that is done here too, a row at each step.
     old: Mutex<Vec<Box<dyn Iterator<Item = ()> + Send>>>,
     written: Mutex<Option<Arc<Disk>>>,
@@ -33,9 +33,9 @@ impl Checkpoint {
     pub(crate) fn new(
         disk: Arc<Disk>,
         (cell, position, transfers): (Cell, Position, Transfers),
-        indexed: Vec<(Vec<u8>, bool)>,
+        indexed: Box<dyn Iterator<Item = (Vec<u8>, bool)> + Send>,
     ) -> Self {
-        let (old, written) = (Mutex::default(), Mutex::default());
+        let (indexed, old, written) = (Mutex::new(indexed), Mutex::default(), Mutex::default());
         Self { disk, frozen: Vec::new(), cell, position, transfers, indexed, old, written }
     }
 
@@ -50,7 +50,7 @@ impl Checkpoint {
         self.old.get_mut().unwrap_or_else(PoisonError::into_inner).push(Box::new(freeing));
     }
 
-    /// Writes everything in key order, and fsyncs; blocks. Once it succeeded, give it to `State::end_checkpoint`.
+    /// Writes everything in key order, and fsyncs; blocks. Call it once, and if it succeeded, give it to `State::end_checkpoint`.
     pub fn write(&self) -> Result<(), Error> {
         self.write_in_steps(|| {})
     }
@@ -73,8 +73,9 @@ impl Checkpoint {
             writer.put(Part::Cell, Cell::KEY, &value)?;
             codec::encode(Transfers::KEY, &self.transfers, &mut value);
             writer.put(Part::Cell, Transfers::KEY, &value)?;
-            for (key, is_there) in &self.indexed {
-                if *is_there { writer.put(Part::Cell, key, &[])? } else { writer.delete(Part::Cell, key)? }
+            for (key, is_there) in &mut *self.indexed.lock().unwrap_or_else(PoisonError::into_inner) {
+                between();
+                if is_there { writer.put(Part::Cell, &key, &[])? } else { writer.delete(Part::Cell, &key)? }
             }
             codec::encode(Position::KEY, &self.position, &mut value);
             writer.put(Part::Cell, Position::KEY, &value)

@@ -300,7 +300,8 @@ mod tests {
 
         fn begin(&mut self) {
             self.end();
-            let mut checkpoint = Checkpoint::new(Arc::clone(&self.table.disk), Default::default(), Vec::new());
+            let indexed = Box::new(std::iter::empty());
+            let mut checkpoint = Checkpoint::new(Arc::clone(&self.table.disk), Default::default(), indexed);
             checkpoint.add(self.table.freeze());
             self.under_way = Some(checkpoint);
         }

@@ -11,6 +11,7 @@ use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, PlacementKey};
 use tokio::sync::{Notify, watch};
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
 use super::heads::Heads;
@@ -37,8 +38,8 @@ const CARRIERS: usize = 3;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Names that are looked up under one lock.
-const LOOK_MAX: usize = 1_000;
+/// Names that are sorted under one lock, in less than a millisecond.
+const LOOK_MAX: usize = 250;
 
 /// Carriers of a cell that nothing was due for in this time end.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -105,7 +106,7 @@ impl Courier {
     /// all: what is due in a range that is being handed over is nobody's business.
     async fn look_again(self: Arc<Self>, mut changes: watch::Receiver<u64>) {
         let (mut status, mut moves) = (self.caller.replica.status(), self.caller.board.moves());
-        let mut looked = None;
+        let (mut led, mut looked) = (None, None);
         loop {
             let leads = {
                 let status = status.borrow_and_update();
@@ -113,12 +114,11 @@ impl Courier {
             };
             let owned = self.caller.replica.read(|state| state.ranges().to_vec());
             let seen = leads.map(|term| (term, *moves.borrow_and_update(), owned));
-            if seen != looked {
-                self.noted().clear();
+            if std::mem::replace(&mut led, leads) != leads {
                 self.targets().values().for_each(|target| target.queue().clear());
-                if leads.is_some() {
-                    self.look_at_all();
-                }
+            }
+            if seen != looked {
+                self.look_at_all().await;
                 looked = seen;
             }
             let ended = tokio::select! {
@@ -132,14 +132,15 @@ impl Courier {
         }
     }
 
-    fn look_at_all(&self) {
+    /// Takes seconds while a cell is down for which much is due: all other work goes on meanwhile, and so does what is queued.
+    async fn look_at_all(self: &Arc<Self>) {
         let mut last = None;
-        loop {
+        while self.leads() {
             let keys = self.caller.replica.read(|state| state.due_keys(last.as_ref(), LOOK_MAX)).unwrap_or_default();
             let Some(newest) = keys.last().cloned() else { return };
             last = Some(newest);
-            self.noted().extend(keys);
-            self.has_noted.notify_one();
+            self.queue_due(&keys);
+            yield_now().await;
         }
     }
 
@@ -148,7 +149,6 @@ impl Courier {
         loop {
             self.has_noted.notified().await;
             let keys = std::mem::take(&mut *self.noted());
-            keys.iter().filter_map(DueKey::group).for_each(|group| self.heads.note(group));
             keys.chunks(LOOK_MAX).for_each(|keys| self.queue_due(keys));
         }
     }
@@ -158,6 +158,7 @@ impl Courier {
         if !self.leads() {
             return;
         }
+        keys.iter().filter_map(DueKey::group).for_each(|group| self.heads.note(group));
         let homes = |state: &State| keys.iter().map(|key| state.due_home(key)).collect::<Result<Vec<_>, _>>();
         for (key, home) in keys.iter().zip(self.caller.replica.query(homes).unwrap_or_default()) {
             if let Some(home) = home {
@@ -191,7 +192,7 @@ impl Courier {
         let mut line = self.caller.line(cell.clone());
         let mut pause = PAUSE_MIN;
         loop {
-            let Some(pack) = self.pack(&target) else {
+            let Some(pack) = self.pack(&cell, &target) else {
                 let is_idle = timeout(IDLE_MAX, target.has_more.notified()).await.is_err();
                 let mut targets = self.targets();
                 let is_current = targets.get(&cell).is_some_and(|current| Arc::ptr_eq(current, &target));
@@ -208,9 +209,13 @@ impl Courier {
                 target.has_more.notify_one();
             }
             let (keys, take) = pack.into_parts();
-            let has_taken = keys.is_empty() || self.bring(&mut line, &keys, take).await;
+            if keys.is_empty() {
+                target.queue().ends();
+                yield_now().await;
+                continue;
+            }
+            let has_taken = self.bring(&mut line, &keys, take).await;
             keys.iter().for_each(|key| target.queue().back(key.clone(), false));
-            // Not simply into the same queue: a user who has moved meanwhile would be asked for there as long as anybody writes.
             self.queue_due(&keys);
             target.queue().ends();
             if has_taken {
@@ -222,8 +227,9 @@ impl Courier {
         }
     }
 
-    /// What the next command carries, if one may go; nothing if all of it was settled meanwhile.
-    fn pack(&self, target: &Target) -> Option<Pack> {
+    /// What the next command carries, if one may go; nothing if all of it was settled meanwhile. What is for users who have moved is left
+    /// out: [`Self::look_again`] queues it for their new cell.
+    fn pack(&self, cell: &CellName, target: &Target) -> Option<Pack> {
         let keys = target.queue().take(PARCELS_MAX);
         if keys.is_empty() {
             return None;
@@ -252,8 +258,8 @@ impl Courier {
         let mut found = found.into_iter();
         for key in keys {
             match found.next() {
-                Some(Ok(Some(due))) => pack.add(key, due),
-                Some(Ok(None)) | None => target.queue().back(key, false),
+                Some(Ok(Some(due))) if self.caller.board.owns(cell, due.to.placement()) => pack.add(key, due),
+                Some(Ok(_)) | None => target.queue().back(key, false),
                 Some(Err(())) => target.queue().back(key, true),
             }
         }
