@@ -31,6 +31,7 @@ pub mod transfer;
 #[cfg(test)]
 mod two_cells;
 pub mod view;
+mod work;
 
 pub use due::DueKey;
 pub use effect::Effect;

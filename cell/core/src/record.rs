@@ -11,8 +11,8 @@ mod user;
 
 use bytes::Bytes;
 use cell_types::{
-    Body, BootCount, CellName, ClusterId, ConversationId, Cseq, DeviceId, Epoch, Incarnation, KeyRange, MessageId,
-    NodeId, ReplicaName, Timestamp, Useq, UserId, VolumeId,
+    Body, BootCount, CellName, ClusterId, ConversationId, ConversationKind, Cseq, DeviceId, Epoch, Incarnation,
+    KeyRange, MessageId, NodeId, ReplicaName, Timestamp, Useq, UserId, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -65,8 +65,8 @@ impl Batch {
     }
 }
 
-/// Between the small rows of a user and the blocks of a conversation.
-const STORED_ROW_BYTES: u64 = 1 << 10;
+/// Of an event that up to 256 members get.
+const GROUP_EFFORT: usize = 16;
 
 impl Command {
     /// Roughly its bytes in the log.
@@ -88,11 +88,18 @@ impl Command {
         bytes as u64
     }
 
-    /// Roughly the bytes that a checkpoint has to go through for it. Removing a row is a short command, and as much work as writing it.
-    pub(crate) fn stored_weight(&self) -> u64 {
+    /// About how long `apply` may take for it, in messages between two. How large a group is, only the state knows: so this is more
+    /// than most groups take, and a fifth of what the largest do.
+    pub fn effort(&self) -> usize {
+        let of = |id: ConversationId| if id.kind() == ConversationKind::Group { GROUP_EFFORT } else { 1 };
         match self {
-            Self::ForgetRows(forget) => u64::from(forget.rows_max) * STORED_ROW_BYTES,
-            _ => self.weight(),
+            Self::Send(SendMessage { to: Recipient::Conversation(conversation), .. })
+            | Self::Amend(Amend { conversation, .. })
+            | Self::SetTimer(SetTimer { conversation, .. }) => of(*conversation),
+            Self::MakeGroup(_) => GROUP_EFFORT,
+            Self::ChangeMembers(change) => GROUP_EFFORT * change.of_part().len().max(1),
+            Self::TellHead(_) => 4 * GROUP_EFFORT,
+            _ => 1,
         }
     }
 
@@ -106,7 +113,7 @@ fn bytes_of(value: &Option<Bytes>) -> usize {
     value.as_ref().map_or(0, Bytes::len)
 }
 
-fn content_len(content: &MailboxKind) -> usize {
+pub(crate) fn content_len(content: &MailboxKind) -> usize {
     match content {
         MailboxKind::Message { message, .. } => 128 + message.body.as_ref().map_or(0, |body| body.as_bytes().len()),
         MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => 128 + body.as_bytes().len(),

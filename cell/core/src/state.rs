@@ -13,7 +13,7 @@ use crate::store::Disk;
 use crate::tables::Tables;
 use crate::transfer::{ChangedRows, RangeReader, StagedRow, Transfers};
 use crate::view::{Identity, OwnedRange, Registered, Settings, SigningKey, Stats};
-use crate::{Effect, Reply, command};
+use crate::{Effect, Reply, command, work};
 
 pub use crate::snapshot::SnapshotReader;
 pub use crate::store::Checkpoint;
@@ -92,9 +92,10 @@ impl State {
         let first_effect = effects.len();
         let mut replies = Vec::with_capacity(batch.commands.len());
         for command in &batch.commands {
+            let before = effects.len();
             replies.push(command::run(&mut self.tables, &self.digests, command, effects)?);
-            self.changed.0 += 1;
-            self.changed.1 += command.stored_weight();
+            let (commands, bytes) = work::of(command, &effects[before..]);
+            self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.settle(effects)?;
         self.advance(at, &replies, &effects[first_effect..]);
@@ -120,7 +121,7 @@ impl State {
         (self.durable.applied, self.durable.membership.clone())
     }
 
-    /// (commands, approximate bytes) applied since the last checkpoint began; rows of a range that are removed count as bytes.
+    /// (commands, approximate bytes) applied since the last checkpoint began. One that fills many mailboxes, or removes many rows, counts as many.
     pub fn since_checkpoint(&self) -> (u64, u64) {
         self.changed
     }

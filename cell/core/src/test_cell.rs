@@ -144,6 +144,16 @@ impl TestCell {
         self.try_apply(commands).unwrap();
     }
 
+    /// Alice's, who is one of so many members.
+    pub(crate) fn group_of(&mut self, members: usize) -> ConversationId {
+        let users = (1..members).map(|n| user(&format!("u{n}"))).collect();
+        let (maker, mid) = (user("alice"), MessageId::from_u128(1));
+        match self.apply(MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users }) {
+            Reply::Made { conversation } => conversation,
+            other => panic!("{other:?}"),
+        }
+    }
+
     pub(crate) fn read(&mut self, reader: &str, with: &str, upto: u64) -> Reply {
         self.apply(MarkRead { reader: user(reader), conversation: direct(reader, with), upto: Cseq::new(upto) })
     }

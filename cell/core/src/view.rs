@@ -441,7 +441,7 @@ pub struct Stats {
     pub rows_changed: usize,
     /// Rows kept from before, as a cache.
     pub rows_clean: usize,
-    /// Bytes of the commands behind them, roughly: what these rows take is two to four times that. Less while a range is removed.
+    /// Bytes of the commands behind them, roughly: what these rows take is two to four times that. Less for groups, and while a range is removed.
     pub bytes_changed: u64,
     pub bytes_clean: u64,
 }

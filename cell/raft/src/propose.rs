@@ -24,8 +24,8 @@ use crate::pace::Pace;
 use crate::replica::Unavailable;
 use crate::types::{Record, TypeConfig};
 
-/// Commands of one entry: some milliseconds of apply at most.
-const ENTRY_COMMANDS_MAX: usize = 1_024;
+/// [`Command::effort`] of one entry, and so its commands. Nothing else happens in a process while it applies one, not even a heartbeat.
+const ENTRY_EFFORT_MAX: usize = 1_024;
 
 /// Bytes of one entry: several fit into one append message.
 const ENTRY_BYTES_MAX: u64 = 256 << 10;
@@ -139,7 +139,7 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
             }
         }
         let may_propose =
-            refused.is_empty() && !pending.is_empty() && (is_urgent || may_go(in_flight.len(), pending.len(), next_at));
+            refused.is_empty() && !pending.is_empty() && (is_urgent || may_go(in_flight.len(), &pending, next_at));
         tokio::select! {
             // Outcomes come first: after a stall one of them may be a refusal, which a new entry would overtake.
             biased;
@@ -157,7 +157,7 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
                 in_flight.push_back(write(&raft, entry).await);
                 is_urgent &= !pending.is_empty();
             }
-            taken = waiting.recv_many(&mut arrived, ENTRY_COMMANDS_MAX), if pending.len() < ENTRY_COMMANDS_MAX => {
+            taken = waiting.recv_many(&mut arrived, ENTRY_EFFORT_MAX), if pending.len() < ENTRY_EFFORT_MAX => {
                 if taken == 0 {
                     return;
                 }
@@ -170,17 +170,20 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
 }
 
 /// Whether the next entry may go with what waits.
-fn may_go(in_flight: usize, waiting: usize, next_at: Instant) -> bool {
-    (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && waiting >= WORTH_AN_ENTRY)
+fn may_go(in_flight: usize, pending: &VecDeque<Proposal>, next_at: Instant) -> bool {
+    let is_full = || pending.iter().map(|proposal| proposal.command.effort()).sum::<usize>() >= ENTRY_EFFORT_MAX;
+    (in_flight == 0 && next_at <= Instant::now())
+        || (in_flight < ENTRIES_IN_FLIGHT_MAX && (pending.len() >= WORTH_AN_ENTRY || is_full()))
 }
 
 fn pack(pending: &mut VecDeque<Proposal>, stamp: Timestamp) -> Entry {
     let mut commands = Vec::new();
     let mut askers = Vec::new();
-    let mut bytes = 0;
+    let (mut bytes, mut effort) = (0, 0);
     while let Some(next) = pending.front() {
         bytes += next.command.weight();
-        if commands.len() == ENTRY_COMMANDS_MAX || (bytes > ENTRY_BYTES_MAX && !commands.is_empty()) {
+        effort += next.command.effort();
+        if (effort > ENTRY_EFFORT_MAX || bytes > ENTRY_BYTES_MAX) && !commands.is_empty() {
             break;
         }
         let Proposal { command, asker, room } = pending.pop_front().expect("there is a front");
@@ -238,5 +241,28 @@ fn answer_all(entry: Entry, error: &Unavailable) {
     for (asker, room) in entry.askers {
         asker.tell(Err(error.clone()));
         drop(room);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_core::record::{Recipient, SendMessage};
+    use cell_types::{Body, ConversationId, MessageId, UserId};
+
+    use super::*;
+
+    #[test]
+    fn an_entry_has_fewer_messages_to_groups_than_between_two() {
+        let (sender, mid): (UserId, _) = ("alice".parse().unwrap(), MessageId::from_u128(1));
+        let packed = |to| {
+            let (proposals, Waiting(mut waiting)) = Proposals::new();
+            let (to, body) = (Recipient::Conversation(to), Body::from_checked("1".into()));
+            let send = Command::Send(SendMessage { sender: sender.clone(), to, mid, body, after: None, re: None });
+            (0..2_000).for_each(|_| proposals.submit(send.clone(), drop));
+            let mut pending = std::iter::from_fn(|| waiting.try_recv().ok()).collect();
+            pack(&mut pending, Timestamp::from_millis(1)).askers.len()
+        };
+        let both = [ConversationId::direct(&sender, &sender), ConversationId::group(&sender, mid)];
+        assert_eq!(both.map(packed), [1_024, 64]);
     }
 }

@@ -44,19 +44,3 @@ pub(super) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
     }
     Ok(Reply::Done)
 }
-
-#[cfg(test)]
-mod tests {
-    use cell_types::{Epoch, KeyRange};
-
-    use super::*;
-    use crate::test_cell::*;
-
-    #[test]
-    fn rows_to_be_removed_bring_the_next_checkpoint_nearer() {
-        let mut cell = TestCell::new();
-        cell.checkpoint();
-        cell.apply(ForgetRows { range: KeyRange::ALL, epoch: Epoch::new(1), rows_max: 1_024 });
-        assert_eq!(cell.state.since_checkpoint(), (1, 1 << 20));
-    }
-}

@@ -73,27 +73,14 @@ fn row(tables: &mut Tables, id: ConversationId) -> Result<&mut HeadsDue, Error> 
 mod tests {
     use std::sync::Arc;
 
-    use cell_types::{GroupHistory, MessageId};
-
     use super::*;
-    use crate::record::MakeGroup;
     use crate::test_cell::*;
-
-    /// With its maker.
-    fn group_of(cell: &mut TestCell, members: usize) -> ConversationId {
-        let users = (1..members).map(|n| user(&format!("u{n}"))).collect();
-        let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-        match cell.apply(MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users }) {
-            Reply::Made { conversation } => conversation,
-            other => panic!("{other:?}"),
-        }
-    }
 
     #[test]
     fn a_few_members_more_take_no_turn_of_their_own() {
         let turns = |members| {
             let (mut cell, mut turns) = (TestCell::new(), Vec::new());
-            let conversation = group_of(&mut cell, members);
+            let conversation = cell.group_of(members);
             while cell.state.due_len() > 0 {
                 let commands = cell.state.heads_per_turn(conversation).unwrap();
                 cell.try_apply(vec![TellHead { conversation }.into(); commands]).unwrap();
@@ -107,7 +94,7 @@ mod tests {
     #[test]
     fn a_group_that_is_on_disk_only_is_decoded_once() {
         let mut cell = TestCell::new();
-        let id = group_of(&mut cell, 20);
+        let id = cell.group_of(20);
         (0..2).for_each(|_| cell.checkpoint());
         let [one, other] = [id; 2].map(|id| cell.state.tables.group(id).unwrap().unwrap());
         assert!(Arc::ptr_eq(&one, &other));

@@ -1,15 +1,21 @@
 //! Applying committed entries, one at a time under the lock, so that readers get in between.
 
 use std::io;
+use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
+use tokio::task::yield_now;
+use tokio::time::Instant;
 
 use super::checkpoint::Builder;
 use super::{Machine, Snapshot};
 use crate::codec::{decode_membership, encode_membership};
 use crate::types::{Entry, LogId, Replies, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
+
+/// After applying for so long the process' other tasks have a turn: they may share one thread with this one.
+const TURN_MAX: Duration = Duration::from_millis(5);
 
 impl RaftStateMachine<TypeConfig> for Machine {
     type SnapshotData = Snapshot;
@@ -24,11 +30,16 @@ impl RaftStateMachine<TypeConfig> for Machine {
     where
         S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        let mut since = Instant::now();
         while let Some((entry, responder)) = entries.try_next().await? {
             self.wait_for_room().await?;
             let replies = self.apply_entry(&entry).map_err(|error| self.broken(error))?;
             if let Some(responder) = responder {
                 responder.send(replies);
+            }
+            if since.elapsed() >= TURN_MAX {
+                yield_now().await;
+                since = Instant::now();
             }
         }
         Ok(())
