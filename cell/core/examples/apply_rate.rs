@@ -62,8 +62,7 @@ fn run(name: &str, pairs: u64, messages: u64, per_checkpoint: u64) {
         if seq / per_checkpoint != (seq - SENDS_PER_ENTRY as u64) / per_checkpoint {
             rows += bench.state.stats().rows_changed;
             let checkpoint = bench.state.begin_checkpoint().expect("none is under way");
-            writing += timed(|| checkpoint.write().expect("written"));
-            bench.state.end_checkpoint(checkpoint);
+            writing += timed(|| bench.state.end_checkpoint(checkpoint.write().expect("written")));
             checkpoints += 1;
         }
     }

@@ -41,4 +41,4 @@ pub use record::{Batch, Command};
 pub use recover::Recovery;
 pub use reply::{Erased, Rejection, Reply};
 pub use snapshot::{Chunk, SnapshotHeader, SnapshotReader, SnapshotWriter};
-pub use state::{Checkpoint, Error, LogPosition, State};
+pub use state::{Checkpoint, Error, LogPosition, State, WrittenCheckpoint};

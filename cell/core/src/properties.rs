@@ -107,8 +107,7 @@ fn apply(state: &mut State, log: &[(LogPosition, Batch)]) -> (Vec<Reply>, Vec<cr
 
 fn checkpoint(state: &mut State) {
     let checkpoint = state.begin_checkpoint().unwrap();
-    checkpoint.write().unwrap();
-    state.end_checkpoint(checkpoint);
+    state.end_checkpoint(checkpoint.write().unwrap());
 }
 
 /// Every row, and where the state stands.
@@ -196,15 +195,13 @@ proptest! {
                 match under_way.take() {
                     None => under_way = other.begin_checkpoint(),
                     Some(begun) => {
-                        crate::Checkpoint::write(&begun).unwrap();
-                        other.end_checkpoint(begun);
+                        other.end_checkpoint(begun.write().unwrap());
                     }
                 }
             }
         }
         if let Some(begun) = under_way {
-            begun.write().unwrap();
-            other.end_checkpoint(begun);
+            other.end_checkpoint(begun.write().unwrap());
         }
         prop_assert_eq!(got, expected);
         prop_assert_eq!(other.digest(), straight.digest());

@@ -57,8 +57,7 @@ impl State {
     /// When the state file fails. What it holds then is unknown: the process must end.
     pub fn write_checkpoint(&mut self) -> Result<(), Error> {
         if let Some(checkpoint) = self.begin_checkpoint() {
-            checkpoint.write()?;
-            self.end_checkpoint(checkpoint);
+            self.end_checkpoint(checkpoint.write()?);
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use crate::view::{Identity, OwnedRange, Registered, Settings, SigningKey, Stats}
 use crate::{Effect, Reply, command, work};
 
 pub use crate::snapshot::SnapshotReader;
-pub use crate::store::Checkpoint;
+pub use crate::store::{Checkpoint, WrittenCheckpoint};
 
 /// A position in the replicated log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -136,13 +136,11 @@ impl State {
         Some(self.tables.freeze())
     }
 
-    /// A checkpoint from [`Self::begin_checkpoint`] is on disk: its `write` succeeded. Any other one is ignored.
-    pub fn end_checkpoint(&mut self, written: Checkpoint) {
-        if let Some((disk, position)) = written.into_written() {
-            self.tables.set_disk(disk);
-            self.durable = position;
-            self.is_checkpointing = false;
-        }
+    /// A checkpoint from [`Self::begin_checkpoint`] is on disk.
+    pub fn end_checkpoint(&mut self, written: WrittenCheckpoint) {
+        self.tables.set_disk(written.disk);
+        self.durable = written.position;
+        self.is_checkpointing = false;
     }
 
     /// A stable view of the last durable checkpoint, to be streamed to another replica.
@@ -246,7 +244,6 @@ mod tests {
     fn a_state_can_be_shared_between_threads() {
         fn check<T: Send + Sync>() {}
         check::<State>();
-        check::<Checkpoint>();
         check::<SnapshotReader>();
     }
 
@@ -287,9 +284,9 @@ mod tests {
         let checkpoint = cell.state.begin_checkpoint().unwrap();
         assert!(cell.state.begin_checkpoint().is_none(), "one at a time");
         cell.send("alice", "bob", "meanwhile");
-        checkpoint.write().unwrap();
+        let written = checkpoint.write().unwrap();
         cell.send("alice", "bob", "written");
-        cell.state.end_checkpoint(checkpoint);
+        cell.state.end_checkpoint(written);
         assert_eq!(cell.state.durable().0, Some(position(2)));
         assert_eq!(cell.state.since_checkpoint().0, 2);
         assert_eq!(cell.messages("alice", "bob"), ["1 before", "2 meanwhile", "3 written"]);
@@ -300,8 +297,7 @@ mod tests {
     #[test]
     fn a_checkpoint_that_was_not_written_makes_nothing_durable() {
         let mut cell = TestCell::new();
-        let checkpoint = cell.state.begin_checkpoint().unwrap();
-        cell.state.end_checkpoint(checkpoint);
+        drop(cell.state.begin_checkpoint().unwrap());
         assert_eq!(cell.state.durable().0, None);
         assert!(cell.state.begin_checkpoint().is_none(), "the process has to exit");
     }

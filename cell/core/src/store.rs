@@ -11,7 +11,7 @@ pub(crate) mod merge;
 pub(crate) mod table;
 
 pub(crate) use blocks::Blocks;
-pub use checkpoint::Checkpoint;
+pub use checkpoint::{Checkpoint, WrittenCheckpoint};
 pub(crate) use disk::Disk;
 pub(crate) use index::{Index, IndexKey};
 pub(crate) use key::{Entity, KeyBytes, RowKey};

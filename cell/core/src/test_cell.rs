@@ -246,8 +246,7 @@ impl TestCell {
 
     pub(crate) fn checkpoint(&mut self) {
         let checkpoint = self.state.begin_checkpoint().expect("none is under way");
-        checkpoint.write().unwrap();
-        self.state.end_checkpoint(checkpoint);
+        self.state.end_checkpoint(checkpoint.write().unwrap());
     }
 
     /// Loses what is not durable, and replays the log from there.

@@ -3,7 +3,7 @@
 use cell_types::{Cseq, Eseq};
 
 use crate::record::SettleParcels;
-use crate::row::{DeliveredMarkKey, GroupKey, Mark, OutboxKey, PersonalDueKey, ReadMarkKey};
+use crate::row::{DeliveredMarkKey, Mark, OutboxKey, PersonalDueKey, ReadMarkKey};
 use crate::store::{Entity, RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, Reply};
@@ -46,7 +46,7 @@ fn settle_events(tables: &mut Tables, key: OutboxKey, upto: Eseq) -> Result<(), 
 
 /// Whoever has left a group gets nothing of what happened there afterwards.
 fn has_everything(tables: &Tables, key: OutboxKey, upto: Eseq, newest: Eseq) -> Result<bool, Error> {
-    let group = tables.groups.get(&GroupKey(key.conversation))?;
+    let group = tables.group(key.conversation)?;
     let member = group.as_ref().and_then(|group| group.known(key.member));
     Ok(member.is_some_and(|member| member.next_event(upto, newest).is_none()))
 }

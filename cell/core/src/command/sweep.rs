@@ -117,8 +117,7 @@ mod tests {
         let talks = talks.map(|(one, other)| Entity::conversation(direct(one, other)));
         let expected: BTreeSet<_> = entities.iter().chain(&talks).map(|entity| entity.as_bytes().to_vec()).collect();
         assert_eq!(walk(&mut cell), expected);
-        checkpoint.write().unwrap();
-        cell.state.end_checkpoint(checkpoint);
+        cell.state.end_checkpoint(checkpoint.write().unwrap());
         cell.checkpoint();
         assert_eq!(walk(&mut cell), expected);
     }

@@ -9,8 +9,7 @@ use super::{MESSAGE_OVERHEAD, entry_bytes};
 use crate::command::{commands_per_turn, introduced_after, introduction};
 use crate::record::Decided;
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupKey, GroupMember, OutboxKey, PersonalDueKey,
-    ReadMarkKey,
+    Change, ChangeKey, Conversation, DeliveredMarkKey, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
 };
 use crate::store::{Entity, RowKey};
 use crate::tables::expect_row;
@@ -34,8 +33,6 @@ pub struct KnownGroup(Option<Known>);
 #[derive(Debug)]
 struct Known {
     id: ConversationId,
-    /// None for a conversation of two.
-    group: Option<Arc<Group>>,
     /// How a big group is introduced now.
     introduction: Option<MailboxKind>,
     /// Of a big group: changes of members after an event.
@@ -160,11 +157,10 @@ impl State {
         let id = key.conversation;
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
         if known.0.as_ref().is_none_or(|known| known.id != id) {
-            known.0 =
-                Some(Known { id, group: self.tables.groups.get(&GroupKey(id))?, introduction: None, changes: None });
+            known.0 = Some(Known { id, introduction: None, changes: None });
         }
         let known = known.0.as_mut().expect("it was just set");
-        let group = known.group.clone();
+        let group = self.tables.group(id)?;
         let direct = || {
             let place = conversation.participants.iter().position(|one| one.key() == key.member);
             let place = expect_row(place, "member")?;

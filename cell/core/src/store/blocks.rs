@@ -24,3 +24,46 @@ impl<'a, K: RowKey, V: Row + Clone> Blocks<'a, K, V> {
         Ok(self.last.as_ref().map(|(_, block)| &**block))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use cell_types::{Useq, UserId};
+
+    use super::*;
+    use crate::row::MailboxBlockKey;
+    use crate::store::{Disk, codec};
+    use crate::test_cell::Memory;
+
+    static DECODED: AtomicUsize = AtomicUsize::new(0);
+
+    #[derive(Clone)]
+    struct Counted;
+
+    impl Row for Counted {
+        const NAME: &'static str = "counted";
+
+        fn write(&self, _: &mut Vec<u8>) {}
+
+        fn read(_: &[u8]) -> Option<Self> {
+            DECODED.fetch_add(1, Ordering::Relaxed);
+            Some(Self)
+        }
+    }
+
+    #[test]
+    fn a_block_is_decoded_once_for_all_that_is_in_it() {
+        let user = "alice".parse::<UserId>().unwrap().key();
+        let keys: Vec<_> = (1..=32).map(|useq| MailboxBlockKey::of(user, Useq::new(useq))).collect();
+        let mut table = Table::<_, Counted>::new(Disk::open(Memory::default().database()).unwrap());
+        for key in keys.iter().map(RowKey::to_bytes) {
+            let mut bytes = Vec::new();
+            codec::encode(key.as_slice(), &Counted, &mut bytes);
+            table.put_bytes(key.as_slice(), Some(&bytes)).unwrap().unwrap();
+        }
+        let (before, mut blocks) = (DECODED.load(Ordering::Relaxed), Blocks::of(&table));
+        assert!(keys.into_iter().all(|key| blocks.get(key).unwrap().is_some()));
+        assert_eq!(DECODED.load(Ordering::Relaxed) - before, 2);
+    }
+}

@@ -1,7 +1,7 @@
 //! A frozen generation of every table, which another thread writes in one durable commit.
 
 use std::iter::Peekable;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use super::Disk;
 use super::codec::{self, Row};
@@ -23,10 +23,17 @@ pub struct Checkpoint {
     position: Position,
     transfers: Transfers,
     /// Rows of the indexes: whether they are there. A backlog has a million, so they are made only when they are written.
-    indexed: Mutex<Box<dyn Iterator<Item = (Vec<u8>, bool)> + Send>>,
+    indexed: Box<dyn Iterator<Item = (Vec<u8>, bool)> + Send>,
     /// The generation before. Freeing it takes as long as writing it, so that is done here too, a row at each step.
-    old: Mutex<Vec<Box<dyn Iterator<Item = ()> + Send>>>,
-    written: Mutex<Option<Arc<Disk>>>,
+    old: Vec<Box<dyn Iterator<Item = ()> + Send>>,
+}
+
+/// A checkpoint that is durable.
+#[must_use = "the next checkpoint begins only after `State::end_checkpoint`"]
+pub struct WrittenCheckpoint {
+    /// The view of what was written.
+    pub(crate) disk: Arc<Disk>,
+    pub(crate) position: Position,
 }
 
 impl Checkpoint {
@@ -35,8 +42,7 @@ impl Checkpoint {
         (cell, position, transfers): (Cell, Position, Transfers),
         indexed: Box<dyn Iterator<Item = (Vec<u8>, bool)> + Send>,
     ) -> Self {
-        let (indexed, old, written) = (Mutex::new(indexed), Mutex::default(), Mutex::default());
-        Self { disk, frozen: Vec::new(), cell, position, transfers, indexed, old, written }
+        Self { disk, frozen: Vec::new(), cell, position, transfers, indexed, old: Vec::new() }
     }
 
     /// Adds a table's frozen generation, and the one before it.
@@ -47,17 +53,17 @@ impl Checkpoint {
     {
         self.frozen.push(freeze.frozen);
         let freeing = Arc::into_inner(freeze.old).into_iter().flatten().map(drop);
-        self.old.get_mut().unwrap_or_else(PoisonError::into_inner).push(Box::new(freeing));
+        self.old.push(Box::new(freeing));
     }
 
-    /// Writes everything in key order, and fsyncs; blocks. Call it once, and if it succeeded, give it to `State::end_checkpoint`.
-    pub fn write(&self) -> Result<(), Error> {
+    /// Writes everything in key order, and fsyncs; blocks.
+    pub fn write(self) -> Result<WrittenCheckpoint, Error> {
         self.write_in_steps(|| {})
     }
 
     /// As [`Self::write`]; calls `between` from row to row, where it holds nothing that readers of the state wait for.
-    pub fn write_in_steps(&self, between: impl Fn()) -> Result<(), Error> {
-        self.old.lock().unwrap_or_else(PoisonError::into_inner).drain(..).flatten().for_each(|()| between());
+    pub fn write_in_steps(self, between: impl Fn()) -> Result<WrittenCheckpoint, Error> {
+        self.old.into_iter().flatten().for_each(|()| between());
         let disk = self.disk.write(|writer| {
             let mut value = Vec::new();
             let mut tables: Vec<_> = self.frozen.iter().map(|table| table.rows().peekable()).collect();
@@ -73,21 +79,14 @@ impl Checkpoint {
             writer.put(Part::Cell, Cell::KEY, &value)?;
             codec::encode(Transfers::KEY, &self.transfers, &mut value);
             writer.put(Part::Cell, Transfers::KEY, &value)?;
-            for (key, is_there) in &mut *self.indexed.lock().unwrap_or_else(PoisonError::into_inner) {
+            for (key, is_there) in self.indexed {
                 between();
                 if is_there { writer.put(Part::Cell, &key, &[])? } else { writer.delete(Part::Cell, &key)? }
             }
             codec::encode(Position::KEY, &self.position, &mut value);
             writer.put(Part::Cell, Position::KEY, &value)
         })?;
-        *self.written.lock().unwrap_or_else(PoisonError::into_inner) = Some(disk);
-        Ok(())
-    }
-
-    /// The view of what was written, and where in the log that is; `None` unless [`Self::write`] succeeded.
-    pub(crate) fn into_written(self) -> Option<(Arc<Disk>, Position)> {
-        let written = self.written.into_inner().unwrap_or_else(PoisonError::into_inner);
-        written.map(|disk| (disk, self.position))
+        Ok(WrittenCheckpoint { disk, position: self.position })
     }
 }
 

@@ -22,6 +22,8 @@ pub(crate) trait Row: Sized {
     const NAME: &'static str;
     /// Whether bodies are inside, so that the row has a block header.
     const IS_BLOCK: bool = false;
+    /// Whether [`Self::items`] counts anything.
+    const HAS_ITEMS: bool = false;
 
     fn write(&self, out: &mut Vec<u8>);
 
@@ -131,9 +133,13 @@ macro_rules! postcard_row {
                 $crate::store::codec::read_postcard(payload)
             }
 
-            $(fn items(&self) -> usize {
-                self.$list.len()
-            })?
+            $(
+                const HAS_ITEMS: bool = true;
+
+                fn items(&self) -> usize {
+                    self.$list.len()
+                }
+            )?
         }
     };
 }

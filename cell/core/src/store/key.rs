@@ -217,12 +217,7 @@ macro_rules! member_key {
 }
 pub(crate) use member_key;
 
-/// Whether the row goes with its range; some are the cell's own.
-pub(crate) fn moves(key: &[u8]) -> bool {
-    Entity::of_key(key).is_some_and(|entity| !entity.is_cluster())
-}
-
-/// Whether the row goes with this range.
+/// Whether the row goes with this range; some are the cell's own.
 pub(crate) fn moves_with(range: KeyRange, key: &[u8]) -> bool {
     Entity::of_key(key).is_some_and(|entity| !entity.is_cluster() && range.contains(entity.placement()))
 }

@@ -35,6 +35,9 @@ impl<K: Ord + Copy, V: Row> LongRows<K, V> {
         key: &K,
         read: impl FnOnce() -> Result<Option<Arc<V>>, Error>,
     ) -> Result<Option<Arc<V>>, Error> {
+        if !V::HAS_ITEMS {
+            return read();
+        }
         if let Some(row) = self.kept().rows.get(key) {
             return Ok(Some(Arc::clone(row)));
         }

@@ -308,8 +308,7 @@ mod tests {
 
         fn end(&mut self) {
             if let Some(checkpoint) = self.under_way.take() {
-                checkpoint.write().unwrap();
-                self.table.set_disk(checkpoint.into_written().unwrap().0);
+                self.table.set_disk(checkpoint.write().unwrap().disk);
             }
         }
     }

@@ -8,7 +8,7 @@ use cell_types::KeyRange;
 use super::RangeDigest;
 use crate::store::Entity;
 use crate::store::disk::{Disk, Part};
-use crate::store::key::moves;
+use crate::store::key::moves_with;
 use crate::{Error, LogPosition};
 
 /// A row as it is stored, or a patch that makes it of what the target has; without a value it is gone.
@@ -77,7 +77,7 @@ impl RangeReader {
         let mut is_past = false;
         let is_end = self.disk.scan(Part::Rows, after.max(&begin), |key, value| {
             is_past = !Entity::of_key(key).is_some_and(|entity| range.contains(entity.placement()));
-            !is_past && (!moves(key) || take(key, value))
+            !is_past && (!moves_with(range, key) || take(key, value))
         })?;
         Ok(is_end || is_past)
     }

@@ -173,7 +173,7 @@ impl Machine {
         let _writing = Writing::begin(&self.shared);
         let (is_awaited, until) = (self.shared.is_awaited.clone(), Instant::now() + leisure);
         let has_time = move || Instant::now() < until && !is_awaited.load(Ordering::Relaxed);
-        let write = move || checkpoint.write_in_steps(give_way).map_err(core_error).map(|()| checkpoint);
+        let write = move || checkpoint.write_in_steps(give_way).map_err(core_error);
         let written = run_blocking(move || at_leisure(has_time, || guarded(write))).await;
         let written = written.inspect_err(|e| self.shared.faults.raise_io("failed to write a checkpoint", e))?;
         let mut slot = self.slot();

@@ -1,9 +1,16 @@
-//! openraft's own suite for storages, on ours.
+//! openraft's own suite for storages, on ours; and what it does not ask of them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use cell_core::LogPosition;
+use cell_types::NodeId;
+use futures_util::{FutureExt, stream};
 use openraft::StorageError;
+use openraft::entry::RaftEntry;
+use openraft::storage::RaftStateMachine;
 use openraft::testing::log::{StoreBuilder, Suite};
+use tokio::time::advance;
 
 use super::MemoryVolume;
 use super::cell::Collected;
@@ -11,7 +18,7 @@ use crate::fault::Faults;
 use crate::log::Log;
 use crate::machine::{Limits, Machine};
 use crate::seams::Volume;
-use crate::types::TypeConfig;
+use crate::types::{Entry, TypeConfig, log_id};
 use crate::volume::{STATE_FILE, open_database};
 
 struct Builder;
@@ -32,4 +39,17 @@ impl StoreBuilder<TypeConfig, Log, Machine, ()> for Builder {
 #[test]
 fn our_storage_passes_openrafts_suite() {
     super::run(|| async { Suite::test_all(Builder).await.unwrap() });
+}
+
+#[test]
+fn other_tasks_have_a_turn_while_many_entries_are_applied() {
+    super::run(|| async {
+        let ((), _, mut machine) = Builder.build().await.unwrap();
+        let takes_two_ms = |index| {
+            assert!(advance(Duration::from_millis(2)).now_or_never().is_none(), "it moves the clock, and then waits");
+            Ok((Entry::new_blank(log_id(LogPosition { term: 1, node: NodeId::new(1), index })), None))
+        };
+        assert!(machine.apply(stream::iter((1..=10).map(takes_two_ms))).now_or_never().is_none());
+        assert_eq!(machine.read(|state| state.applied().0.map(|at| at.index)), Some(3));
+    });
 }

@@ -106,7 +106,7 @@ impl Courier {
     /// all: what is due in a range that is being handed over is nobody's business.
     async fn look_again(self: Arc<Self>, mut changes: watch::Receiver<u64>) {
         let (mut status, mut moves) = (self.caller.replica.status(), self.caller.board.moves());
-        let (mut led, mut looked) = (None, None);
+        let mut looked: Option<(u64, _, _)> = None;
         loop {
             let leads = {
                 let status = status.borrow_and_update();
@@ -114,7 +114,7 @@ impl Courier {
             };
             let owned = self.caller.replica.read(|state| state.ranges().to_vec());
             let seen = leads.map(|term| (term, *moves.borrow_and_update(), owned));
-            if std::mem::replace(&mut led, leads) != leads {
+            if looked.as_ref().map(|(term, ..)| *term) != leads {
                 self.targets().values().for_each(|target| target.queue().clear());
             }
             if seen != looked {

@@ -101,8 +101,7 @@ fn catch_up(state: &mut State, log: &[Batch]) -> Result<(), Error> {
 
 fn write(state: &mut State) -> Result<(), Error> {
     let checkpoint = state.begin_checkpoint().expect("one is made after the other");
-    checkpoint.write()?;
-    state.end_checkpoint(checkpoint);
+    state.end_checkpoint(checkpoint.write()?);
     Ok(())
 }
 
