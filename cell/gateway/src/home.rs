@@ -208,8 +208,7 @@ impl HomeCommand {
     /// Whose home carries it out: the conversation's, or the user's own.
     pub fn placement(&self, user: &UserId) -> PlacementKey {
         match self {
-            Self::Send { to: HomeTarget::User(other), .. } => ConversationId::direct(user, other).home(),
-            Self::Send { to: HomeTarget::Conversation(id), .. } => id.home(),
+            Self::Send { to, .. } => to.conversation(user).home(),
             Self::MakeGroup { mid, .. } => ConversationId::group(user, *mid).home(),
             Self::History { conversation, .. }
             | Self::Read { conversation, .. }
@@ -251,6 +250,16 @@ pub fn parse_conversations_cursor(text: &str) -> Option<Useq> {
 pub enum HomeTarget {
     User(UserId),
     Conversation(ConversationId),
+}
+
+impl HomeTarget {
+    /// The one that a message of this sender goes into.
+    pub fn conversation(&self, sender: &UserId) -> ConversationId {
+        match self {
+            Self::User(other) => ConversationId::direct(sender, other),
+            Self::Conversation(id) => *id,
+        }
+    }
 }
 
 /// Which page of history.

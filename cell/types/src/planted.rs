@@ -114,6 +114,8 @@ planted! {
     OfflineAfterFailover = "offline-after-failover",
     /// Whoever watched a user before goes on seeing when they are online, whatever that user decides.
     WatchersStay = "watchers-stay",
+    /// A send that its home got before the one that it names is refused to its client, although the gateway has both.
+    EarlySendRefused = "early-send-refused",
 }
 
 thread_local! {

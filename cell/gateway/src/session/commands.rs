@@ -4,6 +4,7 @@ use cell_protocol::limits::{
     CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX, INFLIGHT_MAX,
 };
 use cell_protocol::{Answer, Command, ConversationRef, ErrorCode, ErrorFrame, Page, ServerFrame, Target};
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, DeviceId, Useq};
 
 use super::limits::{ANSWER_MS, HOME_RETRY_MS, INFLIGHT_RETRY_MS, PAGE_BACKLOG_MAX, UNAVAILABLE_RETRY_MS};
@@ -39,8 +40,7 @@ impl Session {
         match for_home(command, &peer.device) {
             Err((code, message)) => self.refuse(turn, id, kind, code, None, message.to_owned()),
             Ok(command) => {
-                let key = command.placement(peer.user());
-                self.pending.push(id, key, command, turn.ms() + ANSWER_MS);
+                self.pending.push(id, peer.user(), command, turn.ms() + ANSWER_MS);
                 self.dispatch(turn);
             }
         }
@@ -53,7 +53,7 @@ impl Session {
             self.refuse_pages(turn);
         }
         let Some(peer) = &self.peer else { return };
-        self.pending.dispatch(turn.ms(), may_page, |pending| {
+        self.pending.dispatch(turn.ms(), may_page, |pending, command| {
             let trace = TraceId(peer.hello_nonce, pending.request);
             tracing::debug!(%trace, session = self.id.0, id = pending.id, kind = ?pending.kind(), "command sent to its home");
             let message = ToHome::Command {
@@ -61,7 +61,7 @@ impl Session {
                 trace,
                 request: pending.request,
                 user: peer.user().clone(),
-                command: pending.command.clone(),
+                command,
             };
             turn.home(pending.key, message);
         });
@@ -70,6 +70,10 @@ impl Session {
     pub(super) fn answered(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, HomeError>) {
         if result.as_ref().is_err_and(|error| error.elsewhere) {
             return self.pending.refuse(request, turn.ms() + HOME_RETRY_MS);
+        }
+        let is_early = result.as_ref().is_err_and(|error| error.code == ErrorCode::OutOfOrder);
+        if is_early && !is_planted(Planted::EarlySendRefused) && self.pending.refuse_as_early(request, turn.ms()) {
+            return self.dispatch(turn);
         }
         if let Some(peer) = &self.peer {
             let trace = TraceId(peer.hello_nonce, request);
@@ -81,8 +85,8 @@ impl Session {
             return self.admitted(turn, result);
         }
         turn.counters().command(done.kind(), result.as_ref().err().map(|error| error.code));
-        if result.is_ok() {
-            for overtaken in self.pending.take_overtaken(&done) {
+        if matches!(result, Ok(Answer::Sent { again: false, .. })) {
+            while let Some(overtaken) = self.pending.take_overtaken(&done) {
                 let message = "its home could not take it, and has taken a later one: send it again".to_owned();
                 let retry_ms = Some(UNAVAILABLE_RETRY_MS);
                 self.refuse(turn, overtaken.id, overtaken.kind(), ErrorCode::Unavailable, retry_ms, message);

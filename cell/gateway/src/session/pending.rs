@@ -1,14 +1,17 @@
 //! Commands without an answer yet, in the order in which they came.
 //!
-//! **Invariant:** commands with an effect (sends, reads, changes of groups) of one placement key go to their home in the order in which
-//! they came, however often they are sent. One that its home refused waits for those behind it that are at the home
-//! already: if one of these was carried out, order forbids to send it again, and its client is told so.
+//! **Invariant:** sends to one conversation take effect in the order in which they came, however often they are sent. So does any other
+//! change, among all changes and sends of its placement key.
+//!
+//! The way to a home can change between two commands, and a home can refuse one and take the next. So order does not rely on the way:
+//! a send names the unanswered one before it, and the replicated state takes it only after that one. Other changes can name nothing:
+//! they wait for the answers to those before them, and are waited for (ADR 0027).
 
 use std::collections::VecDeque;
 
-use cell_types::PlacementKey;
+use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
-use super::limits::PAGES_OUTSTANDING_MAX;
+use super::limits::{HOME_RETRY_MS, PAGES_OUTSTANDING_MAX};
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, RequestId};
 
@@ -21,6 +24,8 @@ pub(super) struct Pending {
     pub(super) key: PlacementKey,
     pub(super) command: HomeCommand,
     pub(super) deadline_ms: u64,
+    /// Of a send: where it goes, and its `mid`.
+    message: Option<(ConversationId, MessageId)>,
     state: State,
 }
 
@@ -64,6 +69,24 @@ impl Pending {
         }
     }
 
+    /// What the client said that this send comes after.
+    fn after(&self) -> Option<MessageId> {
+        if let HomeCommand::Send { after, .. } = self.command { after } else { None }
+    }
+
+    /// As its home gets it: a send comes after `before`, unless its client has said that.
+    fn command_after(&self, before: Option<MessageId>) -> HomeCommand {
+        let mut command = self.command.clone();
+        if let HomeCommand::Send { after, .. } = &mut command {
+            *after = after.or(before);
+        }
+        command
+    }
+
+    fn is_send_to(&self, conversation: ConversationId) -> bool {
+        self.message.is_some_and(|(to, _)| to == conversation)
+    }
+
     fn is_page(&self) -> bool {
         matches!(
             self.command,
@@ -82,6 +105,15 @@ impl Pending {
         );
         !self.is_page() && !has_no_order
     }
+
+    /// Whether it may not go to its home yet, because of this command that came before it and has no answer.
+    fn waits_for(&self, earlier: &Self) -> bool {
+        if self.key != earlier.key || self.is_page() || earlier.is_page() {
+            return false;
+        }
+        let are_sends = self.message.is_some() && earlier.message.is_some();
+        earlier.state != State::Sent || (self.is_ordered() && earlier.is_ordered() && !are_sends)
+    }
 }
 
 /// At most [`cell_protocol::limits::INFLIGHT_MAX`] of them; the session sees to that.
@@ -99,75 +131,76 @@ impl PendingCommands {
         self.commands.len()
     }
 
-    pub(super) fn push(&mut self, id: u32, key: PlacementKey, command: HomeCommand, deadline_ms: u64) {
+    pub(super) fn push(&mut self, id: u32, user: &UserId, command: HomeCommand, deadline_ms: u64) {
+        let message = match &command {
+            HomeCommand::Send { to, mid, .. } => Some((to.conversation(user), *mid)),
+            _ => None,
+        };
+        let key = message.map_or_else(|| command.placement(user), |(conversation, _)| conversation.home());
         self.requests += 1;
         let request = RequestId(self.requests);
         self.unsent += 1;
-        self.commands.push_back(Pending { id, request, key, command, deadline_ms, state: State::Waiting });
+        self.commands.push_back(Pending { id, request, key, command, deadline_ms, message, state: State::Waiting });
     }
 
-    /// Marks as sent, and shows to `send`, whatever may go to its home now, in order.
-    pub(super) fn dispatch(&mut self, now_ms: u64, may_page: bool, mut send: impl FnMut(&Pending)) {
+    /// Marks as sent, and gives to `send`, whatever may go to its home now, in order.
+    pub(super) fn dispatch(&mut self, now_ms: u64, may_page: bool, mut send: impl FnMut(&Pending, HomeCommand)) {
         if self.unsent == 0 {
             return;
         }
         let is_outstanding = |pending: &&Pending| pending.is_page() && pending.state == State::Sent;
         let outstanding = self.commands.iter().filter(is_outstanding).count();
         let mut pages_left = if may_page { PAGES_OUTSTANDING_MAX.saturating_sub(outstanding) } else { 0 };
-        // Keys whose earlier commands are not at their home: later ones do not overtake them.
-        let mut blocked: Vec<PlacementKey> = Vec::new();
         for at in 0..self.commands.len() {
-            let is_overtaking = self.is_followed(at);
-            let pending = &mut self.commands[at];
-            let is_due = match pending.state {
+            let this = &self.commands[at];
+            match this.state {
                 State::Sent => continue,
-                State::Waiting => true,
-                State::Refused { again_at_ms } => again_at_ms <= now_ms,
-            };
-            let is_free =
-                if pending.is_page() { pages_left > 0 } else { !is_overtaking && !blocked.contains(&pending.key) };
-            match (is_due, is_free) {
-                (true, true) => {
-                    pages_left -= usize::from(pending.is_page());
-                    pending.state = State::Sent;
-                    self.unsent -= 1;
-                    send(pending);
-                    continue;
-                }
+                State::Refused { again_at_ms } if now_ms < again_at_ms => continue,
+                State::Waiting | State::Refused { .. } => {}
+            }
+            let before = self.send_before(at).map(|(mid, _)| mid);
+            // A send can name only one.
+            let names_another = this.after().zip(before).is_some_and(|(after, before)| after != before);
+            let is_held = names_another
+                || self.is_followed(at)
+                || (this.is_page() && pages_left == 0)
+                || self.commands.range(..at).any(|earlier| this.waits_for(earlier));
+            let this = &mut self.commands[at];
+            if is_held {
                 // Time alone will not change that any more: it goes when what it waits for has gone.
-                (true, false) => pending.state = State::Waiting,
-                (false, _) => {}
+                this.state = State::Waiting;
+                continue;
             }
-            if !pending.is_page() {
-                blocked.push(pending.key);
-            }
-        }
-    }
-
-    /// A later command with an effect on the same key is at its home.
-    fn is_followed(&self, at: usize) -> bool {
-        let this = &self.commands[at];
-        let mut later = self.commands.range(at + 1..);
-        later.any(|other| other.key == this.key && !other.is_page() && other.state == State::Sent)
-    }
-
-    /// Commands that `done`, which came after them, has overtaken: its home refused them, and then carried it out.
-    pub(super) fn take_overtaken(&mut self, done: &Pending) -> Vec<Pending> {
-        if self.unsent == 0 || !done.is_ordered() {
-            return Vec::new();
-        }
-        let is_overtaken = |pending: &Pending| {
-            pending.request < done.request
-                && pending.key == done.key
-                && pending.state != State::Sent
-                && pending.is_ordered()
-        };
-        let mut overtaken = Vec::new();
-        while let Some(at) = self.commands.iter().position(is_overtaken) {
-            overtaken.extend(self.commands.remove(at));
+            pages_left -= usize::from(this.is_page());
+            this.state = State::Sent;
             self.unsent -= 1;
+            send(this, this.command_after(before));
         }
-        overtaken
+    }
+
+    /// Of a send: the last one before it into the same conversation that has no answer yet.
+    fn send_before(&self, at: usize) -> Option<(MessageId, State)> {
+        let (conversation, _) = self.commands[at].message?;
+        self.commands.range(..at).rev().find_map(|earlier| {
+            let (_, mid) = earlier.message.filter(|(other, _)| *other == conversation)?;
+            Some((mid, earlier.state))
+        })
+    }
+
+    /// Of a send: a later one into its conversation is at the home. What becomes of that is waited for.
+    fn is_followed(&self, at: usize) -> bool {
+        let Some((conversation, _)) = self.commands[at].message else { return false };
+        self.commands.range(at + 1..).any(|later| later.state == State::Sent && later.is_send_to(conversation))
+    }
+
+    /// A refused send that `stored` has overtaken, which order forbids to send again. That takes a repeat between the two: naming a
+    /// message that is there already holds nothing back.
+    pub(super) fn take_overtaken(&mut self, stored: &Pending) -> Option<Pending> {
+        let (conversation, _) = stored.message.filter(|_| self.unsent > 0)?;
+        let mut earlier = self.commands.iter().take_while(|pending| pending.request < stored.request);
+        let at = earlier.position(|pending| pending.state != State::Sent && pending.is_send_to(conversation))?;
+        self.unsent -= 1;
+        self.commands.remove(at)
     }
 
     /// The command of an answer, which is pending no more; `None` when its answer came before, or too late.
@@ -186,6 +219,20 @@ impl PendingCommands {
             self.unsent += 1;
         }
         pending.state = State::Refused { again_at_ms };
+    }
+
+    /// A send reached its home without the one that it comes after. True if it goes again; false if the one that its client has named
+    /// is not here, so that only the client can send it.
+    pub(super) fn refuse_as_early(&mut self, request: RequestId, now_ms: u64) -> bool {
+        let Some(at) = self.position(request) else { return false };
+        let (before, state) = self.send_before(at).unzip();
+        if self.commands[at].after().is_some_and(|after| Some(after) != before) {
+            return false;
+        }
+        // What became of that one is not known yet: going at once would end the same way.
+        let pause_ms = if state == Some(State::Sent) { HOME_RETRY_MS } else { 0 };
+        self.refuse(request, now_ms + pause_ms);
+        true
     }
 
     /// What was sent to these homes may be lost.

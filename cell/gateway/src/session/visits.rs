@@ -90,7 +90,7 @@ impl Session {
             return self.conclude(turn);
         }
         let (device, issued_at) = (peer.device.clone(), peer.bearer.issued_at);
-        self.pending.push(0, peer.key, HomeCommand::Admit { device, issued_at }, turn.ms() + ANSWER_MS);
+        self.pending.push(0, peer.user(), HomeCommand::Admit { device, issued_at }, turn.ms() + ANSWER_MS);
         self.dispatch(turn);
     }
 
@@ -123,7 +123,7 @@ impl Session {
     pub(super) fn ask_to_acknowledge(&mut self, turn: &mut Turn<'_>, upto: Useq) {
         let (Manner::Visits(visit), Some(peer)) = (&mut self.manner, &self.peer) else { return };
         let (id, command) = (visit.enters_ack(), HomeCommand::Acknowledge { device: peer.device.clone(), upto });
-        self.pending.push(id, peer.key, command, turn.ms() + ANSWER_MS);
+        self.pending.push(id, peer.user(), command, turn.ms() + ANSWER_MS);
         self.dispatch(turn);
     }
 

@@ -35,13 +35,6 @@ pub(super) struct Asked {
 /// What a replica that stopped answers: another one goes on.
 const STOPPED: &str = "this replica has stopped";
 
-fn conversation_of(sender: &UserId, to: &HomeTarget) -> ConversationId {
-    match to {
-        HomeTarget::User(other) => ConversationId::direct(sender, other),
-        HomeTarget::Conversation(id) => *id,
-    }
-}
-
 impl Home {
     pub(super) fn execute(
         self: &Arc<Self>,
@@ -59,7 +52,7 @@ impl Home {
         };
         match command {
             HomeCommand::Send { to, mid, body, after, re } => {
-                if let Err(wait_ms) = self.check_rate(|| conversation_of(&user, &to)) {
+                if let Err(wait_ms) = self.check_rate(|| to.conversation(&user)) {
                     return answer(Err(too_fast(wait_ms)));
                 }
                 let to = match to {

@@ -91,6 +91,7 @@ fn start_common(checks: &mut Checks) {
     checks.start(sending::a_repeat_is_answered_as_the_first_time);
     checks.start(sending::a_mid_is_the_senders_and_the_conversations);
     checks.start(sending::a_message_waits_for_the_one_it_comes_after);
+    checks.start(sending::what_its_conversation_refuses_holds_back_no_other_send);
     checks.start(sending::a_chat_with_oneself_has_one_member);
     checks.start(sending::who_is_no_member_finds_nothing);
     checks.start(history::pages_go_in_every_direction);

@@ -119,6 +119,26 @@ pub(crate) async fn a_message_waits_for_the_one_it_comes_after(world: World) -> 
     Ok(())
 }
 
+pub(crate) async fn what_its_conversation_refuses_holds_back_no_other_send(world: World) -> anyhow::Result<()> {
+    let mut session = world.open("rhea", "phone", 1).await?;
+    let mut sends: Vec<Value> = (0..9).map(|number| to_user("rolf", &mid(), number)).collect();
+    for (number, send) in sends.iter_mut().enumerate() {
+        send["id"] = number.into();
+        if number % 3 == 0 {
+            send["re"] = 1_000.into();
+        }
+    }
+    session.send_all(&sends).await?;
+    let mut outcomes = vec![Value::Null; sends.len()];
+    while outcomes.contains(&Value::Null) {
+        let answer = session.expect_that(|frame| frame["id"].is_u64()).await?;
+        let number: usize = serde_json::from_value(answer["id"].clone())?;
+        outcomes[number] = answer[if answer["t"] == "ok" { "cseq" } else { "code" }].clone();
+    }
+    assert_eq!(Value::from(outcomes), json!([404, 1, 2, 404, 3, 4, 404, 5, 6]));
+    Ok(())
+}
+
 pub(crate) async fn more_than_the_limit_in_flight_is_refused_and_the_rest_keeps_its_order(
     world: World,
 ) -> anyhow::Result<()> {

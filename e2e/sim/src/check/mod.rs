@@ -19,6 +19,7 @@ mod never_trimmed_unacked;
 mod one_history;
 mod one_order;
 mod one_owner;
+mod order_is_kept_inside;
 mod presence_is_true;
 mod pushes_go_on;
 mod receipts_are_true;
@@ -139,6 +140,7 @@ impl Default for Checks {
             Box::<acked_is_durable::AckedIsDurable>::default(),
             Box::<exactly_once::ExactlyOnce>::default(),
             Box::<one_order::OneOrder>::default(),
+            Box::<order_is_kept_inside::OrderIsKeptInside>::default(),
             Box::<mailbox_complete::MailboxComplete>::default(),
             Box::<groups_complete::GroupsComplete>::default(),
             Box::<heads_arrive::HeadsArrive>::default(),

@@ -110,11 +110,11 @@ fn a_ping_is_answered_at_once_with_the_time() {
 fn a_homes_refusal_is_passed_on() {
     let mut rig = Rig::live_at(0);
     rig.text(&send(7, "bob"));
-    rig.home(failed(1, ErrorCode::OutOfOrder, false));
+    rig.home(failed(1, ErrorCode::SlowDown, false));
     assert_eq!(
         rig.raw_frames(),
         [
-            json!({"t": "err", "id": 7, "code": 503, "name": "out_of_order", "temp": true, "retry_ms": 40, "msg": "because"})
+            json!({"t": "err", "id": 7, "code": 429, "name": "slow_down", "temp": true, "retry_ms": 40, "msg": "because"})
         ]
     );
 }

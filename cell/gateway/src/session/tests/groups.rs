@@ -139,17 +139,29 @@ fn a_change_of_a_group_keeps_its_place_among_the_sends_to_it() {
     rig.text(&[send_to_group(2), members(3)].join("\n"));
     assert_eq!(rig.requests(), [3], "only a page overtakes it");
     rig.pass(100);
-    assert_eq!(rig.requests(), [1, 2]);
+    assert_eq!(rig.requests(), [1]);
+    rig.home(done(1));
+    assert_eq!(rig.requests(), [2]);
 }
 
 #[test]
-fn a_refused_change_that_a_later_command_overtook_is_never_carried_out_after_it() {
+fn a_change_is_never_on_the_way_together_with_sends_or_another_change() {
     let mut rig = Rig::live_at(0);
-    rig.text(&[leave(1), send_to_group(2)].join("\n"));
-    rig.home_messages();
-    rig.home(failed(1, ErrorCode::Unavailable, true));
-    rig.home(done(2));
-    assert_eq!(rig.frames(), ["err 1 unavailable", "ok 2"]);
-    rig.pass(500);
-    assert_eq!(rig.requests(), [] as [u64; 0]);
+    rig.text(&[send_to_group(1), send_to_group(2), leave(3), leave(4), send_to_group(5), send_to_group(6)].join("\n"));
+    let turns: [&[u64]; 4] = [&[1, 2], &[3], &[4], &[5, 6]];
+    for turn in turns {
+        assert_eq!(rig.requests(), turn);
+        turn.iter().for_each(|request| rig.home(done(*request)));
+    }
+}
+
+#[test]
+fn what_waited_for_a_change_without_an_answer_goes_when_that_is_given_up() {
+    let mut rig = Rig::live_at(0);
+    rig.text(&leave(1));
+    rig.pass(5_000);
+    rig.text(&send_to_group(2));
+    assert_eq!(rig.requests(), [1]);
+    rig.pass(5_000);
+    assert_eq!((rig.frames(), rig.requests()), (vec!["err 1 unavailable".to_owned()], vec![2]));
 }

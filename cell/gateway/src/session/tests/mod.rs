@@ -8,6 +8,7 @@ mod frames;
 mod groups;
 mod homes;
 mod opening;
+mod order;
 mod personal;
 mod time;
 mod watching;
