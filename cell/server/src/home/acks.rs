@@ -1,4 +1,7 @@
 //! Acks wait in the leader's memory and are written by one entry now and then, for all sessions together.
+//!
+//! Each ack makes a receipt, which is written to a socket and acked in its turn. Thousands at once would hold up everybody's sends, so
+//! many are spread over the time in which they are due.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -6,12 +9,19 @@ use std::time::Duration;
 
 use cell_core::record::DeviceAck;
 use cell_types::{DeviceId, Useq, UserId};
+use tokio::time::Instant;
 
-/// How often acks are written: `dlvd` is to come within 2 s, and one entry carries thousands.
-pub(super) const FLUSH_INTERVAL: Duration = Duration::from_millis(250);
+/// In this time as many acks are written as wait: `dlvd` is to come within 2 s.
+const ROUND: Duration = Duration::from_millis(250);
 
-/// Devices of one entry: about 100 KiB.
-pub(super) const DEVICES_PER_ENTRY_MAX: usize = 2_000;
+/// From one entry to the next at least.
+const STEP: Duration = Duration::from_millis(25);
+
+/// Devices of one round, and so of one entry: about 100 KiB.
+const DEVICES_PER_ROUND_MAX: usize = 2_000;
+
+/// Devices that are worth an entry before the round is over.
+const WORTH_AN_ENTRY: usize = 200;
 
 /// Cumulative acks that no entry carries yet.
 #[derive(Debug, Default)]
@@ -19,6 +29,8 @@ pub(super) struct PendingAcks {
     devices: BTreeMap<(UserId, DeviceId), Useq>,
     /// The last one that an entry carried: the next one begins after it, so that nobody waits for ever.
     last: Option<(UserId, DeviceId)>,
+    /// When acks were last taken, if they were many.
+    many_at: Option<Instant>,
 }
 
 impl PendingAcks {
@@ -28,14 +40,25 @@ impl PendingAcks {
         *known = acked.max(*known);
     }
 
-    /// Takes what the next entry carries.
-    pub(super) fn take(&mut self) -> Vec<DeviceAck> {
-        if self.devices.len() <= DEVICES_PER_ENTRY_MAX {
+    /// Takes what an entry is to carry now, perhaps nothing; and says how soon to ask again.
+    pub(super) fn take(&mut self, now: Instant) -> (Vec<DeviceAck>, Duration) {
+        let since = self.many_at.map_or(ROUND, |at| ROUND.min(now - at));
+        let share = self.len().min(DEVICES_PER_ROUND_MAX) * since.as_millis() as usize / ROUND.as_millis() as usize;
+        let are_many = share >= WORTH_AN_ENTRY;
+        if !are_many && since < ROUND {
+            return (Vec::new(), STEP);
+        }
+        self.many_at = are_many.then_some(now);
+        (self.take_next(share), if are_many { STEP } else { ROUND })
+    }
+
+    fn take_next(&mut self, count: usize) -> Vec<DeviceAck> {
+        if self.devices.len() <= count {
             return acks(std::mem::take(&mut self.devices));
         }
         let after = self.last.take().map_or(Unbounded, Excluded);
         let later = self.devices.range((after, Unbounded)).chain(self.devices.iter());
-        let names: Vec<_> = later.take(DEVICES_PER_ENTRY_MAX).map(|(name, _)| name.clone()).collect();
+        let names: Vec<_> = later.take(count).map(|(name, _)| name.clone()).collect();
         self.last = names.last().cloned();
         acks(names.into_iter().filter_map(|name| self.devices.remove_entry(&name)))
     }
@@ -64,18 +87,36 @@ fn acks(devices: impl IntoIterator<Item = ((UserId, DeviceId), Useq)>) -> Vec<De
 mod tests {
     use super::*;
 
+    /// The entries of so many rounds, and of their beginning, while so many devices ack all the time.
+    fn entries(devices: usize, rounds: u32) -> Vec<Vec<DeviceAck>> {
+        let device = "phone".parse().unwrap();
+        let users: Vec<UserId> = (0..devices).map(|n| format!("u{n}").parse().unwrap()).collect();
+        let (mut acks, mut entries) = (PendingAcks::default(), Vec::new());
+        let (began, mut passed) = (Instant::now(), Duration::ZERO);
+        while passed <= ROUND * rounds {
+            users.iter().for_each(|user| acks.note(user, &device, Useq::new(1)));
+            let (taken, pause) = acks.take(began + passed);
+            entries.extend(Some(taken).filter(|taken| !taken.is_empty()));
+            passed += pause;
+        }
+        entries
+    }
+
+    #[test]
+    fn few_acks_share_an_entry_and_many_are_spread_over_the_round() {
+        let sizes = |devices| entries(devices, 1).iter().map(Vec::len).collect::<Vec<_>>();
+        assert_eq!(sizes(199), [199, 199]);
+        assert_eq!(sizes(200), [200, 200]);
+        assert_eq!(sizes(1_000), [1_000, 200, 200, 200, 200, 200]);
+    }
+
     #[test]
     fn everybody_has_a_turn_though_others_ack_all_the_time() {
-        let device = "phone".parse().unwrap();
-        let users: Vec<UserId> = (0..3 * DEVICES_PER_ENTRY_MAX).map(|n| format!("u{n}").parse().unwrap()).collect();
-        let (mut acks, mut seen) = (PendingAcks::default(), BTreeMap::new());
-        for _ in 0..6 {
-            users.iter().for_each(|user| acks.note(user, &device, Useq::new(1)));
-            let taken = acks.take();
-            assert_eq!(taken.len(), DEVICES_PER_ENTRY_MAX);
-            taken.into_iter().for_each(|ack| *seen.entry(ack.user).or_insert(0) += 1);
+        let mut seen = BTreeMap::new();
+        for ack in entries(3 * DEVICES_PER_ROUND_MAX, 5).into_iter().flatten() {
+            *seen.entry(ack.user).or_insert(0) += 1;
         }
-        assert!(seen.len() == users.len() && seen.values().all(|count| *count == 2));
+        assert!(seen.len() == 3 * DEVICES_PER_ROUND_MAX && seen.values().all(|count| *count == 2));
     }
 
     #[test]
@@ -85,11 +126,11 @@ mod tests {
         for acked in [3, 9, 5] {
             acks.note(&user, &device, Useq::new(acked));
         }
-        let taken = acks.take();
+        let (taken, _) = acks.take(Instant::now());
         assert_eq!(taken, [DeviceAck { user: user.clone(), device: device.clone(), acked: Useq::new(9) }]);
         assert_eq!(acks.len(), 0);
         acks.note(&user, &device, Useq::new(10));
         acks.put_back(taken);
-        assert_eq!(acks.take()[0].acked, Useq::new(10));
+        assert_eq!(acks.take(Instant::now()).0[0].acked, Useq::new(10));
     }
 }

@@ -11,9 +11,8 @@ use cell_gateway::home::FromHome;
 use cell_raft::Role;
 use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::{KeyRange, PlacementKey, Timestamp};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
 
-use super::acks::FLUSH_INTERVAL;
 use super::keyring::Keys;
 use super::service::Home;
 use super::subscription::Subscription;
@@ -65,16 +64,16 @@ impl Home {
     }
 
     async fn flush_acks(self: Arc<Self>) {
-        let mut ticks = interval(FLUSH_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut seen = Instant::now();
+        let (mut next_at, mut seen) = (Instant::now(), Instant::now());
         loop {
-            ticks.tick().await;
+            sleep_until(next_at).await;
             if seen.elapsed() >= SEEN_PERIOD {
                 seen = Instant::now();
                 self.note_connected();
             }
-            let devices = self.lock().acks.take();
+            let now = Instant::now();
+            let (devices, pause) = self.lock().acks.take(now);
+            next_at = now + pause;
             if devices.is_empty() {
                 continue;
             }
