@@ -79,8 +79,12 @@ impl Entries {
         for extent in &tail.extents.0 {
             (tail.index, tail.offset) = kept.load(&*file, extent)?;
         }
-        // Never continued: behind its last frame may be pieces of a torn one.
-        tail.close();
+        // Behind the last frame of an open extent may be pieces of a torn one. The next write there could make it whole, so the row
+        // must not count that place any more.
+        if tail.extents.0.last().is_some_and(|last| last.end.is_none()) {
+            tail.close();
+            put_rows(database, &[tail.row()])?;
+        }
         Ok(Self { file, growth, tail: Mutex::new(tail), kept: Mutex::new(kept) })
     }
 

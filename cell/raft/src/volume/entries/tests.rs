@@ -165,6 +165,18 @@ fn tear(volume: &MemoryVolume, bits: u64, write: impl FnOnce()) {
     volume.put_back(files);
 }
 
+#[test]
+fn a_torn_entry_is_not_made_whole_by_the_next_one_in_its_place() {
+    let (volume, mut store) = three_appends();
+    let before = all(&store);
+    for (term, sectors) in [(2, !0b100), (3, 0b100)] {
+        tear(&volume, sectors, || append(&store, &[entry(term, 3, 2_000)]).unwrap());
+        volume.cut_power();
+        store = volume.store(term).unwrap();
+        assert_eq!(all(&store), before, "term {term}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
