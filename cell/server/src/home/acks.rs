@@ -14,13 +14,13 @@ use tokio::time::Instant;
 /// In this time as many acks are written as wait: `dlvd` is to come within 2 s.
 const ROUND: Duration = Duration::from_millis(250);
 
-/// From one entry to the next at least.
-const STEP: Duration = Duration::from_millis(25);
+/// A round has so many entries at most.
+const STEPS_MAX: usize = 10;
 
 /// Devices of one round, and so of one entry: about 100 KiB.
 const DEVICES_PER_ROUND_MAX: usize = 2_000;
 
-/// Devices that are worth an entry before the round is over.
+/// Devices that are worth an entry of their own.
 const WORTH_AN_ENTRY: usize = 200;
 
 /// Cumulative acks that no entry carries yet.
@@ -29,8 +29,16 @@ pub(super) struct PendingAcks {
     devices: BTreeMap<(UserId, DeviceId), Useq>,
     /// The last one that an entry carried: the next one begins after it, so that nobody waits for ever.
     last: Option<(UserId, DeviceId)>,
-    /// When acks were last taken, if they were many.
-    many_at: Option<Instant>,
+    /// The one that is under way.
+    round: Option<Round>,
+}
+
+/// As many acks as waited at its beginning, to be written in equal steps.
+#[derive(Debug, Clone, Copy)]
+struct Round {
+    began: Instant,
+    devices: usize,
+    taken: usize,
 }
 
 impl PendingAcks {
@@ -40,16 +48,16 @@ impl PendingAcks {
         *known = acked.max(*known);
     }
 
-    /// Takes what an entry is to carry now, perhaps nothing; and says how soon to ask again.
-    pub(super) fn take(&mut self, now: Instant) -> (Vec<DeviceAck>, Duration) {
-        let since = self.many_at.map_or(ROUND, |at| ROUND.min(now - at));
-        let share = self.len().min(DEVICES_PER_ROUND_MAX) * since.as_millis() as usize / ROUND.as_millis() as usize;
-        let are_many = share >= WORTH_AN_ENTRY;
-        if !are_many && since < ROUND {
-            return (Vec::new(), STEP);
-        }
-        self.many_at = are_many.then_some(now);
-        (self.take_next(share), if are_many { STEP } else { ROUND })
+    /// Takes what an entry is to carry now, perhaps nothing; and says when to ask again. Who asks late gets the steps that were missed.
+    pub(super) fn take(&mut self, now: Instant) -> (Vec<DeviceAck>, Instant) {
+        let next = Round { began: now, devices: self.len().min(DEVICES_PER_ROUND_MAX), taken: 0 };
+        let Round { began, devices, taken } = self.round.take().unwrap_or(next);
+        let steps = (devices / WORTH_AN_ENTRY).clamp(1, STEPS_MAX);
+        let end_of = |step: usize| began + ROUND * step as u32 / steps as u32;
+        let step = (1..steps).find(|step| now < end_of(*step)).unwrap_or(steps);
+        let due = devices * step / steps;
+        self.round = (step < steps).then_some(Round { began, devices, taken: due });
+        (self.take_next(due - taken), end_of(step))
     }
 
     fn take_next(&mut self, count: usize) -> Vec<DeviceAck> {
@@ -87,33 +95,35 @@ fn acks(devices: impl IntoIterator<Item = ((UserId, DeviceId), Useq)>) -> Vec<De
 mod tests {
     use super::*;
 
-    /// The entries of so many rounds, and of their beginning, while so many devices ack all the time.
-    fn entries(devices: usize, rounds: u32) -> Vec<Vec<DeviceAck>> {
+    /// The entries of so many rounds while so many devices ack all the time, and writing an entry takes so long.
+    fn entries(devices: usize, rounds: u32, writing: Duration) -> Vec<Vec<DeviceAck>> {
         let device = "phone".parse().unwrap();
         let users: Vec<UserId> = (0..devices).map(|n| format!("u{n}").parse().unwrap()).collect();
-        let (mut acks, mut entries) = (PendingAcks::default(), Vec::new());
-        let (began, mut passed) = (Instant::now(), Duration::ZERO);
-        while passed <= ROUND * rounds {
+        let (mut acks, mut entries, mut now) = (PendingAcks::default(), Vec::new(), Instant::now());
+        let end = now + ROUND * rounds;
+        while now < end {
             users.iter().for_each(|user| acks.note(user, &device, Useq::new(1)));
-            let (taken, pause) = acks.take(began + passed);
-            entries.extend(Some(taken).filter(|taken| !taken.is_empty()));
-            passed += pause;
+            let (taken, next_at) = acks.take(now);
+            entries.push(taken);
+            now = next_at.max(now + writing);
         }
         entries
     }
 
     #[test]
     fn few_acks_share_an_entry_and_many_are_spread_over_the_round() {
-        let sizes = |devices| entries(devices, 1).iter().map(Vec::len).collect::<Vec<_>>();
-        assert_eq!(sizes(199), [199, 199]);
-        assert_eq!(sizes(200), [200, 200]);
-        assert_eq!(sizes(1_000), [1_000, 200, 200, 200, 200, 200]);
+        let sizes =
+            |devices, ms| entries(devices, 1, Duration::from_millis(ms)).iter().map(Vec::len).collect::<Vec<_>>();
+        assert_eq!(sizes(399, 0), [399]);
+        assert_eq!(sizes(1_000, 0), [200; 5]);
+        assert_eq!(sizes(5_000, 0), [200; 10]);
+        assert_eq!(sizes(2_000, 80), [200, 600, 600, 600], "a slow log makes a round no longer");
     }
 
     #[test]
     fn everybody_has_a_turn_though_others_ack_all_the_time() {
         let mut seen = BTreeMap::new();
-        for ack in entries(3 * DEVICES_PER_ROUND_MAX, 5).into_iter().flatten() {
+        for ack in entries(3 * DEVICES_PER_ROUND_MAX, 6, Duration::ZERO).into_iter().flatten() {
             *seen.entry(ack.user).or_insert(0) += 1;
         }
         assert!(seen.len() == 3 * DEVICES_PER_ROUND_MAX && seen.values().all(|count| *count == 2));

@@ -71,9 +71,8 @@ impl Home {
                 seen = Instant::now();
                 self.note_connected();
             }
-            let now = Instant::now();
-            let (devices, pause) = self.lock().acks.take(now);
-            next_at = now + pause;
+            let devices;
+            (devices, next_at) = self.lock().acks.take(Instant::now());
             if devices.is_empty() {
                 continue;
             }
