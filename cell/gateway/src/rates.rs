@@ -55,6 +55,13 @@ impl<K: Eq + Hash> Rates<K> {
         *full_at = then;
         Ok(())
     }
+
+    /// Returns a token that was taken for something that did not happen.
+    pub fn give_back(&self, key: &K) {
+        if let Some(full_at) = self.buckets.lock().unwrap_or_else(PoisonError::into_inner).full_at_us.get_mut(key) {
+            *full_at = full_at.saturating_sub(self.interval_us);
+        }
+    }
 }
 
 #[cfg(test)]

@@ -26,6 +26,8 @@ pub(super) struct Pending {
     pub(super) deadline_ms: u64,
     /// Of a send: where it goes, and its `mid`.
     message: Option<(ConversationId, MessageId)>,
+    /// How often it has reached its home before the one that it comes after.
+    times_early: u8,
     state: State,
 }
 
@@ -83,6 +85,12 @@ impl Pending {
         command
     }
 
+    /// Whether this send may go while that one has no answer. It can name only one; and where one after the other is refused, all
+    /// behind would go again each time.
+    fn may_follow(&self, before: MessageId) -> bool {
+        self.after().is_none_or(|after| after == before) && self.times_early < 2
+    }
+
     fn is_send_to(&self, conversation: ConversationId) -> bool {
         self.message.is_some_and(|(to, _)| to == conversation)
     }
@@ -108,11 +116,11 @@ impl Pending {
 
     /// Whether it may not go to its home yet, because of this command that came before it and has no answer.
     fn waits_for(&self, earlier: &Self) -> bool {
-        if self.key != earlier.key || self.is_page() || earlier.is_page() {
+        if self.key != earlier.key || !self.is_ordered() || earlier.is_page() {
             return false;
         }
         let are_sends = self.message.is_some() && earlier.message.is_some();
-        earlier.state != State::Sent || (self.is_ordered() && earlier.is_ordered() && !are_sends)
+        earlier.state != State::Sent || (earlier.is_ordered() && !are_sends)
     }
 }
 
@@ -140,7 +148,8 @@ impl PendingCommands {
         self.requests += 1;
         let request = RequestId(self.requests);
         self.unsent += 1;
-        self.commands.push_back(Pending { id, request, key, command, deadline_ms, message, state: State::Waiting });
+        let (times_early, state) = (0, State::Waiting);
+        self.commands.push_back(Pending { id, request, key, command, deadline_ms, message, times_early, state });
     }
 
     /// Marks as sent, and gives to `send`, whatever may go to its home now, in order.
@@ -159,9 +168,7 @@ impl PendingCommands {
                 State::Waiting | State::Refused { .. } => {}
             }
             let before = self.send_before(at).map(|(mid, _)| mid);
-            // A send can name only one.
-            let names_another = this.after().zip(before).is_some_and(|(after, before)| after != before);
-            let is_held = names_another
+            let is_held = before.is_some_and(|before| !this.may_follow(before))
                 || self.is_followed(at)
                 || (this.is_page() && pages_left == 0)
                 || self.commands.range(..at).any(|earlier| this.waits_for(earlier));
@@ -231,6 +238,7 @@ impl PendingCommands {
         }
         // What became of that one is not known yet: going at once would end the same way.
         let pause_ms = if state == Some(State::Sent) { HOME_RETRY_MS } else { 0 };
+        self.commands[at].times_early = self.commands[at].times_early.saturating_add(1);
         self.refuse(request, now_ms + pause_ms);
         true
     }

@@ -52,9 +52,10 @@ impl Home {
         };
         match command {
             HomeCommand::Send { to, mid, body, after, re } => {
-                if let Err(wait_ms) = self.check_rate(|| to.conversation(&user)) {
-                    return answer(Err(too_fast(wait_ms)));
-                }
+                let give_back = match self.take_token(&user, &to) {
+                    Ok(give_back) => give_back,
+                    Err(wait_ms) => return answer(Err(too_fast(wait_ms))),
+                };
                 let to = match to {
                     HomeTarget::User(user) => Recipient::User(user),
                     HomeTarget::Conversation(id) => Recipient::Conversation(id),
@@ -66,7 +67,14 @@ impl Home {
                     answer(Ok(guess));
                     return self.write(Command::Send(send), |_| {});
                 }
-                self.write(Command::Send(send), answer);
+                self.write(Command::Send(send), move |result| {
+                    // Else sends behind one that was too fast would use up every token that comes.
+                    if let (Some(give_back), Err(HomeError { code: ErrorCode::OutOfOrder, .. })) = (give_back, &result)
+                    {
+                        give_back();
+                    }
+                    answer(result);
+                });
             }
             HomeCommand::Edit { conversation, cseq, mid, body } => {
                 self.amend((user, conversation, cseq), AmendKind::Edit { mid, body }, answer);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cell_core::Effect;
 use cell_core::view::{MailboxKind, MailboxPage, OwnedRange};
 use cell_gateway::Rates;
-use cell_gateway::home::{FromHome, HomeError, SessionId, Stay, ToHome};
+use cell_gateway::home::{FromHome, HomeError, HomeTarget, SessionId, Stay, ToHome};
 use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event};
 use cell_raft::seams::Clock;
@@ -50,7 +50,7 @@ pub struct Home {
     pushes: OnceLock<Arc<Pushes>>,
     pub(super) loads: Loads,
     /// By a clock that began with this home.
-    conversation_rates: Option<(Instant, Rates<ConversationId>)>,
+    conversation_rates: Option<(Instant, Arc<Rates<ConversationId>>)>,
 }
 
 #[derive(Default)]
@@ -116,7 +116,7 @@ impl Home {
             courier: OnceLock::new(),
             pushes: OnceLock::new(),
             loads: Loads::default(),
-            conversation_rates: limits.conversation_rate.map(|rate| (Instant::now(), Rates::new(rate))),
+            conversation_rates: limits.conversation_rate.map(|rate| (Instant::now(), Arc::new(Rates::new(rate)))),
         });
         slot.fill(&home);
         home
@@ -136,10 +136,15 @@ impl Home {
         self.pushes.get()
     }
 
-    /// Whether another message may go into a conversation now; if not, in how many milliseconds.
-    pub(super) fn check_rate(&self, conversation: impl FnOnce() -> ConversationId) -> Result<(), u64> {
-        let Some((since, rates)) = &self.conversation_rates else { return Ok(()) };
-        rates.take(conversation(), u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX))
+    /// Counts a message against its conversation's rate, if there is one; gives what undoes that.
+    ///
+    /// # Errors
+    /// There is room for it only in so many milliseconds.
+    pub(super) fn take_token(&self, from: &UserId, to: &HomeTarget) -> Result<Option<impl FnOnce() + use<>>, u64> {
+        let Some((since, rates)) = &self.conversation_rates else { return Ok(None) };
+        let (conversation, rates) = (to.conversation(from), rates.clone());
+        rates.take(conversation, u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX))?;
+        Ok(Some(move || rates.give_back(&conversation)))
     }
 
     /// How heavy these ranges are for this home.

@@ -11,6 +11,7 @@ mod flow;
 mod frames;
 mod groups;
 mod history;
+mod limited;
 mod lists;
 mod opening;
 mod personal;

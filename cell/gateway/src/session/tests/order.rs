@@ -116,3 +116,27 @@ fn a_refused_send_goes_again_after_a_repeat_but_never_after_a_later_message() {
         }
     }
 }
+
+#[test]
+fn no_send_goes_more_than_three_times_though_one_after_the_other_is_refused() {
+    let mut rig = Rig::live_at(0);
+    rig.text(&(1..=10).map(|id| send(id, "bob")).collect::<Vec<_>>().join("\n"));
+    let mut times = 0;
+    for id in 1..=10 {
+        for (request, after) in sends(&mut rig) {
+            times += 1;
+            rig.home(if after.is_some() { early(request) } else { failed(request, ErrorCode::SlowDown, false) });
+        }
+        assert_eq!(rig.frames(), [format!("err {id} slow_down")]);
+    }
+    assert_eq!(times, 10 + 9 + 8);
+}
+
+#[test]
+fn a_read_does_not_wait_for_changes() {
+    let mut rig = Rig::live_at(0);
+    let conv = with_bob().to_string();
+    let delete = |id: u32| json!({"t": "del", "id": id, "conv": conv, "cseq": id}).to_string();
+    rig.text(&[delete(1), delete(2), json!({"t": "read", "id": 3, "conv": conv, "upto": 2}).to_string()].join("\n"));
+    assert_eq!(rig.requests(), [1, 3]);
+}

@@ -1,0 +1,53 @@
+//! A replica with a limit on messages per conversation.
+
+use e2e_conformance::Client;
+use e2e_conformance::client::LIMIT;
+use e2e_conformance::session::{mid, to_user};
+use e2e_conformance::token::{ISSUER, SigningKey};
+use e2e_faults::{LoneReplica, await_condition};
+use serde_json::{Value, json};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_conversation_takes_a_burst_and_sends_that_came_early_use_none_of_it() -> anyhow::Result<()> {
+    let (key, keys) = (SigningKey::new("one")?, tempfile::NamedTempFile::new()?);
+    std::fs::write(&keys, json!({"keys": [key.public]}).to_string())?;
+    let keys_file = keys.path().to_string_lossy();
+    let flags = ["--token-jwks", &keys_file, "--token-issuer", ISSUER, "--conversation-rate", "1"];
+    let replica = LoneReplica::start(&flags).await?;
+    let token = key.token("alice");
+    let welcome = async || {
+        let mut client = Client::connect(replica.client).await?;
+        let answer = client.greet(&token, "phone").await?;
+        anyhow::ensure!(answer["t"] == "welcome", "{answer}");
+        Ok(client)
+    };
+    let mut client = await_condition("alice is welcome", LIMIT, async || {
+        welcome().await.map_err(|error: anyhow::Error| format!("{error:#}"))
+    })
+    .await?;
+
+    for _ in 0..30 {
+        assert_eq!(send(&mut client, Some(mid())).await?["name"], "out_of_order");
+    }
+    for cseq in 1..=10 {
+        assert_eq!(send(&mut client, None).await?["cseq"], cseq);
+    }
+    let mut refusals = 0;
+    for _ in 0..30 {
+        refusals += usize::from(send(&mut client, None).await?["name"] == "slow_down");
+    }
+    assert!(refusals > 0, "forty messages were taken at one a second");
+    replica.finish();
+    Ok(())
+}
+
+/// The answer to a new message.
+async fn send(client: &mut Client, after: Option<String>) -> anyhow::Result<Value> {
+    let mut send = to_user("bob", &mid(), "hi");
+    send["id"] = 1.into();
+    if let Some(after) = after {
+        send["after"] = after.into();
+    }
+    client.send(&send).await?;
+    client.expect_that(|frame| frame["id"] == 1).await
+}
