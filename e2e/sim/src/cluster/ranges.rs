@@ -49,7 +49,7 @@ impl Cluster {
             let pause = Duration::from_millis(random.random_range(0..=mean_ms * 2));
             tokio::select! {
                 () = sleep(pause) => {}
-                _ = mood.wait_for(|mood| *mood == Mood::Calm) => return,
+                _ = mood.wait_for(|mood| *mood != Mood::Lively) => return,
             }
             let cell = self.cells.choose(&mut random).expect("a world has a cell");
             let Some(assembly) = cell.leader().and_then(|leader| leader.assembly()) else { continue };
