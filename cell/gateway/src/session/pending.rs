@@ -188,10 +188,8 @@ impl PendingCommands {
     /// Of a send: the last one before it into the same conversation that has no answer yet.
     fn send_before(&self, at: usize) -> Option<(MessageId, State)> {
         let (conversation, _) = self.commands[at].message?;
-        self.commands.range(..at).rev().find_map(|earlier| {
-            let (_, mid) = earlier.message.filter(|(other, _)| *other == conversation)?;
-            Some((mid, earlier.state))
-        })
+        let earlier = self.commands.range(..at).rfind(|earlier| earlier.is_send_to(conversation))?;
+        earlier.message.map(|(_, mid)| (mid, earlier.state))
     }
 
     /// Of a send: a later one into its conversation is at the home. What becomes of that is waited for.

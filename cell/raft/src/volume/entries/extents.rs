@@ -27,10 +27,16 @@ pub(super) struct Extent {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Extents(pub(super) Vec<Extent>);
 
+impl Extent {
+    pub(super) fn is_open(&self) -> bool {
+        self.end.is_none()
+    }
+}
+
 impl Extents {
     /// Ends the open one, if there is one, before an index and an offset. The rest of its place is free.
     pub(super) fn close(&mut self, end: u64, offset: u64) {
-        if let Some(open) = self.0.last_mut().filter(|last| last.end.is_none()) {
+        if let Some(open) = self.0.last_mut().filter(|last| last.is_open()) {
             (open.end, open.place.end) = (Some(end), offset);
         }
     }

@@ -81,7 +81,7 @@ impl Entries {
         }
         // Behind the last frame of an open extent may be pieces of a torn one. The next write there could make it whole, so the row
         // must not count that place any more.
-        if tail.extents.0.last().is_some_and(|last| last.end.is_none()) {
+        if tail.extents.0.last().is_some_and(Extent::is_open) {
             tail.close();
             put_rows(database, &[tail.row()])?;
         }
@@ -154,7 +154,7 @@ impl Entries {
         entries: &[Bytes],
     ) -> io::Result<Vec<Range<u64>>> {
         let len = frame::len(entries);
-        let fits = |last: &Extent| last.end.is_none() && tail.offset + len <= last.place.end;
+        let fits = |last: &Extent| last.is_open() && tail.offset + len <= last.place.end;
         let begins_extent = !tail.extents.0.last().is_some_and(fits);
         if begins_extent {
             tail.close();
