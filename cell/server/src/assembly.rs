@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 
 use crate::calls::{self, Caller};
 use crate::courier::Courier;
-use crate::gossip::{self, Board};
+use crate::gossip::{self, Board, Contacts};
 use crate::health::ReplicaHealth;
 use crate::home::{self, Home, HomeSlot, Keys};
 use crate::mover::{self, MoveRate, Progress};
@@ -111,11 +111,12 @@ impl Assembly {
         let verifier = Verifier::new(rules, keyring, GRACE_DEFAULT);
         let gateway = gateway(limits.gateway, verifier, replica.clone(), entropy.clone(), uplink.clone());
         uplink.start(&gateway);
+        let siblings = slots.iter().filter(|slot| **slot != mesh.belonging().replica).cloned().collect();
         gossip::follow(replica.clone(), slots, board.clone(), mesh.clone(), home.cell_changes());
         home.start_chores(Keys::new(entropy.clone(), !neighbours.seeds.is_empty()));
         let moves = Arc::new(Progress::default());
         mover::start(caller, home.clone(), moves.clone(), neighbours.move_rate);
-        spawn(gossip::exchange(board.clone(), mesh, neighbours.seeds, entropy));
+        spawn(gossip::exchange(board.clone(), mesh, Contacts { seeds: neighbours.seeds, siblings }, entropy));
 
         let health = ReplicaHealth::new(replica.clone());
         health.serves(&gateway);

@@ -1,6 +1,6 @@
 //! What this process knows of all cells.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard};
 
 use cell_types::{CellName, Claim, Directory, Incarnation, KeyRange, PlacementKey, ReplicaName};
@@ -75,6 +75,20 @@ impl Board {
     /// Whether anything was ever heard of a cell, its end included.
     pub fn knows(&self, cell: &CellName) -> bool {
         self.known().cards.contains_key(cell)
+    }
+
+    /// Cells that own something, and of which nothing else is known: after a start, the own state names cells before their cards come.
+    pub fn unheard_owners(&self) -> BTreeSet<CellName> {
+        let known = self.known();
+        known.directory.claims().map(|claim| claim.cell).filter(|cell| !known.cards.contains_key(cell)).collect()
+    }
+
+    /// Waits until there is a way to a cell, or no reason to go there.
+    pub async fn hears_of(&self, cell: &CellName) {
+        let mut changes = self.changes();
+        while !self.knows(cell) && self.unheard_owners().contains(cell) {
+            changes.changed().await.expect("the board outlives this call");
+        }
     }
 
     pub fn cells(&self) -> Vec<CellName> {
@@ -172,9 +186,11 @@ impl Board {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use cell_types::Epoch;
+    use futures_util::FutureExt;
 
     use super::*;
 
@@ -222,6 +238,23 @@ mod tests {
         assert_eq!(one.newer_than(&other.versions()).len(), 1);
         other.take_cards(one.newer_than(&other.versions()));
         assert!(one.newer_than(&other.versions()).is_empty());
+    }
+
+    #[test]
+    fn an_owner_is_waited_for_until_its_card_comes_or_another_takes_its_place() {
+        let endings: [fn(&Board); 2] = [
+            |board| drop(board.take_cards(vec![card("c1", Version(1, 1), Vec::new())])),
+            |board| assert!(board.take_claims(&[claim("0-64", "c2", 2)])),
+        ];
+        for ending in endings {
+            let (board, cell) = (Board::default(), "c1".parse().unwrap());
+            board.take_claims(&[claim("0-64", "c1", 1)]);
+            let mut heard = pin!(board.hears_of(&cell));
+            board.take_cards(vec![card("c0", Version(1, 1), Vec::new())]);
+            assert!(heard.as_mut().now_or_never().is_none());
+            ending(&board);
+            assert!(heard.now_or_never().is_some());
+        }
     }
 
     #[test]

@@ -17,8 +17,8 @@ use crate::peers::{Mesh, Purpose};
 /// News reach a thousand cells in some ten rounds.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// While nothing is known of any other cell, the seeds are asked more often: somebody waits for it.
-const PERIOD_ALONE: Duration = Duration::from_millis(200);
+/// While nothing is known of any other cell, or of one that owns something, it is asked more often: somebody waits for it.
+const PERIOD_WANTING: Duration = Duration::from_millis(200);
 
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
@@ -34,22 +34,48 @@ struct News {
     versions: Vec<(CellName, Version)>,
 }
 
-/// Asks and tells until the process ends. `seeds` are asked as long as nothing is known of their cells: cells that know only
-/// each other would stay among themselves.
-pub(crate) async fn run(board: Arc<Board>, mesh: Arc<Mesh>, seeds: Vec<ReplicaName>, entropy: Arc<dyn Entropy>) {
+/// Whom a process can ask without having heard anything.
+pub(crate) struct Contacts {
+    /// Replicas of other cells.
+    pub(crate) seeds: Vec<ReplicaName>,
+    /// The other replicas of its own cell.
+    pub(crate) siblings: Vec<ReplicaName>,
+}
+
+impl Contacts {
+    /// One replica of each other cell. Seeds as long as nothing is known of their cells: cells that know only each other would stay
+    /// among themselves. Siblings while an owner is unheard of: the first cell may have no seeds, and each of its processes would
+    /// have to wait until somebody chooses it.
+    fn to_ask(&self, board: &Board, own: &CellName, attempt: usize) -> Vec<ReplicaName> {
+        let others = board.cells().into_iter().filter(|cell| cell != own);
+        let known = others.filter_map(|cell| board.replica(&cell, attempt)).map(|(replica, _)| replica);
+        let seeds = self.seeds.iter().filter(|seed| seed.cell().is_some_and(|cell| !board.knows(&cell)));
+        let siblings = if misses_owner(board, own) { &self.siblings[..] } else { &[] };
+        known.chain(seeds.chain(siblings).cloned()).collect()
+    }
+
+    fn period(&self, board: &Board, own: &CellName) -> Duration {
+        let is_alone = !self.seeds.is_empty() && board.cells().iter().all(|cell| cell == own);
+        if is_alone || misses_owner(board, own) { PERIOD_WANTING } else { PERIOD }
+    }
+}
+
+fn misses_owner(board: &Board, own: &CellName) -> bool {
+    board.unheard_owners().iter().any(|cell| cell != own)
+}
+
+/// Asks and tells until the process ends.
+pub(crate) async fn run(board: Arc<Board>, mesh: Arc<Mesh>, contacts: Contacts, entropy: Arc<dyn Entropy>) {
     let own = mesh.belonging().cell.clone();
     loop {
-        let others: Vec<_> = board.cells().into_iter().filter(|cell| *cell != own).collect();
         let attempt = usize::try_from(entropy.u64() % 64).unwrap_or_default();
-        let known = others.iter().filter_map(|cell| board.replica(cell, attempt)).map(|(replica, _)| replica);
-        let unknown = seeds.iter().filter(|seed| seed.cell().is_some_and(|cell| !board.knows(&cell)));
-        let chosen = pick(known.chain(unknown.cloned()).collect(), &*entropy);
-        if let Some(to) = chosen
+        let period = contacts.period(&board, &own);
+        if let Some(to) = pick(contacts.to_ask(&board, &own, attempt), &*entropy)
             && let Err(error) = ask(&board, &mesh, &to).await
         {
             tracing::debug!(%error, %to, "no news from another cell");
         }
-        sleep(if others.is_empty() && !seeds.is_empty() { PERIOD_ALONE } else { PERIOD }).await;
+        sleep(period).await;
     }
 }
 
@@ -112,7 +138,7 @@ async fn receive<T: DeserializeOwned>(connection: &mut Connection) -> io::Result
 
 #[cfg(test)]
 mod tests {
-    use cell_types::Incarnation;
+    use cell_types::{Claim, Epoch, Incarnation};
 
     use super::*;
 
@@ -128,6 +154,24 @@ mod tests {
             keys: Vec::new(),
             is_retired: false,
         }
+    }
+
+    #[test]
+    fn siblings_are_asked_only_while_an_owner_is_unheard_of() {
+        let (board, own) = (Board::default(), card(0).cell);
+        let contacts = Contacts { seeds: Vec::new(), siblings: vec![ReplicaName::in_cell(&own, 1)] };
+        let claim = |range: &str, number| Claim {
+            range: range.parse().unwrap(),
+            cell: card(number).cell,
+            epoch: Epoch::new(1),
+        };
+        let plan = || (contacts.to_ask(&board, &own, 0), contacts.period(&board, &own));
+        board.take_claims(&[claim("0-64", 0)]);
+        assert_eq!(plan(), (Vec::new(), PERIOD));
+        board.take_claims(&[claim("64-80", 1)]);
+        assert_eq!(plan(), (contacts.siblings.clone(), PERIOD_WANTING));
+        board.take_cards(vec![card(1)]);
+        assert_eq!(plan(), (vec![card(1).leader], PERIOD));
     }
 
     #[test]

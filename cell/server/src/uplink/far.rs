@@ -44,6 +44,8 @@ impl Uplink {
     /// Goes from leader to leader of a cell, by what is heard of it.
     pub(super) async fn follow_leader(&self, gateway: &Arc<Gateway>, cell: &CellName) {
         let (mut pause, mut attempt, mut hint) = (PAUSE_MIN, 0, None);
+        // Sessions ask again when the link opens; a watch has no other reason to.
+        self.board.hears_of(cell).await;
         // Not for a cell that has ended, or that was never heard of: its ranges have another owner, soon if not now.
         let replica = |attempt| self.board.replica(cell, attempt).filter(|_| !self.board.has_ended(cell));
         while let Some((known, incarnation)) = replica(attempt) {

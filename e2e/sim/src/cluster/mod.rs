@@ -127,13 +127,14 @@ impl Cluster {
             && (self.cells.len() == 1 || self.present().all(Cell::is_at_rest))
     }
 
-    /// Processes that do not know who owns what, and a range of which they do not. Of a cell that has ended nobody has to.
+    /// Processes that do not know who owns what and where that cell is, and a range of which they do not. Of a cell that has ended nobody has to.
     pub fn ignorant(&self) -> Vec<String> {
         let owned = self.cells.iter().filter_map(|cell| Some((cell_name(cell.number), cell.made()?.ranges)));
         let owned: Vec<_> = owned.collect();
         let unknown = |board: &Board| {
             let mut all = owned.iter().flat_map(|(cell, ranges)| ranges.iter().map(move |(range, _)| (cell, range)));
-            all.find(|(cell, range)| !board.owns(cell, range.start())).map(|(cell, range)| format!("{range} of {cell}"))
+            all.find(|(cell, range)| !board.owns(cell, range.start()) || !board.knows(cell))
+                .map(|(cell, range)| format!("{range} of {cell}"))
         };
         let process = |replica: &Arc<Replica>| {
             let assembly = replica.assembly().filter(|at| !at.board.has_ended(&cell_name(replica.slot.cell)))?;
