@@ -333,7 +333,7 @@ pub enum FromHome {
     Revoked {
         session: SessionId,
     },
-    /// Others may see this user now, or may not any more: the session is to watch anew.
+    /// Others may see this user now, or may not any more, or the home is elsewhere: the session is to watch anew.
     AudienceChanged {
         session: SessionId,
         user: UserId,

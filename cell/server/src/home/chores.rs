@@ -99,10 +99,12 @@ impl Home {
             if !self.leads() {
                 continue;
             }
+            let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let now = self.moment();
             let mut inner = self.lock();
             let super::service::Inner { table, presence, .. } = &mut *inner;
             table.forget_polled(now.instant);
+            presence.send_away(|key| is_within(&ranges, key));
             presence.pass(|user| table.has(user), now);
         }
     }
@@ -177,7 +179,7 @@ impl Home {
         while changes.changed().await.is_ok() {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             self.loads.set_owned(&ranges);
-            let is_here = |key: PlacementKey| ranges.iter().any(|(range, _)| range.contains(key));
+            let is_here = |key| is_within(&ranges, key);
             self.lock().presence.keep(is_here);
             for ((_, session), gone) in
                 self.lock().table.remove_where(|subscription| !is_here(subscription.key.placement))
@@ -270,4 +272,8 @@ impl Home {
             }
         }
     }
+}
+
+fn is_within(ranges: &[OwnedRange], key: PlacementKey) -> bool {
+    ranges.iter().any(|(range, _)| range.contains(key))
 }

@@ -66,6 +66,12 @@ impl Watched {
         self.watchers.iter().for_each(|(place, outlet)| self.tell(outlet, *place));
     }
 
+    fn have_all_ask_again(&self) {
+        for ((_, session), outlet) in self.watchers.iter().chain(&self.strangers) {
+            outlet.push(FromHome::AudienceChanged { session: *session, user: self.user.clone() });
+        }
+    }
+
     fn comes(&mut self, now: Moment) {
         (self.seen, self.offline_at) = (Some(now.wall), None);
         if self.is_online.replace(true) != Some(true) {
@@ -108,9 +114,8 @@ impl Presence {
 
     /// Whoever watches this user asks again, and may get another answer.
     pub(super) fn audience_changed(&self, user: &UserKey) {
-        let Some(watched) = self.watched.get(user).filter(|_| !is_planted(Planted::WatchersStay)) else { return };
-        for ((_, session), outlet) in watched.watchers.iter().chain(&watched.strangers) {
-            outlet.push(FromHome::AudienceChanged { session: *session, user: watched.user.clone() });
+        if let Some(watched) = self.watched.get(user).filter(|_| !is_planted(Planted::WatchersStay)) {
+            watched.have_all_ask_again();
         }
     }
 
@@ -147,7 +152,15 @@ impl Presence {
         }
     }
 
-    /// Only users whose home is here.
+    /// Whoever asked for a user who is not at home here asks again: their gateway had not heard of a move yet, or this leader has not
+    /// applied it yet. A former home sees no session of that user, and would call them offline in the end.
+    pub(super) fn send_away(&mut self, is_here: impl Fn(PlacementKey) -> bool) {
+        for (_, watched) in self.watched.extract_if(.., |key, _| !is_here(key.placement)) {
+            watched.have_all_ask_again();
+        }
+    }
+
+    /// Only users whose home is here. Their gateways hear of the move, and ask the new home.
     pub(super) fn keep(&mut self, is_here: impl Fn(PlacementKey) -> bool) {
         self.watched.retain(|key, _| is_here(key.placement));
     }
@@ -242,6 +255,17 @@ mod tests {
         assert!(world.watch(1, false).is_empty());
         assert!(world.pass(5, false).is_empty());
         assert_eq!(world.pass(1, true), ["bob on"]);
+    }
+
+    #[test]
+    fn a_former_home_calls_nobody_offline_and_has_late_watchers_ask_again() {
+        let mut world = World::new();
+        world.watch(1, false);
+        world.presence.send_away(|_| true);
+        assert!(world.heard().is_empty());
+        world.presence.send_away(|_| false);
+        assert_eq!(world.heard(), ["1 asks for bob again"]);
+        assert!(world.pass(60, false).is_empty());
     }
 
     #[test]
