@@ -32,6 +32,8 @@ impl Arrivals {
 
 /// The way to a cell's leader.
 pub(super) enum Link {
+    /// Nobody is opening it yet.
+    Wanted,
     /// Sessions ask again when there is one.
     Opening,
     Local {

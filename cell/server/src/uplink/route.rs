@@ -2,8 +2,9 @@
 //! owner changes.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::future::pending;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_gateway::Gateway;
@@ -11,7 +12,7 @@ use cell_gateway::home::{Homes, ToHome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Lifecycle, Replica, Role, Status};
 use cell_types::{CellName, PlacementKey, ReplicaName};
-use tokio::sync::mpsc;
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::far::Visit;
@@ -24,9 +25,6 @@ use crate::peers::Mesh;
 /// Pause after a leader could not be reached: it may be restarting, or an election is on.
 const REDIAL_PAUSE: Duration = Duration::from_millis(10);
 
-/// Cells that sessions wait for a link to.
-const WANTED_MAX: usize = 1_024;
-
 /// This gateway's links to the leaders of cells: one to its own cell always, others as they are needed.
 pub struct Uplink {
     replica: Replica,
@@ -37,8 +35,8 @@ pub struct Uplink {
     server: Arc<SessionServer>,
     pub(super) arrivals: Arc<Arrivals>,
     links: Mutex<BTreeMap<CellName, Link>>,
-    /// Set once there is a gateway to serve.
-    wanted: OnceLock<mpsc::Sender<CellName>>,
+    /// Some link is [`Link::Wanted`].
+    wanted: Notify,
 }
 
 impl Homes for Uplink {
@@ -47,7 +45,7 @@ impl Homes for Uplink {
         let Some(cell) = self.board.owner(key) else { return };
         // Cloned out of the lock: a home may answer at once, on this very thread.
         let local = match self.links().get_mut(&cell) {
-            Some(Link::Opening) => return,
+            Some(Link::Wanted | Link::Opening) => return,
             Some(Link::Remote(remote)) => return remote.push(message),
             Some(Link::Local { link, outlet }) => Some((*link, outlet.clone())),
             None => None,
@@ -69,14 +67,12 @@ impl Uplink {
         server: Arc<SessionServer>,
         arrivals: Arrivals,
     ) -> Arc<Self> {
-        let (arrivals, links, wanted) = (Arc::new(arrivals), Mutex::default(), OnceLock::new());
+        let (arrivals, links, wanted) = (Arc::new(arrivals), Mutex::default(), Notify::new());
         Arc::new(Self { replica, own, board, mesh, home, server, arrivals, links, wanted })
     }
 
     /// Starts to keep links for this gateway's sessions.
     pub fn start(self: &Arc<Self>, gateway: &Arc<Gateway>) {
-        let (wanted, mut waiting) = mpsc::channel(WANTED_MAX);
-        assert!(self.wanted.set(wanted).is_ok(), "an uplink serves one gateway");
         let (resetting, own) = (Arc::downgrade(gateway), self.own.0.clone());
         self.board.listen(move |moved| {
             if let Some(gateway) = resetting.upgrade() {
@@ -87,14 +83,19 @@ impl Uplink {
         self.set(&own, Some(Link::Opening));
         let (uplink, served) = (self.clone(), gateway.clone());
         spawn(async move { uplink.keep_own(served).await });
-        let (uplink, served) = (self.clone(), gateway.clone());
-        spawn(async move {
-            while let Some(cell) = waiting.recv().await {
-                let (uplink, served) = (uplink.clone(), served.clone());
-                spawn(async move { uplink.keep_far(&served, &cell).await });
-            }
-        });
+        spawn(self.clone().open_wanted(gateway.clone()));
         spawn(self.clone().prepare_for_moves());
+    }
+
+    async fn open_wanted(self: Arc<Self>, gateway: Arc<Gateway>) {
+        loop {
+            self.wanted.notified().await;
+            for (cell, link) in self.links().iter_mut().filter(|(_, link)| matches!(link, Link::Wanted)) {
+                *link = Link::Opening;
+                let (uplink, gateway, cell) = (self.clone(), gateway.clone(), cell.clone());
+                spawn(async move { uplink.keep_far(&gateway, &cell).await });
+            }
+        }
     }
 
     /// Has this gateway and the others open their links to where a range goes, before its users wait for that.
@@ -118,13 +119,12 @@ impl Uplink {
         }
     }
 
-    /// A session has something for a cell that there is no link to, or will have soon.
+    /// A session has something for a cell that there is no link to, or will have soon. Never dropped: a watch goes again only
+    /// when its link opens.
     pub(super) fn want(&self, cell: CellName) {
-        let Some(wanted) = self.wanted.get() else { return };
-        let mut links = self.links();
-        // Full: the session asks again.
-        if !links.contains_key(&cell) && wanted.try_send(cell.clone()).is_ok() {
-            links.insert(cell, Link::Opening);
+        if let Entry::Vacant(place) = self.links().entry(cell) {
+            place.insert(Link::Wanted);
+            self.wanted.notify_one();
         }
     }
 
