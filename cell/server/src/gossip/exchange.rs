@@ -43,25 +43,21 @@ pub(crate) struct Contacts {
 }
 
 impl Contacts {
+    /// Whom a round may ask, and the time to the next.
+    ///
     /// One replica of each other cell. Seeds as long as nothing is known of their cells: cells that know only each other would stay
     /// among themselves. Siblings while an owner is unheard of: the first cell may have no seeds, and each of its processes would
     /// have to wait until somebody chooses it.
-    fn to_ask(&self, board: &Board, own: &CellName, attempt: usize) -> Vec<ReplicaName> {
-        let others = board.cells().into_iter().filter(|cell| cell != own);
-        let known = others.filter_map(|cell| board.replica(&cell, attempt)).map(|(replica, _)| replica);
+    fn round(&self, board: &Board, own: &CellName, attempt: usize) -> (Vec<ReplicaName>, Duration) {
+        let others: Vec<_> = board.cells().into_iter().filter(|cell| cell != own).collect();
+        let is_alone = others.is_empty() && !self.seeds.is_empty();
+        let misses_owner = board.unheard_owners().iter().any(|cell| cell != own);
+        let known = others.iter().filter_map(|cell| board.replica(cell, attempt)).map(|(replica, _)| replica);
         let seeds = self.seeds.iter().filter(|seed| seed.cell().is_some_and(|cell| !board.knows(&cell)));
-        let siblings = if misses_owner(board, own) { &self.siblings[..] } else { &[] };
-        known.chain(seeds.chain(siblings).cloned()).collect()
+        let siblings = if misses_owner { &self.siblings[..] } else { &[] };
+        let period = if is_alone || misses_owner { PERIOD_WANTING } else { PERIOD };
+        (known.chain(seeds.chain(siblings).cloned()).collect(), period)
     }
-
-    fn period(&self, board: &Board, own: &CellName) -> Duration {
-        let is_alone = !self.seeds.is_empty() && board.cells().iter().all(|cell| cell == own);
-        if is_alone || misses_owner(board, own) { PERIOD_WANTING } else { PERIOD }
-    }
-}
-
-fn misses_owner(board: &Board, own: &CellName) -> bool {
-    board.unheard_owners().iter().any(|cell| cell != own)
 }
 
 /// Asks and tells until the process ends.
@@ -69,8 +65,8 @@ pub(crate) async fn run(board: Arc<Board>, mesh: Arc<Mesh>, contacts: Contacts, 
     let own = mesh.belonging().cell.clone();
     loop {
         let attempt = usize::try_from(entropy.u64() % 64).unwrap_or_default();
-        let period = contacts.period(&board, &own);
-        if let Some(to) = pick(contacts.to_ask(&board, &own, attempt), &*entropy)
+        let (to_ask, period) = contacts.round(&board, &own, attempt);
+        if let Some(to) = pick(to_ask, &*entropy)
             && let Err(error) = ask(&board, &mesh, &to).await
         {
             tracing::debug!(%error, %to, "no news from another cell");
@@ -89,7 +85,7 @@ async fn ask(board: &Board, mesh: &Mesh, to: &ReplicaName) -> io::Result<()> {
     let mut connection = mesh.dial_cell(to, None, Purpose::Gossip).await?;
     send(&connection, &Question { versions: board.versions() }).await?;
     let News { cards, versions } = receive(&mut connection).await?;
-    take(board, mesh, cards);
+    learn(board, mesh, cards);
     send(&connection, &some_newer_than(board, &versions)).await?;
     // The other one closes when it has read this.
     drop(timeout(ANSWER_MAX, connection.incoming.recv()).await);
@@ -101,7 +97,7 @@ pub(crate) async fn answer(board: Arc<Board>, mesh: Arc<Mesh>, mut connection: C
     let talk = async {
         let Question { versions } = receive(&mut connection).await?;
         send(&connection, &News { cards: some_newer_than(&board, &versions), versions: board.versions() }).await?;
-        take(&board, &mesh, receive(&mut connection).await?);
+        learn(&board, &mesh, receive(&mut connection).await?);
         Ok::<_, io::Error>(())
     };
     if let Err(error) = talk.await {
@@ -116,7 +112,8 @@ fn some_newer_than(board: &Board, versions: &[(CellName, Version)]) -> Vec<Card>
     cards
 }
 
-fn take(board: &Board, mesh: &Mesh, cards: Vec<Card>) {
+/// Takes cards in, and the addresses on those that are news.
+pub(crate) fn learn(board: &Board, mesh: &Mesh, cards: Vec<Card>) {
     for card in board.take_cards(cards) {
         for (replica, address) in &card.replicas {
             if let Some(address) = address {
@@ -165,7 +162,7 @@ mod tests {
             cell: card(number).cell,
             epoch: Epoch::new(1),
         };
-        let plan = || (contacts.to_ask(&board, &own, 0), contacts.period(&board, &own));
+        let plan = || contacts.round(&board, &own, 0);
         board.take_claims(&[claim("0-64", 0)]);
         assert_eq!(plan(), (Vec::new(), PERIOD));
         board.take_claims(&[claim("64-80", 1)]);

@@ -9,5 +9,5 @@ mod own;
 pub use board::Board;
 pub(crate) use board::CARDS_AT_ONCE;
 pub use card::{Card, PublicKey, Version};
-pub(crate) use exchange::{Contacts, answer, run as exchange};
+pub(crate) use exchange::{Contacts, answer, learn, run as exchange};
 pub(crate) use own::follow;

@@ -13,6 +13,7 @@ use super::frames;
 use super::link::{Link, Remote};
 use super::queue::Queue;
 use super::route::Uplink;
+use crate::gossip;
 use crate::peers::Purpose;
 
 /// Between looks whether a link is still needed.
@@ -100,22 +101,12 @@ impl Uplink {
             Down::Elsewhere { leader } => ended = Visit::Elsewhere(leader),
             Down::Session(message) => self.arrivals.deliver(gateway, message),
             Down::Moved(claims) => drop(self.board.take_claims(&claims)),
-            Down::News(cards) => self.learn(cards),
+            Down::News(cards) => gossip::learn(&self.board, &self.mesh, cards),
             Down::Expect(cell) => self.want(cell),
         });
         tokio::select! {
             () = read => ended,
             () = frames::write(queue.clone(), outgoing) => Visit::Overfull,
-        }
-    }
-
-    fn learn(&self, cards: Vec<crate::gossip::Card>) {
-        for card in self.board.take_cards(cards) {
-            for (replica, address) in card.replicas {
-                if let Some(address) = address {
-                    self.mesh.wire().learn(&replica, &address);
-                }
-            }
         }
     }
 }
