@@ -264,10 +264,6 @@ impl<'a> World<'a> {
         if timeout(RESTS_WITHIN, until(|| self.cluster.is_at_rest())).await.is_err() {
             return self.checks.found("live after healing", format!("ranges still move after {RESTS_WITHIN:?}"));
         }
-        if timeout(KNOWN_WITHIN, until(|| self.cluster.ignorant().is_empty())).await.is_err() {
-            let who = self.cluster.ignorant();
-            return self.checks.found("owners are known", format!("after {KNOWN_WITHIN:?} not to {who:?}"));
-        }
         // Who was slow to take things took all just now: the receipts are still to come.
         let calm = Instant::now();
         let settled = || {
@@ -283,6 +279,10 @@ impl<'a> World<'a> {
             return self.checks.found("live after healing", format!("not everybody is served: {waiting:?}"));
         }
         story::tell(|| "everybody is served".into());
+        if timeout(KNOWN_WITHIN, until(|| self.cluster.ignorant().is_empty())).await.is_err() {
+            let who = self.cluster.ignorant();
+            return self.checks.found("owners are known", format!("after {KNOWN_WITHIN:?} not to {who:?}"));
+        }
         let mut copies = Vec::new();
         for cell in self.cluster.present() {
             let Some(of_cell) = self.copies(cell).await else { return };
