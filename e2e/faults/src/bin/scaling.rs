@@ -19,6 +19,12 @@ const MOVE_LIMIT: Duration = Duration::from_secs(60);
 /// Waits that begin so soon after a hand-over count for it: sessions follow their users, and what was held comes all at once.
 const AFTERMATH_MS: u64 = 250;
 
+/// The time between hand-overs is cut into parts that are about as long as one of them with its aftermath.
+const PART_MS: u16 = 300;
+
+/// No sender is to wait so long.
+const TARGET_MS: u64 = 100;
+
 #[derive(Debug, Parser)]
 #[command(about)]
 struct Cli {
@@ -71,10 +77,22 @@ async fn main() -> anyhow::Result<()> {
     };
     let stalled: Vec<_> = hand_overs.iter().map(stalled).collect();
     println!("{:<34} {stalled:?}", "the machine stood still then, ms");
+    print_all_the_while(&verdict, &hand_overs)?;
     let longest = verdict.stalls.iter().map(|stall| stall.length_ms).max().unwrap_or(0);
     println!("{:<34} {}, the longest {longest} ms", "stalls of the machine", verdict.stalls.len());
     verdict.assert_clean();
     cluster.finish().await
+}
+
+/// A hand-over waits for a calm moment, so it says little of the copies around it.
+fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
+    let ((first, _), (last, _)) = hand_overs.first().zip(hand_overs.last()).context("no range has moved")?;
+    let longest = verdict.report.waits.longest_by_part_ms(*first..=*last, PART_MS);
+    let median = longest.get(longest.len() / 2).context("nothing was acked while ranges moved")?;
+    let percent = longest.iter().filter(|ms| **ms >= TARGET_MS).count() * 100 / longest.len();
+    let title = format!("longest wait in each {PART_MS} ms, ms");
+    println!("{title:<34} p50 {median}; {TARGET_MS} or more in {percent} %, from the first hand-over to the last");
+    Ok(())
 }
 
 async fn kill_both_ends(cluster: &mut LocalCluster) -> anyhow::Result<()> {

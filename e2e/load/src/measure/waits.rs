@@ -33,6 +33,14 @@ impl Waits {
         let later = self.0.range(during.start() / SLOT_MS..);
         later.filter(|(slot, length_ms)| *slot * SLOT_MS <= during.end() + *length_ms).map(|(_, ms)| *ms).max()
     }
+
+    /// [`Self::longest_ms`] of each part of this time, which has parts of so many milliseconds; the shortest first.
+    pub fn longest_by_part_ms(&self, during: RangeInclusive<u64>, part_ms: u16) -> Vec<u64> {
+        let parts = during.step_by(part_ms.into()).map(|start| start..=start + u64::from(part_ms) - 1);
+        let mut longest: Vec<_> = parts.filter_map(|part| self.longest_ms(part)).collect();
+        longest.sort_unstable();
+        longest
+    }
 }
 
 #[cfg(test)]
@@ -48,5 +56,6 @@ mod tests {
         assert_eq!(waits.longest_ms(1_000..=1_100), Some(30));
         assert_eq!(waits.longest_ms(1_000..=1_600), Some(400));
         assert_eq!(waits.longest_ms(3_000..=3_100), None);
+        assert_eq!(waits.longest_by_part_ms(700..=2_000, 300), [30, 400, 400, 700]);
     }
 }
