@@ -17,6 +17,9 @@ use crate::show::moves;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(300);
 
+/// A long wait looks less often, down to this: each look dials every replica, on cores that people's messages need.
+const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(1);
+
 /// Between two steps nothing may seem to be left to do; replicas are asked one moment after the other.
 const LOOKS_TO_BE_SURE: u32 = 2;
 
@@ -66,7 +69,7 @@ async fn follow(
     judge: impl Fn(&View, &[Action]) -> State,
     progress: &mut Progress<std::io::Stdout>,
 ) -> anyhow::Result<Option<String>> {
-    let (mut sure, mut blocked_since) = (0, None);
+    let (mut sure, mut blocked_since, began) = (0, None, Instant::now());
     loop {
         let Some(view) = super::look(data).await? else { return Ok(None) };
         let actions = plan(&view.desired, &view.observed);
@@ -93,7 +96,8 @@ async fn follow(
             State::GivenUp(why) if sure >= LOOKS_TO_BE_SURE => bail!("{why}"),
             State::Done(_) | State::GivenUp(_) => {}
         }
-        tokio::time::sleep(BETWEEN_LOOKS).await;
+        let pause_max = if sure == 0 { BETWEEN_LOOKS_MAX } else { BETWEEN_LOOKS };
+        tokio::time::sleep((began.elapsed() / 10).clamp(BETWEEN_LOOKS, pause_max)).await;
     }
 }
 
