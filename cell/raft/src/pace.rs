@@ -6,8 +6,13 @@
 
 use std::time::Duration;
 
-/// From one entry to the next at most: fewer entries than these save little more.
+/// From one entry to the next at most.
 const INTERVAL_MAX: Duration = Duration::from_millis(20);
+
+/// The same after an entry of so many commands (ADR 0029). Fewer may be those of people who wait for each answer, of whom a longer
+/// interval gathers no more.
+const CROWD: usize = 16;
+const CROWD_INTERVAL_MAX: Duration = Duration::from_millis(35);
 
 /// Entries differ by so much on a quiet machine.
 const HARMLESS: Duration = Duration::from_micros(1_500);
@@ -44,9 +49,10 @@ impl Pace {
         self.queueing = (self.queueing * (SMOOTHING - 1) + queueing) / SMOOTHING;
     }
 
-    /// From the beginning of one entry to that of the next.
-    pub(crate) fn interval(&self) -> Duration {
-        (self.queueing.saturating_sub(HARMLESS) * GAIN).min(INTERVAL_MAX)
+    /// From the beginning of an entry with so many commands to that of the next.
+    pub(crate) fn interval(&self, commands: usize) -> Duration {
+        let max = if commands >= CROWD { CROWD_INTERVAL_MAX } else { INTERVAL_MAX };
+        (self.queueing.saturating_sub(HARMLESS) * GAIN).min(max)
     }
 }
 
@@ -55,18 +61,30 @@ mod tests {
     use super::*;
 
     /// After runs of so many entries of so many milliseconds.
-    fn interval(runs: &[(u32, u64)]) -> Duration {
+    fn pace(runs: &[(u32, u64)]) -> Pace {
         let mut pace = Pace::new();
         for (count, ms) in runs {
             (0..*count).for_each(|_| pace.note(Duration::from_millis(*ms)));
         }
-        pace.interval()
+        pace
+    }
+
+    fn interval(runs: &[(u32, u64)]) -> Duration {
+        pace(runs).interval(1)
     }
 
     #[test]
     fn commands_gather_while_entries_queue_and_no_longer() {
         assert_eq!(interval(&[(10, 1), (30, 9)]), INTERVAL_MAX);
         assert_eq!(interval(&[(10, 1), (30, 9), (30, 1)]), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_crowd_gathers_for_longer_only_where_entries_queue_for_long() {
+        let (quiet, busy, full) = (pace(&[(40, 1)]), pace(&[(10, 1), (30, 4)]), pace(&[(10, 1), (30, 9)]));
+        assert_eq!(quiet.interval(CROWD), Duration::ZERO);
+        assert_eq!(busy.interval(CROWD), busy.interval(1));
+        assert_eq!([CROWD - 1, CROWD].map(|commands| full.interval(commands)), [INTERVAL_MAX, CROWD_INTERVAL_MAX]);
     }
 
     #[test]

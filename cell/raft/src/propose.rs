@@ -152,8 +152,8 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
                 }
             }
             () = ready(()), if may_propose => {
-                next_at = Instant::now() + pace.interval();
                 let entry = pack(&mut pending, stamp());
+                next_at = entry.first_try + pace.interval(entry.askers.len());
                 in_flight.push_back(write(&raft, entry).await);
                 is_urgent &= !pending.is_empty();
             }

@@ -4,6 +4,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::sync::Notify;
+use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
 
 use super::weight::Weigh;
@@ -82,12 +83,16 @@ impl<T: Weigh> Queue<T> {
                 Some(due) => drop(timeout_at(due, self.filled.notified()).await),
                 None => self.filled.notified().await,
             }
+            // Tasks that are ready may have more: the answers of an entry come a few wake-ups after its events.
+            yield_now().await;
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
 
     /// Nobody waits for a zero.
@@ -126,6 +131,18 @@ mod tests {
         };
         assert_eq!(tokio::join!(queue.take(), later).0, Some(vec![0, 1]));
         assert!(began.elapsed() < COMPANY_WITHIN / 2);
+    }
+
+    #[tokio::test]
+    async fn what_ready_tasks_push_shares_the_write() {
+        let queue = Arc::new(Queue::default());
+        let (taken, pushed) = (queue.clone(), queue.clone());
+        let writer = tokio::spawn(async move { taken.take().await });
+        tokio::spawn(async move {
+            pushed.push(1usize);
+            tokio::spawn(async move { pushed.push(2) });
+        });
+        assert_eq!(writer.await.unwrap(), Some(vec![1, 2]));
     }
 
     #[tokio::test]
