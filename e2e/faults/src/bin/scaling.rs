@@ -67,7 +67,15 @@ async fn main() -> anyhow::Result<()> {
     let ((), report) = tokio::try_join!(scale, async { Ok(run.finish().await) })?;
     let verdict = Verdict { report, stalls: probe.end()? };
     print!("{}", verdict.report.summary());
-    let hand_overs = hand_overs(&cluster)?;
+    let printed = print_pauses(&cluster, &verdict);
+    // First: a figure that cannot be had must not hide a message that was lost.
+    verdict.assert_clean();
+    printed?;
+    cluster.finish().await
+}
+
+fn print_pauses(cluster: &LocalCluster, verdict: &Verdict) -> anyhow::Result<()> {
+    let hand_overs = hand_overs(cluster)?;
     let frozen: Vec<_> = hand_overs.iter().map(|(_, frozen)| frozen).collect();
     let felt = |(end, frozen): &(u64, u64)| verdict.report.waits.longest_ms(end - frozen..=end + AFTERMATH_MS);
     let felt: Vec<_> = hand_overs.iter().filter_map(felt).collect();
@@ -77,11 +85,10 @@ async fn main() -> anyhow::Result<()> {
     };
     let stalled: Vec<_> = hand_overs.iter().map(stalled).collect();
     println!("{:<34} {stalled:?}", "the machine stood still then, ms");
-    print_all_the_while(&verdict, &hand_overs)?;
+    print_all_the_while(verdict, &hand_overs)?;
     let longest = verdict.stalls.iter().map(|stall| stall.length_ms).max().unwrap_or(0);
     println!("{:<34} {}, the longest {longest} ms", "stalls of the machine", verdict.stalls.len());
-    verdict.assert_clean();
-    cluster.finish().await
+    Ok(())
 }
 
 /// A hand-over waits for a calm moment, so it says little of the copies around it.
