@@ -39,6 +39,7 @@ reached! {
     MailboxTrimmed = "mailbox trimmed",
     SendRepeated = "repeated send recognised",
     SendOutOfOrder = "send refused: out of order",
+    SlowDown = "command refused: slow down",
     Unavailable = "command refused: unavailable",
     Resumed = "session resumed",
     StartedNew = "session started new",
@@ -83,6 +84,7 @@ impl Reached {
     pub fn refused(code: ErrorCode) -> Option<Self> {
         match code {
             ErrorCode::OutOfOrder => Some(Self::SendOutOfOrder),
+            ErrorCode::SlowDown => Some(Self::SlowDown),
             ErrorCode::Unavailable => Some(Self::Unavailable),
             ErrorCode::Blocked => Some(Self::SendBlocked),
             _ => None,

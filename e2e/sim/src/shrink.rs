@@ -42,6 +42,8 @@ fn smaller(plan: &Plan) -> Vec<Plan> {
         Sizes { moves: None, ..sizes.clone() },
         Sizes { users: sizes.users.div_ceil(2).max(2), ..sizes.clone() },
         Sizes { devices_max: 1, ..sizes.clone() },
+        Sizes { rates: None, ..sizes.clone() },
+        Sizes { omits_after: false, ..sizes.clone() },
         Sizes { twins: false, ..sizes.clone() },
         Sizes { chaos_ms: (sizes.chaos_ms / 2).max(last_ms + 1_000).min(sizes.chaos_ms), ..sizes.clone() },
         Sizes { yields: 0.0, ..sizes.clone() },

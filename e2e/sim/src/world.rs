@@ -195,6 +195,8 @@ impl<'a> World<'a> {
             friends: self.users.clone(),
             gateways: self.cluster.gateways(),
             habits: Habits {
+                says_after: !sizes.omits_after || number % 2 == 1,
+                is_patient: sizes.rates.is_some(),
                 gathers: sizes.groups,
                 customs: sizes.customs,
                 ..Habits::draw(&mut seed.numbers(), sizes.sends_ms, sizes.body_len_max)

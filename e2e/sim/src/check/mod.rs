@@ -2,6 +2,7 @@
 
 mod acked_is_durable;
 mod amendments_arrive;
+mod applied_as_sent;
 mod bounded;
 mod decisions_arrive;
 mod decisions_hold;
@@ -140,6 +141,7 @@ impl Default for Checks {
             Box::<acked_is_durable::AckedIsDurable>::default(),
             Box::<exactly_once::ExactlyOnce>::default(),
             Box::<one_order::OneOrder>::default(),
+            Box::<applied_as_sent::AppliedAsSent>::default(),
             Box::<order_is_kept_inside::OrderIsKeptInside>::default(),
             Box::<mailbox_complete::MailboxComplete>::default(),
             Box::<groups_complete::GroupsComplete>::default(),

@@ -29,7 +29,7 @@ impl First {
 #[derive(Default)]
 pub(super) struct OneOrder {
     seen: BTreeMap<(ConversationId, Cseq), First>,
-    /// What each application sent to each conversation, in the order in which it first did.
+    /// What each application that says `after` sent to each conversation, in the order in which it first did.
     sent: BTreeMap<(UserId, u32, ConversationId), Vec<MessageId>>,
 }
 
@@ -64,7 +64,7 @@ impl Check for OneOrder {
 
     fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
         match seen {
-            Seen::Asked { command: Command::Send { to, mid, .. } } => self.sends(who, to, *mid),
+            Seen::Asked { command: Command::Send { to, mid, .. } } if who.says_after => self.sends(who, to, *mid),
             Seen::Event(event) => {
                 if let EventKind::Message(message) = &event.kind {
                     self.sees(&who.user, message)?;

@@ -12,6 +12,8 @@ pub struct Who {
     pub device: DeviceId,
     /// The application: two may claim to be one device.
     pub app: u32,
+    /// Whether its sends name the one before them. If not, a refusal lets the next one pass.
+    pub says_after: bool,
     /// Counts this world's connections: a device has many, one after the other.
     pub connection: u64,
 }

@@ -9,9 +9,15 @@ use rand::seq::IndexedRandom;
 
 use super::device::Device;
 
+/// Unanswered messages at which a patient person stops writing.
+const PATIENT_FROM: usize = 20;
+
 impl Device {
     /// Writes to somebody, sometimes more than once.
     pub(super) fn write(&mut self) {
+        if self.setup.habits.is_patient && self.saved.sends.len() >= PATIENT_FROM {
+            return;
+        }
         let burst =
             if self.random.random_bool(0.2) { self.random.random_range(2..=self.setup.habits.burst_max) } else { 1 };
         let Some(friend) = self.setup.friends.choose(&mut self.random).cloned() else { return };

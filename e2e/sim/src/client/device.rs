@@ -9,6 +9,7 @@ use std::time::Duration;
 use cell_client::session::{Config, Input, Now, Output, RequestId, Session};
 use cell_client::store::Saved;
 use cell_client::{ClientEvent, ErrorCode, MemberChange, SendFailure, SendTarget, StopReason};
+use cell_protocol::{ClientMessage, Command, parse_client, split_lines, write_client};
 use cell_raft::seams::Clock;
 use cell_types::{ConversationId, ConversationKind, Cseq, DeviceId, UserId};
 use rand::rngs::{SmallRng, StdRng};
@@ -48,7 +49,7 @@ pub struct Setup {
 pub struct Device {
     pub(super) setup: Setup,
     pub(super) random: SmallRng,
-    saved: Saved,
+    pub(super) saved: Saved,
     began: Instant,
     /// How often the application was started: each start has its own random numbers.
     starts: u64,
@@ -240,6 +241,7 @@ impl Device {
             }
             Output::Transmit(text) => {
                 if let Way::Open(link) = &mut self.way {
+                    let text = if self.setup.habits.says_after { text } else { without_after(&text) };
                     if let Some(tap) = &mut self.tap {
                         tap.sends(&text);
                     }
@@ -349,6 +351,7 @@ impl Device {
             user: self.setup.user.clone(),
             device: self.setup.device.clone(),
             app: self.setup.host.number(),
+            says_after: self.setup.habits.says_after,
             connection,
         }
     }
@@ -365,6 +368,20 @@ impl Device {
     fn after(&mut self, mean_ms: u64) -> Instant {
         Instant::now() + Duration::from_millis(self.random.random_range(0..=mean_ms * 2))
     }
+}
+
+/// What a client would say that knows nothing of `after`.
+fn without_after(text: &str) -> String {
+    let lines = split_lines(text).map(|line| {
+        let mut frame = parse_client(line).expect("our client's frames are well-formed");
+        if let ClientMessage::Command { command: Command::Send { after, .. }, .. } = &mut frame.message {
+            *after = None;
+        }
+        let mut line = Vec::new();
+        write_client(&frame, &mut line);
+        String::from_utf8(line).expect("JSON is UTF-8")
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn session(setup: &Setup, saved: &Saved, start: u64) -> Session {

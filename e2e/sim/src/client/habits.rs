@@ -25,6 +25,10 @@ pub struct Habits {
     pub body_len_max: usize,
     /// Whether the cursor outlives the application.
     pub keeps_cursor: bool,
+    /// Whether sends name the one before them, as our client's do.
+    pub says_after: bool,
+    /// Writes no more while many messages wait: else, under a rate limit, they would outlast the world.
+    pub is_patient: bool,
     /// Makes groups, writes to them, comes and goes.
     pub gathers: bool,
     /// What is usual in this world.
@@ -55,6 +59,8 @@ impl Habits {
             burst_max: if random.random_bool(0.1) { 100 } else { 6 },
             body_len_max: if random.random_bool(0.2) { body_len_max } else { body_len_max.min(60) },
             keeps_cursor: random.random_bool(0.7),
+            says_after: true,
+            is_patient: false,
             gathers: false,
             customs: Customs::default(),
         }

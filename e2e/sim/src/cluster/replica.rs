@@ -179,7 +179,10 @@ impl Replica {
             seeds: self.inner().neighbours.clone().unwrap_or_else(before),
             move_rate: MoveRate::Fixed(self.sizes.moves.map_or(u64::MAX, |moves| moves.rate_kib << 10)),
         };
-        Assembly::start(options, Limits::default(), belonging, rules, neighbours, machine)
+        let mut limits = Limits::default();
+        limits.gateway.user_rate = self.sizes.rates.and_then(|rates| rates.user);
+        limits.home.conversation_rate = self.sizes.rates.and_then(|rates| rates.conversation);
+        Assembly::start(options, limits, belonging, rules, neighbours, machine)
     }
 
     /// The way to the push provider, if this world has one.

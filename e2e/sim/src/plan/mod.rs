@@ -4,6 +4,7 @@ mod customs;
 mod errand;
 mod fault;
 mod kept;
+mod rates;
 mod scale;
 mod sizes;
 
@@ -19,6 +20,7 @@ pub use customs::{Customs, STAY_MS_MIN};
 pub use errand::{Errand, Task};
 pub use fault::{Aim, Fault, Step, Upon, What};
 pub use kept::Kept;
+pub use rates::Rates;
 pub use scale::Scale;
 pub use sizes::{Moves, Sizes};
 
@@ -99,6 +101,9 @@ impl Plan {
         if plan.sizes.groups && random.random_bool(0.4) {
             plan.sizes.inline_members_max = Some(random.random_range(1..=6));
         }
+        let mut random = Seed(seed).fork("rates", 0).numbers();
+        plan.sizes.rates = random.random_bool(0.15).then(|| Rates::draw(&mut random));
+        plan.sizes.omits_after = Seed(seed).fork("after", 0).numbers().random_bool(0.25);
         if Seed(seed).fork("planner", 0).numbers().random_bool(0.125) {
             let is_operated = Seed(seed).fork("operator", 0).numbers().random_bool(0.5);
             return if is_operated { plan.under_an_operator() } else { plan.under_a_planner() };

@@ -5,7 +5,7 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 
-use super::{Customs, Errand, Scale};
+use super::{Customs, Errand, Rates, Scale};
 use crate::network::Weather;
 
 /// Everything about a world but its faults.
@@ -42,6 +42,12 @@ pub struct Sizes {
     /// What people do beyond writing to each other.
     #[serde(default, skip_serializing_if = "Customs::are_none")]
     pub customs: Customs,
+    /// How much the servers let through, if not everything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rates: Option<Rates>,
+    /// Whether every second device sends without `after`, as a simple client does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_after: bool,
     /// How long things go wrong.
     pub chaos_ms: u64,
     pub weather: Weather,
@@ -92,6 +98,8 @@ impl Sizes {
             groups: false,
             inline_members_max: None,
             customs: Customs::default(),
+            rates: None,
+            omits_after: false,
             chaos_ms: 60_000,
             weather: Weather { latency_us: (200, 2_000), loss: 0.0 },
             yields: 0.0,
@@ -121,6 +129,8 @@ impl Sizes {
             groups: false,
             inline_members_max: None,
             customs: Customs::default(),
+            rates: None,
+            omits_after: false,
             chaos_ms: random.random_range(15_000..=60_000),
             weather: Weather {
                 latency_us: if is_far { (2_000, 20_000) } else { (100, random.random_range(300..=3_000)) },
