@@ -4,6 +4,8 @@
 mod append;
 mod client;
 mod frame;
+#[cfg(test)]
+mod golden;
 mod link;
 mod message;
 mod server;
