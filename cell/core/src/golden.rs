@@ -13,6 +13,7 @@ use crate::record::*;
 use crate::row::*;
 use crate::store::codec::{self, Row};
 use crate::store::key::hex;
+use crate::store::sizes::SizesRow;
 use crate::store::{Entity, RowKey};
 use crate::test_cell::{START, body, direct, position, user};
 use crate::transfer::{CopyProgress, Leftover, Outgoing, RangeDigest, Transfers};
@@ -60,6 +61,7 @@ fn stored_formats_match_their_golden_vectors() {
         lines.line(&format!("record {}", name.split('(').next().unwrap()), &bytes);
     }
     rows_of_many_cells(&mut lines);
+    lines.value(&[0x12], SizesRow([(0x1234, 300), (0x12ff, 1)].into()));
     let expected: Vec<&str> = GOLDEN.lines().collect();
     assert_eq!(lines.0, expected, "stored formats changed:\n{}", lines.0.join("\n"));
 }

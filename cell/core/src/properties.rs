@@ -113,7 +113,7 @@ fn checkpoint(state: &mut State) {
 /// Every row, and where the state stands.
 fn dump(state: &mut State) -> Vec<(Vec<u8>, Vec<u8>)> {
     checkpoint(state);
-    rows(&state.snapshot().unwrap(), usize::MAX)
+    durable_rows(state)
 }
 
 fn fresh() -> State {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cell_types::{Attempt, NodeId, PlacementKey, Timestamp};
+use cell_types::{Attempt, KeyRange, NodeId, PlacementKey, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::cell::{BEHAVIOUR, Position};
@@ -156,6 +156,11 @@ impl State {
     /// What the cell owns, in key order.
     pub fn ranges(&self) -> &[OwnedRange] {
         &self.tables.cell.ranges
+    }
+
+    /// Bytes of the keys and values in one of [`Self::ranges`], or in a part of one, as of the last durable checkpoint. Reads nothing.
+    pub fn bytes(&self, range: KeyRange) -> u64 {
+        self.tables.disk().bytes(range, self.ranges().iter().map(|(owned, _)| *owned))
     }
 
     /// Whether the cell serves a key at this moment.

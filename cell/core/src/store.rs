@@ -8,6 +8,7 @@ mod index;
 pub(crate) mod key;
 mod long_rows;
 pub(crate) mod merge;
+pub(crate) mod sizes;
 pub(crate) mod table;
 
 pub(crate) use blocks::Blocks;

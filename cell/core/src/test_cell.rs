@@ -263,8 +263,16 @@ impl TestCell {
     /// Every row of the state, after a checkpoint.
     pub(crate) fn dump(&mut self) -> Vec<(Vec<u8>, Vec<u8>)> {
         self.checkpoint();
-        rows(&self.state.snapshot().unwrap(), usize::MAX)
+        durable_rows(&self.state)
     }
+}
+
+/// Every row of the last checkpoint. What the state has counted of their bytes is held against them.
+pub(crate) fn durable_rows(state: &State) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let (moving, _) = state.range_reader().rows(KeyRange::ALL, &[], usize::MAX).unwrap();
+    let bytes = moving.iter().map(|(key, value)| key.len() + value.as_ref().unwrap().len()).sum::<usize>();
+    assert_eq!(state.bytes(KeyRange::ALL), bytes as u64, "bytes were counted wrong");
+    rows(&state.snapshot().unwrap(), usize::MAX)
 }
 
 /// All rows of a snapshot, read in pieces.

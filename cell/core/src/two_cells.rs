@@ -1,9 +1,11 @@
 //! Two cells that share the key space: what crosses between them, and ranges that move while people chat.
 
 mod ends;
+mod erasing;
 mod patches;
 mod personal;
 mod retention;
+mod sizes;
 
 use std::collections::BTreeMap;
 
@@ -15,8 +17,6 @@ use crate::test_cell::*;
 use crate::transfer::{CopyProgress, RangeDigest, RunningDigest};
 use crate::view::{Opening, Why};
 use crate::{Command, Due, DueKey, DueKind, KnownGroup, Rejection, Reply, State};
-
-mod erasing;
 
 /// The key space in two parts, with two of the four users in each.
 fn halves() -> [String; 2] {

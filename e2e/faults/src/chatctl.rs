@@ -80,6 +80,14 @@ impl Chatctl {
         }
     }
 
+    /// `chatctl status` as people see it.
+    pub async fn status_table(&self, data: &Path) -> anyhow::Result<String> {
+        let mut command = Command::new(&self.0);
+        command.args(["status", "--data"]).arg(data).stdin(Stdio::null()).kill_on_drop(true);
+        let output = timeout(STATUS_LIMIT, command.output()).await.context("chatctl status did not end")??;
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
     /// `chatctl down`: asks the `up` process to stop everything and waits for it.
     pub async fn down(&self, data: &Path, limit: Duration) -> anyhow::Result<()> {
         let mut command = Command::new(&self.0);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cell_types::KeyRange;
 use cell_types::planted::{Planted, is_planted};
 use redb::{
     AccessGuard, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata,
@@ -10,13 +11,19 @@ use redb::{
 
 use super::codec::{self, Row};
 use super::key::{RowKey, hex};
+use super::sizes::{Growth, Sizes};
 use crate::Error;
+use crate::cell::Position;
 
 /// Rows that are led by a placement key, and move with it.
 const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
 
 /// The cell's own rows: identity, ranges, registry, settings, applied position. They never move.
 const CELL: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("cell");
+
+/// What follows from [`ROWS`]: each file counts its own, and no snapshot carries it. Under [`Position::KEY`] is a copy of the position
+/// at which it was true: a program that does not count leaves that behind.
+const SIZES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("sizes");
 
 /// Format of the whole file; rows have their own version besides.
 pub(crate) const FILE_FORMAT: u32 = 1;
@@ -61,30 +68,27 @@ impl StoredRow {
 pub(crate) struct Disk {
     rows: ReadOnlyTable<Bytes, Bytes>,
     cell: ReadOnlyTable<Bytes, Bytes>,
+    sizes: Sizes,
     database: Arc<Database>,
 }
 
 impl Disk {
-    /// Opens the state in a database, and makes an empty one in an empty database.
+    /// Opens the state in a database, and makes an empty one in an empty database. A file of a program that did not count sizes is read
+    /// through once.
     pub(crate) fn open(database: Database) -> Result<Arc<Self>, Error> {
         let write = database.begin_write().map_err(storage)?;
-        let is_new = {
-            let mut cell = write.open_table(CELL).map_err(storage)?;
-            write.open_table(ROWS).map_err(storage)?;
-            check_format(&cell)?;
-            if cell.get(PROGRESS_KEY).map_err(storage)?.is_some() {
+        let is_ready = {
+            let writer = Writer::open(&write)?;
+            check_format(&writer.cell)?;
+            if writer.progress()?.is_some() {
                 return Err(Error::UnfinishedSnapshot);
             }
-            let is_new = cell.get(FORMAT_KEY).map_err(storage)?.is_none();
-            if is_new {
-                cell.insert(FORMAT_KEY, FILE_FORMAT.to_be_bytes().as_slice()).map_err(storage)?;
-            }
-            is_new
+            let is_new = writer.cell.get(FORMAT_KEY).map_err(storage)?.is_none();
+            !is_new && writer.is_counted()?
         };
-        if is_new {
-            commit(write)?;
-        } else {
-            write.abort().map_err(storage)?;
+        write.abort().map_err(storage)?;
+        if !is_ready {
+            self::write(&database, |writer| writer.put(Part::Cell, FORMAT_KEY, &FILE_FORMAT.to_be_bytes()))?;
         }
         Self::view(Arc::new(database))
     }
@@ -93,7 +97,19 @@ impl Disk {
         let read = database.begin_read().map_err(storage)?;
         let rows = read.open_table(ROWS).map_err(storage)?;
         let cell = read.open_table(CELL).map_err(storage)?;
-        Ok(Arc::new(Self { rows, cell, database }))
+        let sizes = read.open_table(SIZES).map_err(storage)?;
+        let sizes = sizes.iter().map_err(storage)?.filter_map(|row| match row {
+            Ok((key, _)) if key.value() == Position::KEY => None,
+            Ok((key, value)) => Some(codec::decode(key.value(), value.value())),
+            Err(error) => Some(Err(storage(error))),
+        });
+        let sizes = sizes.collect::<Result<_, _>>()?;
+        Ok(Arc::new(Self { rows, cell, sizes, database }))
+    }
+
+    /// Bytes of the keys and values in a range, which lies within those that the cell owns. Reads nothing.
+    pub(crate) fn bytes(&self, range: KeyRange, owned: impl Iterator<Item = KeyRange> + Clone) -> u64 {
+        self.sizes.of(range, owned)
     }
 
     pub(crate) fn get<K: RowKey, R: Row>(&self, key: &K) -> Result<Option<R>, Error> {
@@ -168,11 +184,12 @@ impl Disk {
 /// Fills a transaction and makes it durable.
 pub(crate) fn write(database: &Database, fill: impl FnOnce(&mut Writer<'_>) -> Result<(), Error>) -> Result<(), Error> {
     let write = database.begin_write().map_err(storage)?;
-    {
-        let mut writer =
-            Writer { rows: write.open_table(ROWS).map_err(storage)?, cell: write.open_table(CELL).map_err(storage)? };
-        fill(&mut writer)?;
+    let mut writer = Writer::open(&write)?;
+    if !writer.is_counted()? {
+        writer.count_anew()?;
     }
+    fill(&mut writer)?;
+    writer.write_sizes()?;
     commit(write)
 }
 
@@ -187,26 +204,71 @@ fn commit(mut write: redb::WriteTransaction) -> Result<(), Error> {
     write.commit().map_err(storage)
 }
 
-/// The two tables inside a transaction.
+/// The tables inside a transaction.
 pub(crate) struct Writer<'t> {
     rows: redb::Table<'t, Bytes, Bytes>,
     cell: redb::Table<'t, Bytes, Bytes>,
+    sizes: redb::Table<'t, Bytes, Bytes>,
+    growth: Growth,
 }
 
-impl Writer<'_> {
+impl<'t> Writer<'t> {
+    fn open(write: &'t redb::WriteTransaction) -> Result<Self, Error> {
+        let open = |table| write.open_table(table).map_err(storage);
+        Ok(Self { rows: open(ROWS)?, cell: open(CELL)?, sizes: open(SIZES)?, growth: Growth::default() })
+    }
+
     pub(crate) fn put(&mut self, part: Part, key: &[u8], value: &[u8]) -> Result<(), Error> {
         match part {
-            Part::Cell => self.cell.insert(key, value).map_err(storage)?,
-            Part::Rows => self.rows.insert(key, value).map_err(storage)?,
-        };
+            Part::Cell => drop(self.cell.insert(key, value).map_err(storage)?),
+            Part::Rows => {
+                let before = self.rows.insert(key, value).map_err(storage)?;
+                self.growth.note(key, before.map(|value| value.value().len()), Some(value.len()));
+            }
+        }
         Ok(())
     }
 
     pub(crate) fn delete(&mut self, part: Part, key: &[u8]) -> Result<(), Error> {
         match part {
-            Part::Cell => self.cell.remove(key).map_err(storage)?,
-            Part::Rows => self.rows.remove(key).map_err(storage)?,
-        };
+            Part::Cell => drop(self.cell.remove(key).map_err(storage)?),
+            Part::Rows => {
+                let before = self.rows.remove(key).map_err(storage)?;
+                self.growth.note(key, before.map(|value| value.value().len()), None);
+            }
+        }
+        Ok(())
+    }
+
+    /// The bytes of the position's row; none before the first checkpoint.
+    fn position(&self) -> Result<Vec<u8>, Error> {
+        Ok(self.cell.get(Position::KEY).map_err(storage)?.map_or_else(Vec::new, |value| value.value().to_vec()))
+    }
+
+    fn is_counted(&self) -> Result<bool, Error> {
+        let position = self.position()?;
+        Ok(self.sizes.get(Position::KEY).map_err(storage)?.is_some_and(|counted_at| counted_at.value() == position))
+    }
+
+    fn count_anew(&mut self) -> Result<(), Error> {
+        self.sizes.retain(|_, _| false).map_err(storage)?;
+        for row in self.rows.iter().map_err(storage)? {
+            let (key, value) = row.map_err(storage)?;
+            self.growth.note(key.value(), None, Some(value.value().len()));
+        }
+        Ok(())
+    }
+
+    fn write_sizes(mut self) -> Result<(), Error> {
+        let mut value = Vec::new();
+        for byte in self.growth.keys() {
+            let key = &[byte][..];
+            let before = self.sizes.get(key).map_err(storage)?.map(|value| codec::decode(key, value.value()));
+            codec::encode(key, &self.growth.grown(byte, before.transpose()?.unwrap_or_default()), &mut value);
+            self.sizes.insert(key, value.as_slice()).map_err(storage)?;
+        }
+        let position = self.position()?;
+        self.sizes.insert(Position::KEY, position.as_slice()).map_err(storage)?;
         Ok(())
     }
 
@@ -259,7 +321,8 @@ fn storage(error: impl Into<redb::Error>) -> Error {
 mod tests {
     use super::*;
     use crate::State;
-    use crate::test_cell::{Memory, TestCell};
+    use crate::store::sizes::SizesRow;
+    use crate::test_cell::{Memory, TestCell, user};
 
     fn put(memory: &Memory, part: Part, key: &[u8], value: &[u8]) {
         write(&memory.database(), |writer| writer.put(part, key, value)).unwrap();
@@ -274,6 +337,34 @@ mod tests {
             let refused = State::open(memory.database()).err().unwrap();
             assert!(matches!(refused, Error::NewerFormat { found: 2, known: 1 }));
             assert!(refused.to_string().contains("run the newer version"));
+        }
+    }
+
+    #[test]
+    fn sizes_are_counted_anew_after_a_program_that_did_not_count() {
+        type Change = fn(&redb::WriteTransaction);
+        let never_did: Change = |write| assert!(write.delete_table(SIZES).unwrap());
+        let went_on_without: Change = |write| {
+            let mut sizes = write.open_table(SIZES).unwrap();
+            // One row too many, one too few.
+            let mut value = Vec::new();
+            codec::encode(&[0], &SizesRow([(7, 1_000)].into()), &mut value);
+            sizes.insert(&[0][..], value.as_slice()).unwrap();
+            sizes.remove(&user("alice").placement().get().to_be_bytes()[..1]).unwrap().unwrap();
+            sizes.insert(Position::KEY, &b"an earlier one"[..]).unwrap();
+        };
+        for change in [never_did, went_on_without] {
+            let mut cell = TestCell::new();
+            cell.send("alice", "bob", "hello");
+            cell.checkpoint();
+            let (bytes, memory) = (cell.state.bytes(KeyRange::ALL), cell.memory.clone());
+            drop(cell);
+            let database = memory.database();
+            let write = database.begin_write().unwrap();
+            change(&write);
+            write.commit().unwrap();
+            assert!(bytes > 0);
+            assert_eq!(State::open(database).unwrap().bytes(KeyRange::ALL), bytes);
         }
     }
 

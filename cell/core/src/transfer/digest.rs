@@ -66,7 +66,7 @@ struct Known {
 impl RunningDigest {
     /// Blocks: about a second for a gigabyte.
     pub fn of(view: RangeReader, range: KeyRange) -> Result<Self, Error> {
-        let (digest, _) = view.digest(range)?;
+        let digest = view.digest(range)?;
         Ok(Self { view, digest, changed: HashMap::new(), kept_bytes: 0 })
     }
 

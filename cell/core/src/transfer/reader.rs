@@ -46,26 +46,14 @@ impl RangeReader {
         Ok((rows, is_end))
     }
 
-    /// Of all rows of the range, and how many bytes they have. Blocks: about a second for a gigabyte.
-    pub fn digest(&self, range: KeyRange) -> Result<(RangeDigest, u64), Error> {
-        let (mut digest, mut bytes) = (RangeDigest::default(), 0);
+    /// Of all rows of the range. Blocks: about a second for a gigabyte.
+    pub fn digest(&self, range: KeyRange) -> Result<RangeDigest, Error> {
+        let mut digest = RangeDigest::default();
         self.scan(range, &[], |key, value| {
             digest.add(key, value);
-            bytes += (key.len() + value.len()) as u64;
             true
         })?;
-        Ok((digest, bytes))
-    }
-
-    /// Bytes of about so many of the rows after a key, and where to go on; nothing at the end. Blocks.
-    pub fn measure(&self, range: KeyRange, after: &[u8], bytes_max: usize) -> Result<(u64, Option<Vec<u8>>), Error> {
-        let (mut bytes, mut last) = (0, Vec::new());
-        let is_end = self.scan(range, after, |key, value| {
-            bytes += key.len() + value.len();
-            last = key.to_vec();
-            bytes < bytes_max
-        })?;
-        Ok((bytes as u64, (!is_end).then_some(last)))
+        Ok(digest)
     }
 
     pub(crate) fn row(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {

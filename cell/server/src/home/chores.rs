@@ -9,9 +9,9 @@ use cell_core::view::OwnedRange;
 use cell_core::{Command, Reply};
 use cell_gateway::home::FromHome;
 use cell_raft::Role;
-use cell_raft::runtime::{run_blocking, spawn};
-use cell_types::{KeyRange, PlacementKey, Timestamp};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
+use cell_raft::runtime::spawn;
+use cell_types::{PlacementKey, Timestamp};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
 use super::keyring::Keys;
 use super::service::Home;
@@ -36,16 +36,6 @@ const SEEN_PERIOD: Duration = Duration::from_secs(3600);
 /// How often it is looked who has been away for long enough to be called offline.
 const PRESENCE_PERIOD: Duration = Duration::from_secs(1);
 
-/// Sizes change slowly.
-const MEASURE_PERIOD: Duration = Duration::from_secs(60);
-
-/// Ranges often change several times in a row.
-const MEASURE_DELAY: Duration = Duration::from_secs(3);
-
-/// Read at one time, at about a gigabyte per second, and the pause after it.
-const MEASURE_BYTES: usize = 4 << 20;
-const MEASURE_PAUSE: Duration = Duration::from_millis(80);
-
 impl Home {
     /// Runs until the process ends.
     pub fn start_chores(self: &Arc<Self>, keys: Keys) {
@@ -55,7 +45,6 @@ impl Home {
         spawn(self.clone().end_messages());
         spawn(self.clone().watch_leadership());
         spawn(self.clone().let_go());
-        spawn(self.clone().measure());
         spawn(self.clone().tell_presence());
     }
 
@@ -201,53 +190,6 @@ impl Home {
         self.note_connected();
         let behind = self.lock().table.places_where(Subscription::wants_more);
         behind.into_iter().for_each(|place| self.catch_up(place));
-    }
-
-    /// How many bytes each range has: read through slowly by a new leader, when ranges have changed, and now and then.
-    async fn measure(self: Arc<Self>) {
-        let (mut changes, mut status, mut term) = (self.cell_changes(), self.replica.status(), None);
-        loop {
-            sleep(MEASURE_DELAY).await;
-            let leads_anew = async {
-                let goes_on = status.wait_for(|now| now.role == Role::Leader && Some(now.term) != term).await.is_ok();
-                // Its clients come first.
-                sleep(MEASURE_DELAY).await;
-                goes_on
-            };
-            let goes_on = tokio::select! {
-                changed = timeout(MEASURE_PERIOD, changes.changed()) => !matches!(changed, Ok(Err(_))),
-                goes_on = leads_anew => goes_on,
-            };
-            if !goes_on {
-                return;
-            }
-            if !self.leads() {
-                continue;
-            }
-            term = Some(status.borrow().term);
-            let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
-            let mut measured = Vec::with_capacity(ranges.len());
-            for (range, _) in ranges {
-                measured.push((range, self.bytes_of(range).await));
-            }
-            self.loads.set_bytes(measured);
-        }
-    }
-
-    async fn bytes_of(&self, range: KeyRange) -> u64 {
-        let (mut bytes, mut after) = (0, Vec::new());
-        loop {
-            // A new view for each piece: an old one keeps freed pages from being used again.
-            let Some(reader) = self.replica.read(|state| state.range_reader()) else { return bytes };
-            let from = std::mem::take(&mut after);
-            let Ok((read, next)) = run_blocking(move || reader.measure(range, &from, MEASURE_BYTES)).await else {
-                return bytes;
-            };
-            bytes += read;
-            let Some(next) = next else { return bytes };
-            after = next;
-            sleep(MEASURE_PAUSE).await;
-        }
     }
 
     async fn watch_leadership(self: Arc<Self>) {

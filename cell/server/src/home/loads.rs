@@ -38,8 +38,6 @@ pub(super) struct Loads(Mutex<Known>);
 #[derive(Default)]
 struct Known {
     entries: Sample,
-    /// Bytes by range, as they were measured last.
-    bytes: Vec<(KeyRange, u64)>,
     /// Ranges of this cell, and since when each is measured: at first it had no time to be heavy. None: it came with its load.
     owned: Vec<(KeyRange, Option<Instant>)>,
 }
@@ -135,11 +133,7 @@ impl Loads {
         known.owned.push((range, None));
     }
 
-    pub(super) fn set_bytes(&self, bytes: Vec<(KeyRange, u64)>) {
-        self.lock().bytes = bytes;
-    }
-
-    /// `sessions` are the keys of those that are connected.
+    /// `sessions` are the keys of those that are connected. Bytes are left at 0: the state knows them.
     pub(super) fn of(&self, ranges: &[OwnedRange], sessions: impl Iterator<Item = PlacementKey>) -> Vec<RangeLoad> {
         let known = self.lock();
         let weights = known.entries.weights();
@@ -151,7 +145,7 @@ impl Loads {
                 range,
                 epoch,
                 millimessages_per_s: known.rate(range, inside.iter().map(|(_, weight)| weight).sum()),
-                bytes: known.bytes_of(range),
+                bytes: 0,
                 sessions: 0,
                 middle: middle(inside).filter(|middle| *middle > range.start()),
             }
@@ -197,15 +191,6 @@ impl Known {
 
     fn measured_since(&self, range: KeyRange) -> Option<Option<Instant>> {
         self.owned.iter().find(|(owned, _)| owned.contains(range.start())).map(|(_, since)| *since)
-    }
-
-    /// Ranges may have been split or merged since they were measured: keys are spread evenly enough.
-    fn bytes_of(&self, range: KeyRange) -> u64 {
-        let share = |(measured, bytes): &(KeyRange, u64)| {
-            let common = measured.intersection(range)?;
-            u64::try_from(u128::from(*bytes) * (common.len() >> 20).max(1) / (measured.len() >> 20).max(1)).ok()
-        };
-        self.bytes.iter().filter_map(share).sum()
     }
 }
 

@@ -149,9 +149,9 @@ impl Home {
 
     /// How heavy these ranges are for this home.
     pub fn loads(&self, ranges: &[OwnedRange]) -> Vec<RangeLoad> {
-        let inner = self.lock();
-        let keys = inner.table.iter().map(|subscription| subscription.key.placement);
-        self.loads.of(ranges, keys)
+        let mut loads = self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement));
+        self.replica.read(|state| loads.iter_mut().for_each(|load| load.bytes = state.bytes(load.range)));
+        loads
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Inner> {

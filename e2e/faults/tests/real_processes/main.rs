@@ -13,6 +13,7 @@ mod lost_quorum;
 mod lost_volume;
 mod other_transports;
 mod partitioned;
+mod range_size;
 mod rolled_back_volume;
 mod scaled;
 mod stopped_leader;

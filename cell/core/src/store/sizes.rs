@@ -1,0 +1,103 @@
+//! How many bytes the rows of the state file have, by slice of the key space. They are counted as they are written and kept in the same
+//! commit, so that every replica knows how large its ranges are from its start, without reading them (ADR 0030).
+
+use std::collections::BTreeMap;
+
+use cell_types::{KeyRange, PlacementKey};
+use serde::{Deserialize, Serialize};
+
+use super::Entity;
+use super::codec::postcard_row;
+
+/// The first two bytes of a placement key. With 10,000 ranges each has six.
+type Slice = u16;
+
+/// Bits of a placement key after its slice.
+const SLICE_BITS: u32 = u64::BITS - Slice::BITS;
+
+fn slice_of(key: PlacementKey) -> Slice {
+    (key.get() >> SLICE_BITS) as Slice
+}
+
+fn keys_of(slice: Slice) -> KeyRange {
+    let start = PlacementKey::new(u64::from(slice) << SLICE_BITS);
+    KeyRange::new(start, (u128::from(slice) + 1) << SLICE_BITS).expect("a slice has keys")
+}
+
+/// What is stored: bytes of those slices that have any and begin with one byte, which is the row's key. A row for each slice would
+/// nearly double the rows of a checkpoint.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SizesRow(pub(crate) BTreeMap<Slice, u64>);
+
+postcard_row!(SizesRow, "sizes");
+
+/// What one transaction adds to slices or takes from them, by the key of their [`SizesRow`].
+#[derive(Default)]
+pub(super) struct Growth(BTreeMap<u8, Box<[i64; 256]>>);
+
+impl Growth {
+    /// The value under `key` had so many bytes, and has so many now; `None`: there is no such row.
+    pub(super) fn note(&mut self, key: &[u8], before: Option<usize>, now: Option<usize>) {
+        let Some(entity) = Entity::of_key(key).filter(|entity| !entity.is_cluster()) else { return };
+        let bytes = |value: Option<usize>| value.map_or(0, |len| (key.len() + len) as i64);
+        let [row, place] = slice_of(entity.placement()).to_be_bytes();
+        self.0.entry(row).or_insert_with(|| Box::new([0; 256]))[usize::from(place)] += bytes(now) - bytes(before);
+    }
+
+    /// Keys of the rows that change.
+    pub(super) fn keys(&self) -> impl Iterator<Item = u8> {
+        self.0.keys().copied()
+    }
+
+    /// The row under one of [`Self::keys`], as it is after the transaction.
+    pub(super) fn grown(&self, key: u8, SizesRow(mut slices): SizesRow) -> SizesRow {
+        for (place, growth) in (0..=u8::MAX).zip(*self.0[&key]).filter(|(_, growth)| *growth != 0) {
+            let bytes = slices.entry(Slice::from_be_bytes([key, place])).or_default();
+            *bytes = bytes.saturating_add_signed(growth);
+        }
+        slices.retain(|_, bytes| *bytes > 0);
+        SizesRow(slices)
+    }
+}
+
+/// Bytes of keys and values in each slice that has any, in key order.
+pub(super) struct Sizes(Vec<(Slice, u64)>);
+
+impl FromIterator<SizesRow> for Sizes {
+    fn from_iter<I: IntoIterator<Item = SizesRow>>(rows: I) -> Self {
+        Self(rows.into_iter().flat_map(|row| row.0).collect())
+    }
+}
+
+impl Sizes {
+    /// Of keys that the cell owns. Where it owns several ranges in one slice, they share its bytes as they share its keys.
+    pub(super) fn of(&self, range: KeyRange, owned: impl Iterator<Item = KeyRange> + Clone) -> u64 {
+        let (first, last) = (slice_of(range.start()), slice_of(range.last()));
+        let begin = self.0.partition_point(|(slice, _)| *slice < first);
+        let share = |&(slice, bytes): &(Slice, u64)| {
+            if first < slice && slice < last {
+                return bytes;
+            }
+            let keys_in = |range: KeyRange| range.intersection(keys_of(slice)).map_or(0, KeyRange::len);
+            let all = owned.clone().map(keys_in).sum::<u128>().max(keys_in(range));
+            (u128::from(bytes) * keys_in(range) / all) as u64
+        };
+        self.0[begin..].iter().take_while(|(slice, _)| *slice <= last).map(share).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slice_belongs_to_the_ranges_that_the_cell_has_in_it() {
+        let sizes = Sizes(vec![(0x0fff, 1), (0x1000, 800), (0x1001, 50), (0x1002, 7), (0xffff, 2)]);
+        let range = |start: u64, end: u128| KeyRange::new(PlacementKey::new(start << 44), end << 44).unwrap();
+        let (tiny, next) = (range(0x1_0004, 0x1_0005), range(0x1_000d, 0x1_0020));
+        let of = |range, owned: &[KeyRange]| sizes.of(range, owned.iter().copied());
+        assert_eq!(of(tiny, &[tiny]), 800, "the other keys of the slice have their rows in other cells");
+        assert_eq!((of(tiny, &[tiny, next]), of(next, &[tiny, next])), (200, 650));
+        assert_eq!(of(KeyRange::ALL, &[KeyRange::ALL]), 860);
+    }
+}
