@@ -114,6 +114,26 @@ fn leadership_is_handed_over_on_request() {
     });
 }
 
+/// openraft never takes a transfer back: the leader refuses all commands from then on, and does not step down by itself.
+#[test]
+fn a_cell_goes_on_after_a_hand_over_that_nobody_heard_of() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        world.send().await;
+        let leader = world.leader().await;
+        world.isolate(leader, true);
+        world.kill((leader + 1) % 3);
+        // Only the leader has this entry, so it would not vote for the one that is left.
+        let before = world.status(leader).last_log;
+        world.send_to(leader).await;
+        assert!(world.status(leader).last_log > before);
+        assert!(world.replica(leader).hand_over(None).await.is_err());
+        world.isolate(leader, false);
+        world.send().await;
+        world.agree().await;
+    });
+}
+
 #[test]
 fn a_restarted_voter_takes_part_only_when_every_lease_that_it_gave_is_over() {
     run(|| async {
