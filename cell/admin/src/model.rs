@@ -72,6 +72,8 @@ pub struct Status {
     pub ranges: Vec<OwnedRange>,
     /// From the leader: how heavy each owned range is.
     pub loads: Vec<RangeLoad>,
+    /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
+    pub measuring: bool,
     /// From the leader: unfinished moves to other cells.
     pub moves: Vec<MoveStatus>,
     /// From the leader: moves to other cells that arrived since its process started, the last ones.

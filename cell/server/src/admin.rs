@@ -65,6 +65,7 @@ impl Admin for ReplicaAdmin {
             leader: status.leader,
             raft_term: status.term,
             loads: if leads { self.home.loads(&ranges) } else { Vec::new() },
+            measuring: leads && self.home.is_measuring(),
             moves: if leads { self.moves.of(&transfers) } else { Vec::new() },
             arrived: if leads { self.moves.arrived() } else { Vec::new() },
             took_too_long: if leads { self.moves.took_too_long() } else { Vec::new() },

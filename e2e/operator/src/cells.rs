@@ -203,6 +203,7 @@ impl Cells {
             moves: Vec::new(),
             arrived: Vec::new(),
             took_too_long: Vec::new(),
+            measuring: false,
             receives: Vec::new(),
             retired: is_voter && cell.retired,
             voters: cell.voters.keys().cloned().collect(),

@@ -93,6 +93,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         voters_wanted: status.voters_wanted,
         ranges: status.ranges.into_iter().map(|owned| (owned.range, owned.epoch)).collect(),
         loads: status.loads,
+        measuring: status.measuring,
         moves: status.moves,
         arrived: status.arrived,
         took_too_long: status.took_too_long,

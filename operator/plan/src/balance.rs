@@ -5,7 +5,7 @@
 //! even, and moves end, however the load swings. The one exception is a cell that is surely heavier than the mean of all.
 
 use crate::cell::Purpose;
-use crate::ledger::{Ledger, Piece};
+use crate::ledger::{Carrier, Ledger, Piece};
 use crate::pieces::{self, TOLERANCE};
 use crate::{Action, Policy, Verb};
 
@@ -52,12 +52,21 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
         let Some(to) = takers.peek().copied().filter(|_| ledger.moves_left > 0) else { break };
         // Later givers are lighter, and so is what they could give.
         let Some(due) = due(ledger, from, to, heaviest) else { break };
-        if let Some(action) = send(ledger, from, to, &due) {
+        if let Some(action) =
+            wait(&ledger.carriers[from], &ledger.carriers[to]).or_else(|| send(ledger, from, to, &due))
+        {
             actions.push(action);
             takers.next();
         }
     }
     actions
+}
+
+/// After a failover a cell seems far too light, and then far too heavy. Only one that has nothing is surely the lighter of two.
+fn wait(giver: &Carrier<'_>, taker: &Carrier<'_>) -> Option<Action> {
+    let unsure = [giver, taker].into_iter().find(|carrier| carrier.status.measuring).filter(|_| !taker.is_empty())?;
+    let why = "it has a new leader, which is still measuring what it carries".to_owned();
+    Some(Action { verb: Verb::Wait { object: unsure.cell.name.to_string() }, why })
 }
 
 /// None if it is not worth a move.

@@ -158,6 +158,7 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
     match drains.first().or(moves_wanted.first()) {
         _ if moves > 0 => condition(false, "Moving", format!("ranges on their way: {moves}; {carries}")),
         None => condition(true, "Even", format!("no move would make the load more even: {carries}")),
+        Some(action) if matches!(action.verb, Verb::Wait { .. }) => condition(false, "Unknown", action.to_string()),
         Some(_) if drains.is_empty() && balance == Policy::Manual => {
             condition(false, "Manual", format!("{carries}, and ranges move only when a person asks"))
         }

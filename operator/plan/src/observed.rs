@@ -130,6 +130,8 @@ pub struct ReplicaStatus {
     pub ranges: Vec<OwnedRange>,
     /// From the leader: how heavy each of its cell's ranges is.
     pub loads: Vec<RangeLoad>,
+    /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
+    pub measuring: bool,
     /// From the leader: ranges on their way out of its cell.
     pub moves: Vec<MoveStatus>,
     /// From the leader: moves out of its cell that arrived lately.

@@ -3,8 +3,8 @@
 
 mod support;
 
-use operator_plan::{Action, Policy, Verb, rebalance};
-use support::cluster::{Cluster, Noise};
+use operator_plan::{Action, Policy, Verb, plan, rebalance};
+use support::cluster::{Cluster, Noise, name};
 use support::users::Users;
 
 /// The first hundredth of the users writes a hundred times as much as the others.
@@ -52,6 +52,38 @@ fn a_load_that_swings_by_a_fifth_moves_next_to_nothing() {
         let (first, later) = (moves(&mut cluster), moves(&mut cluster));
         assert!(first <= 2 * cells as usize && later <= 3 + cells as usize / 10, "{cells}: {first}, then {later}");
     }
+}
+
+/// What is planned when the leader of `c0` says so many percent of what it carries.
+fn planned_by(cluster: &mut Cluster, percent: u64, measuring: bool) -> Vec<String> {
+    let mut observed = cluster.observed();
+    for slot in observed.cells.get_mut(&name(0)).unwrap().slots.values_mut() {
+        let status = slot.status.as_mut().unwrap();
+        status.measuring = measuring;
+        status.loads.iter_mut().for_each(|load| load.millimessages_per_s = load.millimessages_per_s * percent / 100);
+    }
+    plan(&cluster.desired, &observed).iter().map(|action| action.verb.to_string()).collect()
+}
+
+#[test]
+fn nothing_moves_for_what_a_new_leader_has_measured_at_first() {
+    let mut cluster = Cluster::settled(2, a_few_heavy_users(5, 4_000.0));
+    for percent in [0, 300] {
+        let believed = planned_by(&mut cluster, percent, false);
+        assert!(believed.iter().any(|verb| verb.starts_with("split") || verb.starts_with("move")), "{believed:?}");
+        assert_eq!(planned_by(&mut cluster, percent, true), ["wait for c0"]);
+    }
+    assert_eq!(planned_by(&mut cluster, 100, true), [""; 0]);
+}
+
+#[test]
+fn a_new_cell_is_filled_also_by_one_whose_leader_is_new() {
+    let mut cluster = Cluster::settled(1, a_few_heavy_users(5, 4_000.0));
+    cluster.scale(2);
+    while !cluster.plan().iter().any(|action| matches!(action.verb, Verb::Split { .. })) {
+        assert!(!cluster.step().is_empty());
+    }
+    assert_eq!(planned_by(&mut cluster, 100, true), planned_by(&mut cluster, 100, false));
 }
 
 #[test]

@@ -160,6 +160,9 @@ pub struct StatusResponse {
     /// No leader has brought it up to date since it started: its cell cannot spare another replica yet.
     #[prost(bool, tag = "31")]
     pub catching_up: bool,
+    /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
+    #[prost(bool, tag = "32")]
+    pub measuring: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Founder {

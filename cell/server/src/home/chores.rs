@@ -11,7 +11,7 @@ use cell_gateway::home::FromHome;
 use cell_raft::Role;
 use cell_raft::runtime::spawn;
 use cell_types::{PlacementKey, Timestamp};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::keyring::Keys;
 use super::service::Home;
@@ -35,6 +35,12 @@ const SEEN_PERIOD: Duration = Duration::from_secs(3600);
 
 /// How often it is looked who has been away for long enough to be called offline.
 const PRESENCE_PERIOD: Duration = Duration::from_secs(1);
+
+/// How often a new leader asks again whether it has applied all that its predecessors had.
+const CATCH_UP_PERIOD: Duration = Duration::from_millis(100);
+
+/// Its leader has no predecessor.
+const FIRST_TERM: u64 = 1;
 
 impl Home {
     /// Runs until the process ends.
@@ -167,7 +173,6 @@ impl Home {
         let mut before = Vec::new();
         while changes.changed().await.is_ok() {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
-            self.loads.set_owned(&ranges);
             let is_here = |key| is_within(&ranges, key);
             self.lock().presence.keep(is_here);
             for ((_, session), gone) in
@@ -205,14 +210,31 @@ impl Home {
                 if term_led.is_some() {
                     self.abdicate();
                 }
-                let ranges = self.replica.read(|state| state.ranges().to_vec());
-                self.loads.begin(&ranges.unwrap_or_default());
+                if let Some(term) = leads {
+                    self.measure_anew(term);
+                    spawn(self.clone().measure_when_caught_up(term));
+                }
                 term_led = leads;
             }
             if status.changed().await.is_err() {
                 return;
             }
         }
+    }
+
+    /// A replica that has started again applies up to half a minute of its log as a leader: that is no load of now.
+    async fn measure_when_caught_up(self: Arc<Self>, term: u64) {
+        while self.leads() && self.replica.status().borrow().term == term {
+            if self.replica.read_index().await.is_ok() {
+                return self.measure_anew(term);
+            }
+            sleep(CATCH_UP_PERIOD).await;
+        }
+    }
+
+    fn measure_anew(&self, term: u64) {
+        let ranges = self.replica.read(|state| state.ranges().iter().map(|(range, _)| *range).collect());
+        self.loads.take_over(ranges.filter(|_| term > FIRST_TERM).unwrap_or_default());
     }
 }
 

@@ -14,6 +14,9 @@ use tokio::time::Instant;
 /// After this time an entry counts for 1/e: short enough to follow people, long enough to be calm.
 const FADING: Duration = Duration::from_secs(30);
 
+/// What counts for the load of this moment: long enough for some hundred keys of the sample.
+const LATELY: Duration = Duration::from_secs(3);
+
 /// Older ones count for a fiftieth, and are forgotten.
 const AGE_MAX: Duration = Duration::from_secs(120);
 
@@ -23,8 +26,12 @@ const SAMPLE_MAX: usize = 16_384;
 /// 2^64 divided by the golden ratio: its multiples fall evenly, and in no rhythm that a load could have too.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A range that has been here for less is counted as if it had been for so long.
+/// A range that was taken over more lately is counted as if it had been so long ago.
 const SERVED_MIN: Duration = Duration::from_secs(1);
+
+/// For so long after a failover the load is not known. First it reads low, while sessions come back; then high, by all that had waited.
+/// By then each second without a leader adds a twentieth, and the planner allows for a fifth.
+const MEASURING: Duration = Duration::from_secs(15);
 
 /// Keys by which the expected load of a range that comes is remembered, spread evenly.
 const EXPECTED: u128 = 64;
@@ -38,8 +45,9 @@ pub(super) struct Loads(Mutex<Known>);
 #[derive(Default)]
 struct Known {
     entries: Sample,
-    /// Ranges of this cell, and since when each is measured: at first it had no time to be heavy. None: it came with its load.
-    owned: Vec<(KeyRange, Option<Instant>)>,
+    /// When this leader took over from another one, and the ranges that the cell had then. Of all others it knows the whole past: they
+    /// began empty, or came with their load.
+    taken_over: Option<(Instant, Vec<KeyRange>)>,
 }
 
 /// Every so many entries, one is kept.
@@ -55,6 +63,8 @@ struct Kept {
     key: PlacementKey,
     /// Entries that it stands for.
     stands_for: f64,
+    /// They were not seen here: they are the past of a range that came.
+    is_past: bool,
 }
 
 impl Default for Sample {
@@ -84,7 +94,7 @@ impl Sample {
         } else if self.step > 1 && self.kept.len() < SAMPLE_MAX / 4 {
             self.step /= 2;
         }
-        self.kept.push_back(Kept { at, key, stands_for: self.step.into() });
+        self.kept.push_back(Kept { at, key, stands_for: self.step.into(), is_past: false });
     }
 
     /// By key, with how much each counts now.
@@ -103,18 +113,15 @@ impl Loads {
         self.lock().entries.note(key);
     }
 
-    /// This home serves from here on: what it saw before as a follower counts for nothing.
-    pub(super) fn begin(&self, ranges: &[OwnedRange]) {
-        *self.lock() = Known::default();
-        self.set_owned(ranges);
+    /// This home serves from here on: what it saw before as a follower counts for nothing. In these ranges people were chatting under
+    /// another leader.
+    pub(super) fn take_over(&self, ranges: Vec<KeyRange>) {
+        let taken_over = (!ranges.is_empty()).then(|| (Instant::now(), ranges));
+        *self.lock() = Known { entries: Sample::default(), taken_over };
     }
 
-    /// Told whenever ranges came, went, were split or merged.
-    pub(super) fn set_owned(&self, ranges: &[OwnedRange]) {
-        let mut known = self.lock();
-        let since =
-            |(range, _): &OwnedRange| (*range, known.measured_since(*range).unwrap_or_else(|| Some(Instant::now())));
-        known.owned = ranges.iter().map(since).collect();
+    pub(super) fn is_measuring(&self) -> bool {
+        self.lock().taken_over.as_ref().is_some_and(|(at, _)| at.elapsed() < MEASURING)
     }
 
     /// A range comes from another cell, where it got so many thousandths of an entry per second: it will go on like this.
@@ -126,11 +133,21 @@ impl Loads {
         for n in 0..EXPECTED {
             let place = u128::from(range.start().get()) + step * n + step / 2;
             let key = PlacementKey::new(u64::try_from(place).unwrap_or(u64::MAX));
-            known.entries.kept.push_back(Kept { at, key, stands_for });
+            known.entries.kept.push_back(Kept { at, key, stands_for, is_past: true });
         }
         // Measured for as long as it takes: what it weighs now is what it weighs.
-        known.owned.retain(|(owned, _)| !owned.overlaps(range));
-        known.owned.push((range, None));
+        if let Some((_, ranges)) = &mut known.taken_over {
+            ranges.retain(|taken| !taken.overlaps(range));
+        }
+    }
+
+    /// Entries per second, without the memory of [`Self::of`]. Sorts nothing.
+    pub(super) fn lately(&self, range: KeyRange) -> u64 {
+        let (known, now) = (self.lock(), Instant::now());
+        let kept = known.entries.kept.iter().rev().take_while(|kept| now - kept.at <= LATELY);
+        let entries: f64 =
+            kept.filter(|kept| !kept.is_past && range.contains(kept.key)).map(|kept| kept.stands_for).sum();
+        (entries / LATELY.as_secs_f64()) as u64
     }
 
     /// `sessions` are the keys of those that are connected. Bytes are left at 0: the state knows them.
@@ -182,15 +199,16 @@ fn middle(weights: &[(PlacementKey, f64)]) -> Option<PlacementKey> {
 impl Known {
     /// Thousandths of an entry per second. An even load of one per second weighs [`FADING`] in the end, and less at first.
     fn rate(&self, range: KeyRange, weight: f64) -> u64 {
-        let full = self.measured_since(range).flatten().map_or(1.0, |since| {
+        let full = self.measured_since(range).map_or(1.0, |since| {
             let served = since.elapsed().max(SERVED_MIN);
             1.0 - (-served.div_duration_f64(FADING)).exp()
         });
         (1_000.0 * weight / (FADING.as_secs_f64() * full)) as u64
     }
 
-    fn measured_since(&self, range: KeyRange) -> Option<Option<Instant>> {
-        self.owned.iter().find(|(owned, _)| owned.contains(range.start())).map(|(_, since)| *since)
+    fn measured_since(&self, range: KeyRange) -> Option<Instant> {
+        let (at, ranges) = self.taken_over.as_ref()?;
+        ranges.iter().any(|taken| taken.contains(range.start())).then_some(*at)
     }
 }
 
@@ -223,7 +241,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_range_has_the_share_of_the_entries_that_are_for_its_keys() {
         let loads = Loads::default();
-        loads.begin(&[range("0-100")]);
+        loads.take_over(vec![range("0-100").0]);
         serve(&loads, &[(0x10, 1_000), (0x20, 2_000), (0x90, 1_000)], 60).await;
         let rates = rates(&loads, &["0-80", "80-100"]);
         assert!((2_900..3_100).contains(&rates[0]) && (950..1_050).contains(&rates[1]), "{rates:?}");
@@ -232,23 +250,26 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_range_that_has_just_come_is_as_heavy_as_it_was_elsewhere() {
-        let loads = Loads::default();
-        loads.begin(&[range("0-80")]);
-        serve(&loads, &[(0x10, 1_000)], 30).await;
-        loads.set_owned(&[range("0-80"), range("80-100")]);
-        serve(&loads, &[(0x10, 1_000), (0x90, 1_000)], 5).await;
-        let rates = rates(&loads, &["0-80", "80-100"]);
-        assert!(rates.iter().all(|rate| (930..1_080).contains(rate)), "{rates:?}");
+    async fn when_people_come_to_a_new_cluster_its_first_cell_is_as_heavy_as_the_others() {
+        let (first, second) = (Loads::default(), Loads::default());
+        first.take_over(Vec::new());
+        advance(Duration::from_secs(1)).await;
+        second.take_over(Vec::new());
+        second.expect("80-100".parse().unwrap(), 0);
+        for _ in 0..1_000 {
+            first.note(PlacementKey::new(0x10));
+            second.note(PlacementKey::new(0x90));
+            advance(Duration::from_millis(5)).await;
+        }
+        assert_eq!(rates(&first, &["0-80"]), rates(&second, &["80-100"]));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_range_comes_with_its_load_and_loses_it_like_any_other() {
         let loads = Loads::default();
-        loads.begin(&[range("0-80")]);
+        loads.take_over(vec![range("0-80").0]);
         serve(&loads, &[(0x10, 1_000)], 60).await;
         loads.expect("80-100".parse().unwrap(), 1_000_000);
-        loads.set_owned(&[range("0-80"), range("80-100")]);
         let found = rates(&loads, &["0-80", "80-100"]);
         assert!(found.iter().all(|rate| (950..1_050).contains(rate)), "{found:?}");
         advance(FADING).await;
@@ -257,9 +278,36 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn after_a_failover_the_load_is_trusted_when_what_had_waited_hardly_counts() {
+        let loads = Loads::default();
+        loads.take_over(vec![range("0-100").0]);
+        // Two seconds without a leader.
+        (0..2_000).for_each(|_| loads.note(PlacementKey::new(0x10)));
+        serve(&loads, &[(0x10, 1_000)], 2).await;
+        assert!(loads.is_measuring() && rates(&loads, &["0-100"])[0] > 1_800);
+        while loads.is_measuring() {
+            serve(&loads, &[(0x10, 1_000)], 1).await;
+        }
+        assert!((1_000..1_150).contains(&rates(&loads, &["0-100"])[0]));
+        loads.take_over(Vec::new());
+        assert!(!loads.is_measuring(), "nothing weighs nothing");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_load_of_the_moment_follows_within_seconds_and_has_no_past() {
+        let (loads, lower) = (Loads::default(), range("0-80").0);
+        loads.expect(lower, 9_000_000);
+        assert_eq!(loads.lately(lower), 0);
+        serve(&loads, &[(0x10, 1_000), (0x90, 500)], 4).await;
+        assert_eq!(loads.lately(lower), 1_000);
+        advance(LATELY).await;
+        assert_eq!(loads.lately(lower), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn when_the_load_ends_ranges_still_compare_as_they_did() {
         let loads = Loads::default();
-        loads.begin(&[range("0-100")]);
+        loads.take_over(vec![range("0-100").0]);
         serve(&loads, &[(0x10, 4_000), (0x90, 1_000)], 60).await;
         advance(Duration::from_secs(45)).await;
         let rates = rates(&loads, &["0-80", "80-100"]);

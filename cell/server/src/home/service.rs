@@ -13,7 +13,7 @@ use cell_protocol::{Answer, ErrorCode, Event};
 use cell_raft::seams::Clock;
 use cell_raft::{EffectSink, Replica};
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, DeviceId, RangeLoad, Useq, UserId};
+use cell_types::{ConversationId, DeviceId, KeyRange, RangeLoad, Useq, UserId};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -152,6 +152,16 @@ impl Home {
         let mut loads = self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement));
         self.replica.read(|state| loads.iter_mut().for_each(|load| load.bytes = state.bytes(load.range)));
         loads
+    }
+
+    /// Mailbox entries per second that a range has got in the last few seconds; [`Self::loads`] follows a change only within a minute.
+    pub fn entries_per_s(&self, range: KeyRange) -> u64 {
+        self.loads.lately(range)
+    }
+
+    /// It has taken over only just now: [`Self::loads`] are not to be trusted yet.
+    pub fn is_measuring(&self) -> bool {
+        self.loads.is_measuring()
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Inner> {

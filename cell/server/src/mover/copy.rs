@@ -14,7 +14,6 @@ use tokio::time::{Instant, sleep};
 
 use super::drive::Tools;
 use super::moment::{Aim, Rounds};
-use super::rate::LatestLoad;
 use crate::calls::{Line, Told};
 
 /// Bytes of one log entry at the target, which others' commands wait behind.
@@ -46,7 +45,6 @@ pub(super) struct Copy<'a> {
     term: u64,
     source: CellName,
     progress: CopyProgress,
-    load: LatestLoad,
     /// How long the target took for the last message.
     took: Duration,
     /// When the next chunk may go, by the rate.
@@ -95,7 +93,6 @@ impl<'a> Copy<'a> {
             term,
             source,
             progress: CopyProgress::default(),
-            load: LatestLoad::new(load(tools, outgoing)),
             took: Duration::ZERO,
             next_at: Instant::now(),
             hurries: false,
@@ -281,7 +278,6 @@ impl<'a> Copy<'a> {
         let Some((_, last)) = parts.last().cloned() else { return Ok(()) };
         let bytes: usize = parts.iter().flat_map(|(rows, _)| rows).map(weigh).sum();
         if !self.hurries {
-            self.load.refresh(|| load(self.tools, self.outgoing));
             sleep(self.next_at.saturating_duration_since(Instant::now())).await;
         }
         let (source, attempt, term) = (&self.source, self.outgoing.attempt, self.term);
@@ -293,7 +289,7 @@ impl<'a> Copy<'a> {
             match line.call(commands.clone()).await.map(|mut told| told.pop()) {
                 Ok(Some(Told::Copied(progress))) if progress == last => {
                     self.took = sent.elapsed();
-                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.load.entries_per_s());
+                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.entries_per_s());
                     self.tools.progress.add_bytes(attempt, bytes);
                     self.progress = progress;
                     return Ok(());
@@ -317,11 +313,15 @@ impl<'a> Copy<'a> {
 
     fn chunks_at_once(&self) -> usize {
         let rate = self.tools.rate;
-        let bytes = (rate.bytes_per_s() / MESSAGES_PER_S).max(rate.arrears(self.took, self.load.entries_per_s()));
+        let bytes = (rate.bytes_per_s() / MESSAGES_PER_S).max(rate.arrears(self.took, self.entries_per_s()));
         (bytes / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
     }
 
     /// This replica still leads in the same term, and nobody has ended the move.
+    fn entries_per_s(&self) -> u64 {
+        self.tools.home.entries_per_s(self.outgoing.range)
+    }
+
     fn still_on(&self) -> Result<(), Stop> {
         let is_on = self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some();
         if is_on { Ok(()) } else { Err(Stop::Ended) }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 /// Bytes per second that a considerate copy takes at most.
 const CONSIDERATE: u64 = 10_000_000;
 
@@ -18,9 +16,6 @@ const ENTRY_BYTES: u64 = 500;
 
 /// A copy is so many times as fast as its range grows: each round of changes then takes that part of the time of the one before.
 const LEAD: u64 = 5;
-
-/// A range's load is looked at again after this time: it changes, and a leader that has just begun knows nothing of it.
-const LOAD_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// How fast a range may be copied.
 #[derive(Debug, Clone, Copy)]
@@ -64,28 +59,6 @@ fn least(entries_per_s: u64) -> u64 {
     CONSIDERATE_MIN.max(entries_per_s.saturating_mul(ENTRY_BYTES * LEAD))
 }
 
-/// The load of a range that is copied. Looking at it sorts a sample of thousands of keys, which is too much for every message.
-pub(super) struct LatestLoad {
-    millientries_per_s: u64,
-    seen: Instant,
-}
-
-impl LatestLoad {
-    pub(super) fn new(millientries_per_s: u64) -> Self {
-        Self { millientries_per_s, seen: Instant::now() }
-    }
-
-    pub(super) fn refresh(&mut self, look: impl FnOnce() -> u64) {
-        if self.seen.elapsed() >= LOAD_AGE_MAX {
-            *self = Self::new(look());
-        }
-    }
-
-    pub(super) fn entries_per_s(&self) -> u64 {
-        self.millientries_per_s / 1_000
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,16 +79,6 @@ mod tests {
         assert_eq!(intervals(MoveRate::Considerate, 2_000), [20, 40, 40]);
         assert_eq!(intervals(MoveRate::Considerate, 20_000), [4, 4, 4]);
         assert_eq!(intervals(MoveRate::Fixed(10_000_000), 20_000), [20, 20, 20]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_new_leader_that_knew_no_load_goes_by_it_a_second_later() {
-        let mut load = LatestLoad::new(0);
-        load.refresh(|| 2_000_000);
-        assert_eq!(load.entries_per_s(), 0);
-        tokio::time::advance(LOAD_AGE_MAX).await;
-        load.refresh(|| 2_000_000);
-        assert_eq!(load.entries_per_s(), 2_000);
     }
 
     #[test]
