@@ -115,8 +115,9 @@ impl<'a> Copy<'a> {
         let digest = run_blocking(move || RunningDigest::of(view, range)).await.map_err(unreadable)?;
         // All that can be done before people wait.
         self.tools.caller.board.expect(&self.outgoing.to);
-        let load = load(self.tools, self.outgoing);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
+        // Last, since those rounds may take seconds: a load that rises meanwhile would make the target seem light.
+        let load = load(self.tools, self.outgoing);
         Ok(Ready { progress: self.progress.clone(), digest, load })
     }
 
