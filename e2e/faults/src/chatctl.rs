@@ -70,22 +70,19 @@ impl Chatctl {
 
     /// `chatctl status`, or nothing when nothing runs there.
     pub async fn status(&self, data: &Path) -> anyhow::Result<Option<Status>> {
+        self.status_text(data, &["-o", "json"]).await?.as_deref().map(Status::parse).transpose()
+    }
+
+    /// What `chatctl status` prints with these flags, or nothing when nothing runs there.
+    pub async fn status_text(&self, data: &Path, flags: &[&str]) -> anyhow::Result<Option<String>> {
         let mut command = Command::new(&self.0);
-        command.args(["status", "-o", "json", "--data"]).arg(data).stdin(Stdio::null()).kill_on_drop(true);
+        command.arg("status").args(flags).arg("--data").arg(data).stdin(Stdio::null()).kill_on_drop(true);
         let output = timeout(STATUS_LIMIT, command.output()).await.context("chatctl status did not end")??;
         match output.status.code() {
             Some(NOTHING_RUNS) => Ok(None),
-            Some(0 | 3) => Status::parse(&String::from_utf8_lossy(&output.stdout)).map(Some),
+            Some(0 | 3) => Ok(Some(String::from_utf8_lossy(&output.stdout).into_owned())),
             _ => bail!("chatctl status ended with {}: {}", output.status, String::from_utf8_lossy(&output.stderr)),
         }
-    }
-
-    /// `chatctl status` as people see it.
-    pub async fn status_table(&self, data: &Path) -> anyhow::Result<String> {
-        let mut command = Command::new(&self.0);
-        command.args(["status", "--data"]).arg(data).stdin(Stdio::null()).kill_on_drop(true);
-        let output = timeout(STATUS_LIMIT, command.output()).await.context("chatctl status did not end")??;
-        Ok(String::from_utf8(output.stdout)?)
     }
 
     /// `chatctl down`: asks the `up` process to stop everything and waits for it.

@@ -25,7 +25,7 @@ impl LocalCluster {
 
     /// The size that `status` shows for the first range, in megabytes; `None` below one, and while no leader says it.
     pub async fn megabytes(&self) -> anyhow::Result<Option<f64>> {
-        let table = self.chatctl.status_table(&self.data).await?;
+        let table = self.chatctl.status_text(&self.data, &[]).await?.context("nothing runs here")?;
         let range = table.lines().skip_while(|line| !line.starts_with("RANGE")).nth(1);
         let size = range.and_then(|range| range.split_once(" MB")).and_then(|(before, _)| before.rsplit(' ').next());
         size.map(|size| size.parse().with_context(|| format!("a size that is no number: {table}"))).transpose()
