@@ -109,6 +109,25 @@ fn a_volume_that_was_put_back_from_minutes_ago_is_unmasked_although_the_process_
 }
 
 #[test]
+fn a_volume_that_lacks_what_it_acknowledged_a_moment_ago_is_unmasked_by_the_leader() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        world.send().await;
+        world.agree().await;
+        let follower = (world.leader().await + 1) % 3;
+        let earlier = world.slots[follower].volume.copy();
+        world.send().await;
+        world.agree().await;
+        world.kill(follower);
+        world.slots[follower].volume.put_back(earlier);
+        world.start(follower).await;
+        let status = world.until(follower, "it is a voter again", |status| status.is_ready()).await;
+        assert_eq!(status.node.unwrap().get(), 4);
+        world.agree().await;
+    });
+}
+
+#[test]
 fn a_damaged_log_file_is_set_aside_until_the_replica_is_rebuilt() {
     run(|| async {
         let mut world = World::founded(3).await;

@@ -30,6 +30,16 @@ fn a_hello_asks_the_home_of_the_tokens_user() {
 }
 
 #[test]
+fn a_later_hello_is_later_though_the_clock_has_jumped_back() {
+    let mut first = Rig { now_ms: 5_000, ..Rig::connected() };
+    first.text(&hello(&good_token(), None));
+    let earlier = open_of(&mut first).hello_at;
+    let mut second = Rig { environment: first.environment, ..Rig::connected() };
+    second.text(&hello(&good_token(), None));
+    assert!(open_of(&mut second).hello_at > earlier);
+}
+
+#[test]
 fn the_cursor_goes_to_the_home_and_text_that_no_server_made_as_a_foreign_one() {
     for (ep, expected) in [
         ("k3", OpenFrom::Cursor(cell_types::Cursor { ep: HistoryEpoch::new(3), useq: Useq::new(9) })),
