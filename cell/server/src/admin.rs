@@ -16,7 +16,7 @@ use cell_core::view::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_raft::seams::Volume;
 use cell_raft::{FoundingRecord, Replica, Unavailable};
-use cell_types::{KeyRange, Lifecycle, PlacementKey, ReplicaCount, ReplicaName, Role, VolumeId};
+use cell_types::{KeyRange, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId};
 
 /// Answers planners.
 pub struct ReplicaAdmin {
@@ -35,6 +35,12 @@ impl ReplicaAdmin {
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
         let Assembly { replica, health, home, ranges, moves, volume, .. } = assembly.clone();
         Self { identity, replica_name, replica, health, home, ranges, moves, volume }
+    }
+
+    fn loads(&self, ranges: &[cell_core::view::OwnedRange]) -> Vec<RangeLoad> {
+        let mut loads = self.home.loads(ranges);
+        self.replica.read(|state| loads.iter_mut().for_each(|load| load.bytes = state.bytes(load.range)));
+        loads
     }
 }
 
@@ -64,7 +70,7 @@ impl Admin for ReplicaAdmin {
             role: role(status.role),
             leader: status.leader,
             raft_term: status.term,
-            loads: if leads { self.home.loads(&ranges) } else { Vec::new() },
+            loads: if leads { self.loads(&ranges) } else { Vec::new() },
             measuring: leads && self.home.is_measuring(),
             moves: if leads { self.moves.of(&transfers) } else { Vec::new() },
             arrived: if leads { self.moves.arrived() } else { Vec::new() },

@@ -30,8 +30,10 @@ const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 const SERVED_MIN: Duration = Duration::from_secs(1);
 
 /// For so long after a failover the load is not known. First it reads low, while sessions come back; then high, by all that had waited.
-/// By then each second without a leader adds a twentieth, and the planner allows for a fifth.
 const MEASURING: Duration = Duration::from_secs(15);
+
+/// What came in this first part of [`MEASURING`] counts for nothing afterwards.
+const SETTLING: Duration = Duration::from_secs(8);
 
 /// Keys by which the expected load of a range that comes is remembered, spread evenly.
 const EXPECTED: u128 = 64;
@@ -97,11 +99,12 @@ impl Sample {
         self.kept.push_back(Kept { at, key, stands_for: self.step.into(), is_past: false });
     }
 
-    /// By key, with how much each counts now.
-    fn weights(&self) -> Vec<(PlacementKey, f64)> {
+    /// By key, with how much each counts now; of those that were seen here, none before `since`.
+    fn weights(&self, since: Option<Instant>) -> Vec<(PlacementKey, f64)> {
         let now = Instant::now();
         let fades = |kept: &Kept| kept.stands_for * (-(now - kept.at).div_duration_f64(FADING)).exp();
-        let mut weights: Vec<_> = self.kept.iter().map(|kept| (kept.key, fades(kept))).collect();
+        let counts = |kept: &&Kept| kept.is_past || since.is_none_or(|since| kept.at >= since);
+        let mut weights: Vec<_> = self.kept.iter().filter(counts).map(|kept| (kept.key, fades(kept))).collect();
         weights.sort_unstable_by_key(|(key, _)| *key);
         weights
     }
@@ -153,7 +156,7 @@ impl Loads {
     /// `sessions` are the keys of those that are connected. Bytes are left at 0: the state knows them.
     pub(super) fn of(&self, ranges: &[OwnedRange], sessions: impl Iterator<Item = PlacementKey>) -> Vec<RangeLoad> {
         let known = self.lock();
-        let weights = known.entries.weights();
+        let weights = known.entries.weights(known.counts_since());
         let load = |&(range, epoch): &OwnedRange| {
             let begin = weights.partition_point(|(key, _)| *key < range.start());
             let len = weights[begin..].partition_point(|(key, _)| range.contains(*key));
@@ -207,8 +210,13 @@ impl Known {
     }
 
     fn measured_since(&self, range: KeyRange) -> Option<Instant> {
-        let (at, ranges) = self.taken_over.as_ref()?;
-        ranges.iter().any(|taken| taken.contains(range.start())).then_some(*at)
+        let (_, ranges) = self.taken_over.as_ref()?;
+        self.counts_since().filter(|_| ranges.iter().any(|taken| taken.contains(range.start())))
+    }
+
+    fn counts_since(&self) -> Option<Instant> {
+        let (at, _) = self.taken_over.as_ref()?;
+        Some(if at.elapsed() < MEASURING { *at } else { *at + SETTLING })
     }
 }
 
@@ -278,17 +286,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_failover_the_load_is_trusted_when_what_had_waited_hardly_counts() {
+    async fn after_a_failover_the_load_is_trusted_when_what_had_waited_counts_no_more() {
         let loads = Loads::default();
         loads.take_over(vec![range("0-100").0]);
-        // Two seconds without a leader.
-        (0..2_000).for_each(|_| loads.note(PlacementKey::new(0x10)));
+        // Forty seconds without a leader.
+        (0..40_000).for_each(|_| loads.note(PlacementKey::new(0x10)));
         serve(&loads, &[(0x10, 1_000)], 2).await;
         assert!(loads.is_measuring() && rates(&loads, &["0-100"])[0] > 1_800);
         while loads.is_measuring() {
             serve(&loads, &[(0x10, 1_000)], 1).await;
         }
-        assert!((1_000..1_150).contains(&rates(&loads, &["0-100"])[0]));
+        assert!((900..1_100).contains(&rates(&loads, &["0-100"])[0]));
         loads.take_over(Vec::new());
         assert!(!loads.is_measuring(), "nothing weighs nothing");
     }
