@@ -1,12 +1,19 @@
 //! What other cells have yet to take from this one, and members of big groups to hear: rows that an index names.
 
-use cell_types::ConversationId;
+use cell_types::{ConversationId, PlacementKey};
 
-use crate::row::HeadsDueKey;
-use crate::store::{Index, IndexKey, RowKey};
+use crate::Error;
+use crate::row::{HeadsDueKey, OutboxKey, PersonalDueKey};
+use crate::store::{Disk, Index, IndexKey, RowKey};
 
-/// Rows at one time: some hundred bytes each, in memory and on disk. Past it, sends that need one more are refused.
-const DUE_MAX: usize = 1_000_000;
+/// Rows at one time: some hundred bytes each, in memory and on disk. Past it, sends that need one more are refused, but for [`RESERVE`].
+const DUE_MAX: usize = if cfg!(test) { 20_000 } else { 1_000_000 };
+
+/// The key space has so many parts, four for each of a thousand cells. Apply has no directory, so it knows a cell that is down by its parts.
+const PARTS: usize = 4_096;
+
+/// Rows that may always be due for the users of one part, as many again in all: a cell that is down takes no room from the others.
+const RESERVE: usize = DUE_MAX / PARTS;
 
 /// Names a row that is due: opaque outside.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -17,6 +24,17 @@ impl DueKey {
     pub fn group(&self) -> Option<ConversationId> {
         HeadsDueKey::from_bytes(&self.0).map(|HeadsDueKey(conversation)| conversation)
     }
+
+    /// Of the user whom it is for. Marks and heads are never refused, and have none.
+    fn part(&self) -> Option<usize> {
+        let outbox = OutboxKey::from_bytes(&self.0).map(|key| key.member);
+        let member = outbox.or_else(|| PersonalDueKey::from_bytes(&self.0).map(|PersonalDueKey(key)| key.member))?;
+        Some(part_of(member.placement))
+    }
+}
+
+fn part_of(key: PlacementKey) -> usize {
+    (key.get() >> (u64::BITS - PARTS.ilog2())) as usize
 }
 
 impl IndexKey for DueKey {
@@ -31,10 +49,47 @@ impl IndexKey for DueKey {
     }
 }
 
-pub(crate) type DueIndex = Index<DueKey>;
+/// All that is due, and how much of it for whom.
+#[derive(Debug)]
+pub(crate) struct DueIndex {
+    index: Index<DueKey>,
+    rows_by_part: Vec<usize>,
+}
 
 impl DueIndex {
+    pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
+        let (index, mut rows_by_part) = (Index::open(disk)?, vec![0; PARTS]);
+        index.iter().filter_map(DueKey::part).for_each(|part| rows_by_part[part] += 1);
+        Ok(Self { index, rows_by_part })
+    }
+
+    pub(crate) fn rows(&self) -> &Index<DueKey> {
+        &self.index
+    }
+
+    pub(crate) fn set(&mut self, key: &DueKey, is_due: bool) {
+        let before = self.index.len();
+        self.index.set(key, is_due);
+        if self.index.len() != before
+            && let Some(part) = key.part()
+        {
+            let rows = &mut self.rows_by_part[part];
+            *rows = if is_due { *rows + 1 } else { *rows - 1 };
+        }
+    }
+
+    /// See [`Index::freeze`].
+    pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<> {
+        self.index.freeze()
+    }
+
+    /// There may be users for whom there is no room.
     pub(crate) fn is_full(&self) -> bool {
-        self.len() >= DUE_MAX
+        self.index.len() >= DUE_MAX
+    }
+
+    /// Whether one more row may be due for a user with this key.
+    pub(crate) fn has_room_for(&self, key: PlacementKey) -> bool {
+        !self.is_full() || self.rows_by_part[part_of(key)] < RESERVE
     }
 }

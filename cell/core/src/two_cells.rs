@@ -1,5 +1,6 @@
 //! Two cells that share the key space: what crosses between them, and ranges that move while people chat.
 
+mod backlog;
 mod ends;
 mod erasing;
 mod patches;

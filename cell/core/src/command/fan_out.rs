@@ -63,8 +63,8 @@ pub(super) fn give_all(
     Ok(())
 }
 
-/// Whether an event would be due for somebody elsewhere for whom nothing of this conversation is due yet. Members of big groups
-/// hear of it when there is room.
+/// Whether an event would be due for somebody elsewhere for whom there is no room, and nothing of this conversation is due yet.
+/// Members of big groups hear of it when there is room.
 pub(super) fn adds_to_backlog(tables: &Tables, id: ConversationId) -> Result<bool, Error> {
     let members: Vec<UserKey> = if let Some(group) = tables.group(id)? {
         if group.is_big {
@@ -81,7 +81,9 @@ pub(super) fn adds_to_backlog(tables: &Tables, id: ConversationId) -> Result<boo
 /// The same for these members.
 pub(super) fn is_new_elsewhere(tables: &Tables, id: ConversationId, members: Vec<UserKey>) -> Result<bool, Error> {
     for member in members.into_iter().filter(|member| !tables.owns(member.placement)) {
-        if tables.outboxes.get(&OutboxKey { conversation: id, member })?.is_none() {
+        if !tables.due.has_room_for(member.placement)
+            && tables.outboxes.get(&OutboxKey { conversation: id, member })?.is_none()
+        {
             return Ok(true);
         }
     }

@@ -20,7 +20,7 @@ const HIDDEN_AT_ONCE: usize = 256;
 
 /// Whether somebody's decision can be told now, or can wait until it can.
 pub(super) fn has_room(tables: &Tables, key: PersonalKey) -> Result<bool, Error> {
-    let is_noted = tables.owns(key.member.placement) || !tables.due.is_full();
+    let is_noted = tables.owns(key.member.placement) || tables.due.has_room_for(key.member.placement);
     Ok(is_noted || tables.personal_due.get(&PersonalDueKey(key))?.is_some())
 }
 

@@ -43,7 +43,7 @@ pub(super) fn tell_head(tables: &mut Tables, effects: &mut Vec<Effect>, tell: &T
     for member in part.iter().filter(|member| member.is_in()) {
         if tables.owns(member.key.placement) {
             give_head(tables, effects, &happened, member.into(), introduction)?;
-        } else if tables.due.is_full()
+        } else if !tables.due.has_room_for(member.key.placement)
             && tables.outboxes.get(&OutboxKey { conversation: id, member: member.key })?.is_none()
         {
             // In another round.

@@ -76,15 +76,15 @@ impl Due {
 impl State {
     /// Names of what is due after one of them, in their order.
     pub fn due_keys(&self, after: Option<&DueKey>, count_max: usize) -> Vec<DueKey> {
-        self.tables.due.after(after, count_max)
+        self.tables.due.rows().after(after, count_max)
     }
 
     /// How much is due: rows, each for one user and conversation.
     pub fn due_len(&self) -> usize {
-        self.tables.due.len()
+        self.tables.due.rows().len()
     }
 
-    /// No more can be noted: only what waits already goes on.
+    /// No more can be noted for cells that much is due for: only what waits already goes on.
     pub fn is_backlog_full(&self) -> bool {
         self.tables.due.is_full()
     }
@@ -98,7 +98,7 @@ impl State {
     pub fn due_home(&self, key: &DueKey) -> Result<Option<PlacementKey>, Error> {
         let bytes = key.0.as_slice();
         let is_here = Entity::of_key(bytes).is_some_and(|entity| self.tables.owns(entity.placement()));
-        if !is_here || !self.tables.due.has(key) {
+        if !is_here || !self.tables.due.rows().has(key) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {

@@ -22,6 +22,9 @@ use crate::calls::{Caller, Line, Told};
 /// Names in one command, at some microseconds each in `apply`.
 const PARCELS_MAX: usize = 512;
 
+/// The same while a cell does not answer: packing all of them would hold up `apply` for nothing, for as long as it is down.
+const PARCELS_TO_PROBE: usize = 4;
+
 /// Of these so many are looked up under one lock, which `apply` waits for: each may need a row from disk.
 const PARCELS_PER_LOOK: usize = 64;
 
@@ -52,6 +55,14 @@ pub(crate) struct Courier {
     has_noted: Notify,
     targets: Mutex<BTreeMap<CellName, Arc<Target>>>,
     pub(super) heads: Heads,
+}
+
+/// What a cell took of one command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Brought {
+    Some,
+    Nothing,
+    NoAnswer,
 }
 
 #[derive(Default)]
@@ -190,9 +201,9 @@ impl Courier {
 
     async fn carry(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.caller.line(cell.clone());
-        let mut pause = PAUSE_MIN;
+        let (mut pause, mut parcels_max) = (PAUSE_MIN, PARCELS_MAX);
         loop {
-            let Some(pack) = self.pack(&cell, &target) else {
+            let Some(pack) = self.pack(&cell, &target, parcels_max) else {
                 let is_idle = timeout(IDLE_MAX, target.has_more.notified()).await.is_err();
                 let mut targets = self.targets();
                 let is_current = targets.get(&cell).is_some_and(|current| Arc::ptr_eq(current, &target));
@@ -214,11 +225,12 @@ impl Courier {
                 yield_now().await;
                 continue;
             }
-            let has_taken = self.bring(&mut line, &keys, take).await;
+            let brought = self.bring(&mut line, &keys, take).await;
+            parcels_max = if brought == Brought::NoAnswer { PARCELS_TO_PROBE } else { PARCELS_MAX };
             keys.iter().for_each(|key| target.queue().back(key.clone(), false));
             self.queue_due(&keys);
             target.queue().ends();
-            if has_taken {
+            if brought == Brought::Some {
                 pause = PAUSE_MIN;
             } else {
                 sleep(pause).await;
@@ -229,8 +241,8 @@ impl Courier {
 
     /// What the next command carries, if one may go; nothing if all of it was settled meanwhile. What is for users who have moved is left
     /// out: [`Self::look_again`] queues it for their new cell.
-    fn pack(&self, cell: &CellName, target: &Target) -> Option<Pack> {
-        let keys = target.queue().take(PARCELS_MAX);
+    fn pack(&self, cell: &CellName, target: &Target, parcels_max: usize) -> Option<Pack> {
+        let keys = target.queue().take(parcels_max);
         if keys.is_empty() {
             return None;
         }
@@ -266,8 +278,7 @@ impl Courier {
         Some(pack)
     }
 
-    /// False if the cell took nothing.
-    async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> bool {
+    async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> Brought {
         if is_planted(Planted::DeliveredWhenSent) {
             let taken = keys.iter().map(|key| (key.clone(), u64::MAX)).collect();
             self.caller.replica.submit(Command::SettleParcels(SettleParcels { taken }), |_| {});
@@ -276,7 +287,7 @@ impl Courier {
             Ok(Some(Told::Taken(receipts))) => receipts,
             other => {
                 tracing::debug!(?other, "another cell did not take what is due");
-                return false;
+                return Brought::NoAnswer;
             }
         };
         let taken: Vec<_> = keys
@@ -293,6 +304,6 @@ impl Courier {
             // Whether it was written shows when the names are looked up again.
             drop(self.caller.replica.propose(Command::SettleParcels(SettleParcels { taken })).await);
         }
-        has_taken
+        if has_taken { Brought::Some } else { Brought::Nothing }
     }
 }

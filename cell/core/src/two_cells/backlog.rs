@@ -1,0 +1,31 @@
+//! The cap on what waits for other cells.
+
+use super::*;
+
+/// Users whose keys begin with one of these sixteenths of the key space.
+fn users_in(sixteenths: std::ops::Range<u64>) -> impl Iterator<Item = String> {
+    (0..).map(|n| format!("u{n}")).filter(move |id| sixteenths.contains(&(user(id).placement().get() >> 60)))
+}
+
+#[test]
+fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
+    let mut cell = TestCell::named("c0", &["0-1000000000000000"]);
+    let sender = users_in(0..1).next().unwrap();
+    let is_homed_here = |to: &String| direct(&sender, to).home() == user(&sender).placement();
+    let mut down = users_in(8..16).filter(is_homed_here);
+    let first = down.next().unwrap();
+    cell.send(&sender, &first, "hi");
+    let refused = down.by_ref().take(40_000).find(|to| cell.send(&sender, to, "hi") == rejected(Rejection::Backlog));
+    let refused = refused.expect("there is a cap");
+
+    for is_restarted in [false, true] {
+        assert!(cell.state.is_backlog_full());
+        assert_eq!(cell.send(&sender, &refused, "hi"), rejected(Rejection::Backlog), "restarted: {is_restarted}");
+        assert!(matches!(cell.send(&sender, &first, "more"), Reply::Sent { .. }), "that needs no new row");
+        for healthy in users_in(1..8).filter(is_homed_here).skip(20 * usize::from(is_restarted)).take(20) {
+            assert_eq!(sent(1), cell.send(&sender, &healthy, "hi"));
+        }
+        cell.checkpoint();
+        cell.crash_and_replay();
+    }
+}
