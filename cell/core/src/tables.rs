@@ -209,6 +209,14 @@ impl Tables {
         false
     }
 
+    /// The next entity that has a row of any kind, or had one until lately: what was removed stays in memory, or on disk, until
+    /// each replica's own next checkpoint.
+    pub(crate) fn next_candidate(&self, last: Entity) -> Result<Option<Entity>, Error> {
+        let mut next = self.disk.seek(last.end().as_slice())?.and_then(|key| Entity::of_key(&key));
+        each_table!(self, table => next = next.into_iter().chain(table.next_in_memory(last)).min());
+        Ok(next)
+    }
+
     /// Removes rows of an entity, as many as `rows_left` allows. False if some are left.
     pub(crate) fn remove_all(&mut self, entity: Entity, rows_left: &mut u32) -> Result<bool, Error> {
         let mut is_done = true;

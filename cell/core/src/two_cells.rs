@@ -1,6 +1,7 @@
 //! Two cells that share the key space: what crosses between them, and ranges that move while people chat.
 
 mod backlog;
+mod copies;
 mod ends;
 mod erasing;
 mod patches;

@@ -2,7 +2,6 @@
 
 use cell_types::planted::{Planted, is_planted};
 
-use super::sweep::next_entity;
 use crate::record::ForgetRows;
 use crate::store::Entity;
 use crate::tables::Tables;
@@ -25,12 +24,21 @@ pub(super) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
     };
     let mut rows_left = forget.rows_max.min(ROWS_MAX);
     let mut last = Entity::of_key(&left.after).unwrap_or(Entity::CLUSTER);
+    let mut looked = last.max(Entity::before(left.range.start()));
     let is_done = loop {
-        let Some(entity) = next_entity(tables, last, left.range)? else { break true };
-        if rows_left == 0 || !tables.remove_all(entity, &mut rows_left)? {
+        // By rows of any kind: a copy that was given up may have brought some without their user's or conversation's own.
+        let Some(entity) = tables.next_candidate(looked)?.filter(|next| left.range.contains(next.placement())) else {
+            break true;
+        };
+        let before = rows_left;
+        if !tables.remove_all(entity, &mut rows_left)? {
             break false;
         }
-        last = entity;
+        looked = entity;
+        // One without rows is a candidate on some replicas only, so it must not show.
+        if rows_left < before {
+            last = entity;
+        }
     };
     tables.decisions.push(rows_left.into());
     left.after = last.as_bytes().to_vec();

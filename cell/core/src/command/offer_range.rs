@@ -84,8 +84,9 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
         return Ok(Reply::Copied(incoming.progress));
     }
     for (key, sent) in &stage.rows {
-        // Until everything was copied once, no row comes a second time.
-        let before = if incoming.progress.is_swept { tables.row_bytes(key)? } else { None };
+        // Beyond what was copied once there is nothing yet.
+        let is_copied = incoming.progress.is_swept || key[..] <= incoming.progress.after[..];
+        let before = if is_copied { tables.row_bytes(key)? } else { None };
         if let Some(before) = &before {
             incoming.digest.remove(key, before);
         }

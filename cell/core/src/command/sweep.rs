@@ -65,8 +65,8 @@ pub(crate) fn next_entity(tables: &Tables, last: Entity, range: KeyRange) -> Res
     loop {
         let on_disk = tables.disk().seek(last.end().as_slice())?;
         let candidates = [
-            tables.users.next_in_memory(last.user_at_most(), last),
-            tables.conversations.next_in_memory(last.conversation_at_most(), last),
+            tables.users.next_in_memory(last),
+            tables.conversations.next_in_memory(last),
             on_disk.and_then(|key| Entity::of_key(&key)),
         ];
         let next = candidates.into_iter().flatten().min().filter(|next| range.contains(next.placement()));

@@ -223,8 +223,10 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         Ok(is_done)
     }
 
-    /// The first entity after `last` that has a row in memory, looking from a key on that is not after it.
-    pub(crate) fn next_in_memory(&self, from: K, last: Entity) -> Option<Entity> {
+    /// The first entity after `last` that has a row in memory.
+    pub(crate) fn next_in_memory(&self, last: Entity) -> Option<Entity> {
+        let at_most = [Entity::user(last.user_at_most()), Entity::conversation(last.conversation_at_most())];
+        let (from, _) = at_most.into_iter().find_map(K::bounds)?;
         let first = |generation: &Generation<K, V>| {
             generation.range(from..).map(|(key, _)| key.entity()).find(|entity| *entity > last)
         };

@@ -84,9 +84,15 @@ impl Changes {
 impl ChangedRows {
     /// Each key once.
     pub fn keys(&self) -> Box<dyn Iterator<Item = Bytes> + Send + '_> {
+        self.keys_upto(None)
+    }
+
+    /// The same, but none after `end`.
+    pub fn keys_upto<'a>(&'a self, end: Option<&'a [u8]>) -> Box<dyn Iterator<Item = Bytes> + Send + 'a> {
         Box::new(self.generations.iter().enumerate().flat_map(move |(place, generation)| {
             let comes_later = move |key| self.generations[place + 1..].iter().any(|later| later.rows.contains_key(key));
-            let rows = generation.rows.iter().filter(move |(key, last)| **last > self.after && !comes_later(*key));
+            let rows = generation.rows.iter().take_while(move |(key, _)| end.is_none_or(|end| key.as_slice() <= end));
+            let rows = rows.filter(move |(key, last)| **last > self.after && !comes_later(*key));
             rows.map(|(key, _)| Bytes::copy_from_slice(key.as_slice()))
         }))
     }

@@ -1,6 +1,7 @@
 //! Copying a range while people chat: a checkpoint of it first, then what has changed since, until little is left.
 
 use std::iter::Peekable;
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,8 +10,9 @@ use cell_core::record::{NoteCopied, OfferRange, StageRows};
 use cell_core::transfer::{ChangedRows, CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow};
 use cell_raft::runtime::run_blocking;
 use cell_types::CellName;
+use cell_types::small_world::catch_up_period;
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::drive::Tools;
 use super::moment::{Aim, Rounds};
@@ -31,6 +33,12 @@ const ROWS_PER_LOOK_MAX: usize = 500;
 
 /// After a round of more rows, the keys of the next one are sealed first: copying so many holds the state for a millisecond.
 const UNSEALED_ROWS_MAX: usize = 10_000;
+
+/// While a range is copied once, what has changed of the copied part follows so often: else its keys would pile up for hours.
+const CATCH_UP_PERIOD: Duration = Duration::from_secs(30);
+
+/// While the digest is computed, the target hears so often that the copy goes on: it gives up one that is silent.
+const SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(20);
 
 /// A target that cannot take the range in this time is given up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -111,8 +119,7 @@ impl<'a> Copy<'a> {
         self.offer(line).await?;
         self.sweep(line).await?;
         self.follow_changes(line, None).await?;
-        let (view, range) = (fresh_reader(self.tools, self.progress.as_of).await?, self.outgoing.range);
-        let digest = run_blocking(move || RunningDigest::of(view, range)).await.map_err(unreadable)?;
+        let digest = self.digest(line).await?;
         // All that can be done before people wait.
         self.tools.caller.board.expect(&self.outgoing.to);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
@@ -156,7 +163,9 @@ impl<'a> Copy<'a> {
         if self.progress.is_swept {
             return Ok(());
         }
-        let mut batch = read(tools, outgoing, self.progress.after.clone(), self.chunks_at_once()).await?;
+        let period = catch_up_period(CATCH_UP_PERIOD);
+        let mut catch_up_at = Instant::now() + period;
+        let mut batch = read(tools, outgoing, self.progress.clone(), self.chunks_at_once()).await?;
         loop {
             self.still_on()?;
             let (chunks, is_last) = batch;
@@ -174,10 +183,54 @@ impl<'a> Copy<'a> {
             if is_last {
                 return self.stage(line, staged).await;
             }
-            let next = read(tools, outgoing, progress.after, self.chunks_at_once());
-            let (sent, next) = tokio::join!(self.stage(line, staged), next);
-            sent?;
-            batch = next?;
+            if Instant::now() < catch_up_at {
+                let next = read(tools, outgoing, progress, self.chunks_at_once());
+                let (sent, next) = tokio::join!(self.stage(line, staged), next);
+                sent?;
+                batch = next?;
+                continue;
+            }
+            // Nothing is read ahead now: it would be older than what the target is about to have.
+            self.stage(line, staged).await?;
+            let began = Instant::now();
+            self.catch_up(line).await?;
+            // The sweep keeps half of the time at least.
+            catch_up_at = Instant::now() + period.max(began.elapsed());
+            batch = read(tools, outgoing, self.progress.clone(), self.chunks_at_once()).await?;
+        }
+    }
+
+    /// Brings the part that was swept up to the newest checkpoint, out of which the rest will be read.
+    async fn catch_up(&mut self, line: &mut Line) -> Result<(), Stop> {
+        let as_of = fresh_reader(self.tools, self.progress.as_of).await?.index();
+        if as_of == self.progress.as_of {
+            return Ok(());
+        }
+        self.note_copied(None).await;
+        let ((changed, _), swept) = (self.changed()?, self.progress.after.clone());
+        let mut left = changed.keys_upto(Some(&swept)).peekable();
+        loop {
+            let rows = self.look_up(&mut left).await?;
+            let is_last = left.peek().is_none();
+            for message in messages(rows, &self.progress, if is_last { as_of } else { self.progress.as_of }) {
+                self.stage(line, message).await?;
+            }
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads the whole range once more, which takes minutes for a large one.
+    async fn digest(&mut self, line: &mut Line) -> Result<RunningDigest, Stop> {
+        let (view, range) = (fresh_reader(self.tools, self.progress.as_of).await?, self.outgoing.range);
+        let mut digest = pin!(run_blocking(move || RunningDigest::of(view, range)));
+        loop {
+            if let Ok(digest) = timeout(SIGN_OF_LIFE_PERIOD, &mut digest).await {
+                return digest.map_err(unreadable);
+            }
+            let progress = CopyProgress { next: self.progress.next + 1, ..self.progress.clone() };
+            self.stage(line, vec![(Vec::new(), progress)]).await?;
         }
     }
 
@@ -269,9 +322,11 @@ impl<'a> Copy<'a> {
             let applied = state.applied().0.map_or(0, |at| at.index);
             Some((state.changed_rows(outgoing.attempt, progress.as_of)?, applied))
         });
-        changed
-            .ok_or(Stop::Ended)?
-            .ok_or(Stop::GivenUp("what has changed is not known after a restart, or is too much"))
+        changed.ok_or(Stop::Ended)?.ok_or_else(|| {
+            // Half of it takes half as long, and changes half as fast.
+            self.tools.progress.take_too_long(outgoing.range);
+            Stop::GivenUp("what has changed is not known after a restart, or is too much")
+        })
     }
 
     /// Has the target take rows, each part with how far the copy is by it; not faster than the rate.
@@ -318,11 +373,11 @@ impl<'a> Copy<'a> {
         (bytes / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
     }
 
-    /// This replica still leads in the same term, and nobody has ended the move.
     fn entries_per_s(&self) -> u64 {
         self.tools.home.entries_per_s(self.outgoing.range)
     }
 
+    /// This replica still leads in the same term, and nobody has ended the move.
     fn still_on(&self) -> Result<(), Stop> {
         let is_on = self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some();
         if is_on { Ok(()) } else { Err(Stop::Ended) }
@@ -382,12 +437,12 @@ async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
     }
 }
 
-/// What comes after a key.
-async fn read(tools: &Tools, outgoing: &Outgoing, after: Vec<u8>, chunks_max: usize) -> Result<Batch, Stop> {
-    let reader = fresh_reader(tools, outgoing.attempt.get()).await?;
+/// What comes next in a sweep that is so far.
+async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, chunks_max: usize) -> Result<Batch, Stop> {
+    let reader = fresh_reader(tools, progress.as_of).await?;
     let range = outgoing.range;
     let read = run_blocking(move || {
-        let (mut after, mut chunks) = (after, Vec::new());
+        let (mut after, mut chunks) = (progress.after, Vec::new());
         for _ in 0..chunks_max {
             let (rows, is_last) = reader.rows(range, &after, CHUNK_BYTES)?;
             after = rows.last().map_or(after, |(key, _)| key.to_vec());

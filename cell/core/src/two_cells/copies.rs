@@ -1,0 +1,76 @@
+//! Copies that take long, and copies that end half-way.
+
+use super::*;
+use crate::transfer::StagedRow;
+
+/// The lower half on its way to the second cell, with a chat in it.
+struct Copying {
+    two: Two,
+    offer: OfferRange,
+    /// All rows as they were when it began.
+    rows: Vec<StagedRow>,
+    progress: CopyProgress,
+}
+
+fn lower_users() -> [&'static str; 2] {
+    let mut ids = ["alice", "bob", "carol", "dave"];
+    ids.sort_by_key(|id| user(id).placement());
+    [ids[0], ids[1]]
+}
+
+impl Copying {
+    fn new() -> Self {
+        let (mut two, [one, other]) = (Two::new(), lower_users());
+        two.send(one, other, "before");
+        let attempt = two.cells[0].start_move(&halves()[0], "c1");
+        let (range, epoch) = two.cells[0].state.ranges()[0];
+        let offer = OfferRange { source: "c0".parse().unwrap(), attempt, range, epoch, term: 1 };
+        let Reply::Copied(progress) = two.cells[1].apply(offer.clone()) else { panic!("the offer was refused") };
+        two.cells[0].checkpoint();
+        let (rows, _) = two.cells[0].state.range_reader().rows(range, &[], usize::MAX).unwrap();
+        Self { two, offer, rows, progress }
+    }
+
+    fn stage(&mut self, rows: Vec<StagedRow>) {
+        let last = rows.iter().map(|(key, _)| key.to_vec()).max().unwrap_or_default();
+        let after = last.max(self.progress.after.clone());
+        let next = CopyProgress { next: self.progress.next + 1, after, ..self.progress.clone() };
+        self.progress = self.two.stage(1, (&self.offer.source, self.offer.attempt), rows, next);
+    }
+}
+
+#[test]
+fn what_has_changed_of_the_copied_part_may_follow_before_the_rest_is_copied() {
+    for copied in 1..Copying::new().rows.len() {
+        let (mut copying, [one, other]) = (Copying::new(), lower_users());
+        let OfferRange { attempt, range, .. } = copying.offer;
+        copying.stage(copying.rows[..copied].to_vec());
+        copying.two.send(other, one, "meanwhile");
+        copying.two.cells[0].checkpoint();
+
+        let (source, swept) = (&copying.two.cells[0].state, &copying.progress.after);
+        let changed = source.changed_rows(attempt, copying.progress.as_of).unwrap();
+        let changed = source.rows(&changed.keys_upto(Some(swept)).collect::<Vec<_>>()).unwrap();
+        let (rest, _) = source.range_reader().rows(range, swept, usize::MAX).unwrap();
+        let digest = source.range_reader().digest(range).unwrap();
+        copying.stage(changed);
+        copying.stage(rest);
+        assert_eq!(copying.two.cells[1].state.transfers().incoming[0].digest, digest, "after {copied} rows");
+    }
+}
+
+#[test]
+fn nothing_is_left_of_a_copy_that_was_given_up_whichever_rows_had_come() {
+    for (place, is_on_disk) in (0..Copying::new().rows.len()).flat_map(|place| [(place, false), (place, true)]) {
+        let mut copying = Copying::new();
+        copying.stage(vec![copying.rows[place].clone()]);
+        let (OfferRange { source, attempt, range, epoch, .. }, mut two) = (copying.offer, copying.two);
+        if is_on_disk {
+            (0..2).for_each(|_| two.cells[1].checkpoint());
+        }
+        two.cells[1].apply(RefuseRange { source, attempt, range, epoch });
+        two.forget_all(1);
+        // Rows of the cell itself begin with 0.
+        assert!(two.cells[1].dump().iter().all(|(key, _)| key[0] != 1), "row {place} is left");
+    }
+}
