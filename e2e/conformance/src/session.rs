@@ -1,9 +1,11 @@
 //! A welcomed client: commands with their answers, and the events that came meanwhile.
 
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
 use anyhow::Context;
 use serde_json::{Value, json};
+use tokio::time::sleep;
 use uuid::Uuid;
 
 use crate::Client;
@@ -22,6 +24,8 @@ pub struct Session {
     pub live: u64,
     /// Events that came while an answer was waited for.
     pub heard: Vec<Value>,
+    /// Before each command of [`Self::ask`].
+    pub(crate) pause: Duration,
     commands: u32,
 }
 
@@ -92,7 +96,15 @@ impl Session {
         client.send(&hello).await?;
         let welcome = client.expect().await?;
         anyhow::ensure!(welcome["t"] == "welcome", "instead of a welcome: {welcome}");
-        Ok(Self { client, welcome, opening: Vec::new(), live: 0, heard: Vec::new(), commands: 0 })
+        Ok(Self {
+            client,
+            welcome,
+            opening: Vec::new(),
+            live: 0,
+            heard: Vec::new(),
+            pause: Duration::ZERO,
+            commands: 0,
+        })
     }
 
     pub fn ep(&self) -> String {
@@ -106,6 +118,7 @@ impl Session {
 
     /// Sends a command under a fresh id and waits for its answer.
     pub async fn ask(&mut self, mut command: Value) -> anyhow::Result<Value> {
+        sleep(self.pause).await;
         self.commands += 1;
         let id = self.commands;
         command["id"] = id.into();

@@ -1,6 +1,7 @@
 //! The cluster as clients see it: addresses, and a key that makes tokens.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use anyhow::Context;
 use e2e_faults::LocalCluster;
@@ -18,6 +19,8 @@ pub struct World {
     pub key: String,
     /// How clients connect.
     pub way: Way,
+    /// Before each command that waits for its answer, so that things happen to the cluster in the middle of a check.
+    pub pause: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -33,7 +36,7 @@ impl World {
             |replica: &e2e_faults::Replica| Gateway { replica: replica.name.clone(), address: replica.client };
         let key =
             std::fs::read_to_string(cluster.data().join("token.key")).context("failed to read the tokens' key")?;
-        Ok(Self { gateways: status.replicas().map(gateway).collect(), key, way: Way::WebSocket })
+        Ok(Self { gateways: status.replicas().map(gateway).collect(), key, way: Way::WebSocket, pause: Duration::ZERO })
     }
 
     /// The number of a replica's gateway.
@@ -56,7 +59,7 @@ impl World {
 
     /// A session of a device without a cursor, from `hello` to `live`.
     pub async fn open(&self, user: &str, device: &str, gateway: usize) -> anyhow::Result<Session> {
-        Session::open(self.connect(gateway).await?, &self.token(user)?, device, None).await
+        self.session(user, device, gateway, None).await
     }
 
     /// The same from a cursor.
@@ -68,8 +71,19 @@ impl World {
         ep: &str,
         useq: u64,
     ) -> anyhow::Result<Session> {
-        let cursor = json!({"ep": ep, "useq": useq});
-        Session::open(self.connect(gateway).await?, &self.token(user)?, device, Some(cursor)).await
+        self.session(user, device, gateway, Some(json!({"ep": ep, "useq": useq}))).await
+    }
+
+    async fn session(
+        &self,
+        user: &str,
+        device: &str,
+        gateway: usize,
+        cursor: Option<Value>,
+    ) -> anyhow::Result<Session> {
+        let mut session = Session::open(self.connect(gateway).await?, &self.token(user)?, device, cursor).await?;
+        session.pause = self.pause;
+        Ok(session)
     }
 
     /// The answer to a `hello` with this token: `welcome`, or the error with the close code.

@@ -53,6 +53,11 @@ impl Chatctl {
         self.ask(data, arguments, limit).await
     }
 
+    /// `chatctl move`, and waits until the range has arrived.
+    pub async fn move_range(&self, data: &Path, range: &str, to: &str, limit: Duration) -> anyhow::Result<()> {
+        self.ask(data, &["move", range, "--to", to], limit).await
+    }
+
     /// `chatctl recover`, and waits until the cell goes on.
     pub async fn recover(&self, data: &Path, cell: &str, limit: Duration) -> anyhow::Result<()> {
         self.ask(data, &["recover", cell, "--accept-loss"], limit).await

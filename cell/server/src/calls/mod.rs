@@ -23,6 +23,7 @@ pub(crate) enum Told {
     Taken(Vec<Receipt>),
     /// By the code of a `Rejection`, and in words.
     Rejected(String, String),
+    Acknowledged,
 }
 
 /// The answer to one frame of commands.
@@ -43,6 +44,7 @@ impl Told {
             Reply::Installed => Self::Installed,
             Reply::Refused => Self::Refused,
             Reply::Taken(receipts) => Self::Taken(receipts),
+            Reply::Acknowledged { .. } => Self::Acknowledged,
             Reply::Rejected(rejection) => Self::Rejected(rejection.code().to_owned(), rejection.to_string()),
             _ => return None,
         })

@@ -72,6 +72,7 @@ fn may_come_from_elsewhere(command: &Command) -> bool {
             | Command::InstallRange(_)
             | Command::RefuseRange(_)
             | Command::TakeParcels(_)
+            | Command::Acknowledge(_)
     )
 }
 

@@ -3,6 +3,7 @@
 //! Only names of what is due are kept in memory, one queue per target cell: a cell that is down holds up nobody else's
 //! mail. Nothing here needs to survive: a new leader looks at everything that is due.
 
+mod acks;
 mod heads;
 mod pack;
 mod queue;

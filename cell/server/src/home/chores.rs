@@ -73,7 +73,11 @@ impl Home {
             }
             let command = Command::Acknowledge(Acknowledge { devices: devices.clone() });
             let again = match self.replica.propose(command).await {
-                Ok(Reply::Acknowledged { again }) => again.iter().map(|place| devices[*place].clone()).collect(),
+                Ok(Reply::Acknowledged { again }) => {
+                    let mut again: Vec<_> = again.iter().map(|place| devices[*place].clone()).collect();
+                    again.extend(self.courier.get().map(|courier| courier.pass_on(devices)).unwrap_or_default());
+                    again
+                }
                 Ok(_) => Vec::new(),
                 Err(error) => {
                     tracing::debug!(%error, "acks were not written now");

@@ -45,7 +45,7 @@ pub struct Home {
     inner: Mutex<Inner>,
     keyring_changed: watch::Sender<u64>,
     cell_changed: watch::Sender<u64>,
-    courier: OnceLock<Arc<Courier>>,
+    pub(super) courier: OnceLock<Arc<Courier>>,
     /// None where no push provider is set up.
     pushes: OnceLock<Arc<Pushes>>,
     pub(super) loads: Loads,
@@ -147,11 +147,9 @@ impl Home {
         Ok(Some(move || rates.give_back(&conversation)))
     }
 
-    /// How heavy these ranges are for this home.
+    /// How heavy these ranges are for this home. Bytes are left at 0: the state knows them.
     pub fn loads(&self, ranges: &[OwnedRange]) -> Vec<RangeLoad> {
-        let mut loads = self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement));
-        self.replica.read(|state| loads.iter_mut().for_each(|load| load.bytes = state.bytes(load.range)));
-        loads
+        self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement))
     }
 
     /// Mailbox entries per second that a range has got in the last few seconds; [`Self::loads`] follows a change only within a minute.

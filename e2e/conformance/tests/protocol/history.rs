@@ -57,7 +57,13 @@ pub(crate) async fn pages_go_in_every_direction(world: World) -> anyhow::Result<
 
 pub(crate) async fn a_page_of_large_messages_ends_early(world: World) -> anyhow::Result<()> {
     let mut session = world.open("hugo", "phone", 1).await?;
+    let mut laptop = world.open("helga", "laptop", 0).await?;
     let conversation = session.say_many("helga", 30, &"z".repeat(60_000).into()).await?;
+    // A snapshot has what has reached its user's home.
+    for _ in 0..30 {
+        let useq = laptop.event_of("msg").await?["u"].as_u64().context("an event has a number")?;
+        laptop.ack(useq).await?;
+    }
     // The client refuses frames of 1 MiB.
     let (first, last, count, rest) = page(&mut session, &conversation, json!({"limit": 100})).await?;
     assert!(first > 1 && last == 30 && count >= 10 && rest["more"] == true, "{first}..={last} {rest}");

@@ -19,8 +19,11 @@ pub(crate) async fn conversations_are_listed_by_activity(world: World) -> anyhow
     let mut session = world.open("cleo", "phone", 0).await?;
     for peer in 0..PEERS {
         session.say(&format!("cleo-{peer}"), "hi").await?;
+        // The list follows the user's own events, which may come from another cell, after the answer.
+        session.event_of("msg").await?;
     }
     session.say("cleo-3", "again").await?;
+    session.event_of("msg").await?;
     let mut order: Vec<String> =
         (0..PEERS).rev().filter(|peer| *peer != 3).map(|peer| format!("cleo-{peer}")).collect();
     order.insert(0, "cleo-3".to_owned());

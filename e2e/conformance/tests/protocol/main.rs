@@ -20,6 +20,8 @@ mod receipts;
 mod secured;
 mod sending;
 
+use std::time::Duration;
+
 use e2e_conformance::checks::alone;
 use e2e_conformance::{Checks, Way, World};
 use e2e_faults::{LocalCluster, Options};
@@ -42,6 +44,7 @@ async fn the_protocol_holds() -> anyhow::Result<()> {
     checks.start(sending::more_than_the_limit_in_flight_is_refused_and_the_rest_keeps_its_order);
     start_common(&mut checks);
     start_lasting(&mut checks);
+    checks.start(receipts::every_sender_is_told_however_much_is_acked_at_once);
     checks.start(flow::a_window_is_512_events_and_acks_open_it);
     checks.start(flow::a_window_is_a_mebibyte);
     checks.start(flow::the_window_holds_during_replay);
@@ -72,6 +75,36 @@ async fn it_holds_over_http() -> anyhow::Result<()> {
         cluster.finish().await?;
     }
     Ok(())
+}
+
+/// Nobody notices that their home, or that of a conversation, is another cell from one command to the next.
+#[tokio::test(flavor = "multi_thread")]
+async fn it_holds_while_ranges_move() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
+    cluster.scale(3).await?;
+    // Else most checks would be over before the first range has moved.
+    let pause = Duration::from_millis(110);
+    let mut checks = Checks::new(&World { pause, ..World::of(&mut cluster).await? });
+    start_common(&mut checks);
+    start_lasting(&mut checks);
+    checks.start(receipts::an_ack_counts_though_its_device_leaves_at_once);
+    let mut moves = 0;
+    tokio::select! {
+        () = checks.hold() => {}
+        failed = keep_moving(&cluster, &mut moves) => failed?,
+    }
+    println!("{moves} moves");
+    assert!(moves >= 2, "only {moves} moves ended meanwhile");
+    cluster.finish().await
+}
+
+/// The halves of the key space go round three cells, and are never in the same one.
+async fn keep_moving(cluster: &LocalCluster, moves: &mut usize) -> anyhow::Result<()> {
+    let halves = ["0-8000000000000000", "8000000000000000-10000000000000000"];
+    loop {
+        cluster.move_range(halves[*moves % 2], ["c2", "c0", "c1"][*moves % 3]).await?;
+        *moves += 1;
+    }
 }
 
 /// What concerns one user only, whose home and whose conversations are in different cells.

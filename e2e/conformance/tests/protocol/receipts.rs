@@ -92,3 +92,34 @@ pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Re
     assert_eq!(fresh.rest().await?.into_iter().filter(is_event).count(), 0, "the ack of a receipt produces nothing");
     Ok(())
 }
+
+/// One entry of the log tells the senders of 1,024 events.
+pub(crate) async fn every_sender_is_told_however_much_is_acked_at_once(world: World) -> anyhow::Result<()> {
+    world.open("manny", "phone", 0).await?.say_many("mona", 1_030, &json!("hi")).await?;
+    let mut last = world.open("milo", "phone", 1).await?;
+    last.say("mona", "hi").await?;
+    // Its snapshot acks all, and no further ack comes.
+    let _recipient = world.open("mona", "phone", 2).await?;
+    assert_eq!(last.event_of("dlvd").await?["user"], "mona");
+    Ok(())
+}
+
+/// For so long that, where ranges move, some ack is still in the memory of a leader whose range goes.
+pub(crate) async fn an_ack_counts_though_its_device_leaves_at_once(world: World) -> anyhow::Result<()> {
+    let mut sender = world.open("lena", "phone", 0).await?;
+    for cseq in 1..=40 {
+        sender.say("lars", "hi").await?;
+        let mut phone = world.open("lars", "phone", 1).await?;
+        // Its snapshot acks the message, if it has it.
+        if phone.snapshot()["convs"][0]["head"] != cseq {
+            if !phone.opening.iter().any(|frame| frame["k"] == "msg") {
+                phone.event_of("msg").await?;
+            }
+            // After the event that introduces the conversation.
+            phone.ask(json!({"t": "ping", "a": cseq + 1})).await?;
+        }
+        drop(phone);
+        assert_eq!(sender.event_of("dlvd").await?["upto"], cseq);
+    }
+    Ok(())
+}

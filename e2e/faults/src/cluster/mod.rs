@@ -123,6 +123,11 @@ impl LocalCluster {
         self.chatctl.scale(&self.data, cells, false, SCALE_LIMIT).await
     }
 
+    /// Has a range, as `chatctl move` takes it, go to a cell, and waits until it is there.
+    pub async fn move_range(&self, range: &str, to: &str) -> anyhow::Result<()> {
+        self.chatctl.move_range(&self.data, range, to, SCALE_LIMIT).await
+    }
+
     /// Has a cell go on without the volumes that are lost, and waits until it serves.
     pub async fn recover(&mut self, cell: &str) -> anyhow::Result<()> {
         self.chatctl.recover(&self.data, cell, HEAL_LIMIT).await

@@ -1,0 +1,36 @@
+//! Acks that waited in a leader's memory while their users' range left go after them. A device that has gone meanwhile would not say
+//! them again before its next visit: its senders would miss their `dlvd`, and it would get a push for what it has.
+
+use std::collections::BTreeMap;
+
+use cell_core::Command;
+use cell_core::record::{Acknowledge, DeviceAck};
+use cell_raft::runtime::spawn;
+use cell_types::CellName;
+
+use super::Courier;
+
+impl Courier {
+    /// Of acks that an entry has just carried: sends those of users who have moved to their new home, once. Returns those of users whose
+    /// range is being handed over, which have to wait for the outcome.
+    pub(crate) fn pass_on(&self, acks: Vec<DeviceAck>) -> Vec<DeviceAck> {
+        let keys: Vec<_> = acks.iter().map(|ack| ack.user.placement()).collect();
+        let are_served = self.caller.replica.read(|state| keys.iter().map(|key| state.owns(*key)).collect::<Vec<_>>());
+        let mut by_cell: BTreeMap<CellName, Vec<DeviceAck>> = BTreeMap::new();
+        for ((ack, key), is_served) in acks.into_iter().zip(keys).zip(are_served.unwrap_or_default()) {
+            if !is_served && let Some(cell) = self.caller.board.owner(key) {
+                by_cell.entry(cell).or_default().push(ack);
+            }
+        }
+        let frozen = by_cell.remove(&self.caller.mesh.belonging().cell).unwrap_or_default();
+        for (cell, devices) in by_cell {
+            let mut line = self.caller.line(cell.clone());
+            spawn(async move {
+                if let Err(error) = line.call(vec![Command::Acknowledge(Acknowledge { devices })]).await {
+                    tracing::debug!(%error, %cell, "acks did not reach their users' new home");
+                }
+            });
+        }
+        frozen
+    }
+}
