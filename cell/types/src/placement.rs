@@ -19,6 +19,9 @@ impl PlacementKey {
     /// Cluster-wide rows (keyring, counters, the operator's term) are led by this key.
     pub const CLUSTER: Self = Self(0);
 
+    /// Keys that differ only in so many last bits are one slice. Cells count bytes by slice, and not where in it they lie.
+    pub const SLICE_BITS: u32 = 48;
+
     pub const fn new(key: u64) -> Self {
         Self(key)
     }

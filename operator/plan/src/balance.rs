@@ -99,15 +99,18 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize, due: &Due) -> Option<Ac
     let (cell, leader) = (giver.cell.name.clone(), giver.leader.clone());
     let percent = |piece: &Piece| format!("{:.0} %", 100.0 * piece.weight.total() / giver.weight.total());
     let (has, name) = (ledger.times_mean(from), &taker.cell.name);
+    // A hot user's bytes count for the ranges around it, in whichever cell: it would go back and forth for ever.
+    let does_good = |piece: &&Piece| giver.at_worst(piece) <= due.most.max(due.wish * TOLERANCE);
+    let light: Vec<Piece> = giver.pieces.iter().filter(does_good).cloned().collect();
     // Half of what is due is enough: the rest goes with the next one, if it still should.
-    let fitting = pieces::nearest(&giver.pieces, due.wish, due.wish / 2.0..=due.wish * TOLERANCE);
+    let fitting = pieces::nearest(&light, due.wish, due.wish / 2.0..=due.wish * TOLERANCE);
     if let (None, Some((piece, at))) = (fitting, pieces::too_heavy(&giver.pieces, due.wish)) {
         let why =
             format!("{cell} carries {has}, and {} of it in this range: a part is to go to {name}", percent(piece));
         ledger.carriers[from].changes = true;
         return Some(Action { verb: Verb::Split { cell, leader, at }, why });
     }
-    let any = || pieces::nearest(&giver.pieces, due.wish, WORTH * ledger.mean / 2.0..=due.most);
+    let any = || pieces::nearest(&light, due.wish, WORTH * ledger.mean / 2.0..=due.most);
     let piece = fitting.or_else(any)?;
     let (range, weight) = (piece.range, piece.weight);
     let other = if taker.is_empty() { "nothing yet".to_owned() } else { ledger.times_mean(to) };

@@ -7,6 +7,7 @@ use cell_types::{CellName, KeyRange, MovePhase, PlacementKey, RangeLoad, Replica
 use crate::ReplicaStatus;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
+use crate::pieces::share_bytes;
 use crate::weight::Weight;
 
 /// Of this many cells, one may send a range at one time: a move costs both ends disk and network, and most of a cluster is to
@@ -145,6 +146,12 @@ impl<'a> Carrier<'a> {
         pieces.sort_by_key(|piece| piece.range);
         let takes = !status.receives.is_empty();
         Some(Self { cell, leader, status, pieces, weight, gives: false, takes, changes: false })
+    }
+
+    /// What a range weighs if it has all the bytes that it shares with others of this cell.
+    pub(crate) fn at_worst(&self, piece: &Piece) -> f64 {
+        let sharing = self.status.loads.iter().filter(|load| share_bytes(piece.range, load.range));
+        (piece.weight + sharing.map(|load| Weight::of_bytes(load.bytes)).sum()).total()
     }
 
     /// It owns nothing, and nothing is on its way to it.

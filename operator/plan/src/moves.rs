@@ -6,7 +6,7 @@ use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey};
 
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Observed, Verb};
+use crate::{Action, Observed, Verb, pieces};
 
 pub(crate) fn follow(ledger: &Ledger<'_>) -> Vec<Action> {
     let purposes: BTreeMap<&CellName, Purpose> =
@@ -62,7 +62,8 @@ fn cut(verb: &Verb, observed: &Observed) -> Option<Action> {
     }
     let load = status.loads.iter().find(|load| load.range == *range);
     let half = u64::try_from(u128::from(range.start().get()) + range.len() / 2).map(PlacementKey::new).ok();
-    let at = load.and_then(|load| load.middle).or(half).filter(|at| range.split(*at).is_some())?;
+    let middle = load.and_then(|load| load.middle).or(half)?;
+    let at = pieces::between_slices(*range, middle).or(range.split(middle).map(|_| middle))?;
     let why = format!("{range} could not be handed over in time, so it goes in two parts");
     Some(Action { verb: Verb::Split { cell: cell.clone(), leader: leader.clone(), at }, why })
 }

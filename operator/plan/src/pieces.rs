@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use cell_types::PlacementKey;
+use cell_types::{KeyRange, PlacementKey};
 
 use crate::ledger::Piece;
 
@@ -19,29 +19,50 @@ pub(crate) fn nearest(pieces: &[Piece], wish: f64, allowed: RangeInclusive<f64>)
     pieces.iter().filter(|piece| allowed.contains(&piece.weight.total())).min_by(|a, b| off(a).total_cmp(&off(b)))
 }
 
-/// The lightest range that is too heavy, and the key at which to cut it.
+/// The lightest range that is too heavy and can be cut, and the key at which to cut it.
 pub(crate) fn too_heavy(pieces: &[Piece], wish: f64) -> Option<(&Piece, PlacementKey)> {
     let heavy = pieces.iter().filter(|piece| piece.weight.total() > wish * TOLERANCE && piece.range.len() > 1);
-    let lightest = heavy.min_by(|a, b| a.weight.total().total_cmp(&b.weight.total()));
-    lightest.filter(|_| pieces.len() < PIECES_MAX).map(|piece| (piece, cut(piece, wish)))
+    let cuts = heavy.filter_map(|piece| Some((piece, cut(piece, wish)?)));
+    let lightest = cuts.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()));
+    lightest.filter(|_| pieces.len() < PIECES_MAX)
 }
 
-/// A load need not lie evenly over the keys: half of it is before the middle, and more is not known. Keys and bytes do, so what
-/// is wished can be cut off.
-fn cut(piece: &Piece, wish: f64) -> PlacementKey {
-    let start = piece.range.start().get();
-    let measured = piece.middle.filter(|_| piece.weight.is_mostly_measured());
-    let wished = || {
-        let keys = piece.range.len() as f64 * (wish / piece.weight.total());
-        PlacementKey::new(start.saturating_add(keys as u64))
+/// A load need not lie evenly over the keys: half of it is before the middle, and more is not known. Keys and bytes mostly do, so
+/// what is wished can be cut off. One slice is not cut for its bytes, which may all be at one key.
+fn cut(piece: &Piece, wish: f64) -> Option<PlacementKey> {
+    let (range, start) = (piece.range, piece.range.start().get());
+    if let Some(middle) = piece.middle.filter(|_| piece.weight.is_mostly_measured()) {
+        // Both parts have a key at least.
+        return between_slices(range, middle).or(Some(middle.clamp(PlacementKey::new(start + 1), range.last())));
+    }
+    let keys = range.len() as f64 * (wish / piece.weight.total());
+    let half_a_slice = 1 << (PlacementKey::SLICE_BITS - 1);
+    between_slices(range, PlacementKey::new(start.saturating_add(keys as u64).saturating_add(half_a_slice)))
+}
+
+/// Where the slice of this key begins, or else the nearest one that begins inside the range: the bytes of both parts are known then.
+/// None if the range lies in one slice.
+pub(crate) fn between_slices(range: KeyRange, key: PlacementKey) -> Option<PlacementKey> {
+    let (first, last) = (slice(range.start()), slice(range.last()));
+    (first < last).then(|| PlacementKey::new(slice(key).clamp(first + 1, last) << PlacementKey::SLICE_BITS))
+}
+
+/// Whether one of two ranges lies in one slice, and the other has keys there too. A cell cannot tell which has the bytes.
+pub(crate) fn share_bytes(one: KeyRange, other: KeyRange) -> bool {
+    let slices = |range: KeyRange| slice(range.start())..=slice(range.last());
+    let lies_in = |inner: RangeInclusive<u64>, outer: RangeInclusive<u64>| {
+        inner.start() == inner.end() && outer.contains(inner.start())
     };
-    // Both parts have a key at least.
-    measured.unwrap_or_else(wished).clamp(PlacementKey::new(start + 1), piece.range.last())
+    one != other && (lies_in(slices(one), slices(other)) || lies_in(slices(other), slices(one)))
+}
+
+fn slice(key: PlacementKey) -> u64 {
+    key.get() >> PlacementKey::SLICE_BITS
 }
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Epoch, KeyRange, RangeLoad};
+    use cell_types::{Epoch, RangeLoad};
 
     use super::*;
     use crate::weight::Weight;
@@ -79,6 +100,17 @@ mod tests {
         let keys = Piece { range: KeyRange::ALL, weight: Weight::of_keys(KeyRange::ALL, 4), middle: None };
         let (_, at) = too_heavy(std::slice::from_ref(&keys), keys.weight.total() / 4.0).unwrap();
         assert_eq!(at, PlacementKey::new(1 << 62));
+    }
+
+    #[test]
+    fn cuts_fall_between_slices_and_one_slice_is_cut_only_for_its_messages() {
+        const SLICE: u64 = 1 << PlacementKey::SLICE_BITS;
+        let at = |slices: u64, middle| {
+            too_heavy(&[piece(range(0, (slices * SLICE).into()), 4.0, middle)], UNIT).map(|(_, at)| at.get())
+        };
+        assert_eq!((at(11, None), at(11, Some(5 * SLICE + 70))), (Some(3 * SLICE), Some(5 * SLICE)));
+        assert_eq!((at(2, None), at(2, Some(70))), (Some(SLICE), Some(SLICE)));
+        assert_eq!((at(1, None), at(1, Some(70))), (None, Some(70)));
     }
 
     #[test]

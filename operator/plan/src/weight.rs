@@ -46,6 +46,11 @@ impl Weight {
         Self { certain: part * load.bytes as f64 / BYTES_FULL, measured: part * (messages + sessions) }
     }
 
+    /// Of bytes alone.
+    pub(crate) fn of_bytes(bytes: u64) -> Self {
+        Self { certain: bytes as f64 / BYTES_FULL, measured: 0.0 }
+    }
+
     pub(crate) fn total(self) -> f64 {
         self.certain + self.measured
     }

@@ -13,7 +13,8 @@ use super::codec::postcard_row;
 type Slice = u16;
 
 /// Bits of a placement key after its slice.
-const SLICE_BITS: u32 = u64::BITS - Slice::BITS;
+const SLICE_BITS: u32 = PlacementKey::SLICE_BITS;
+const _: () = assert!(Slice::BITS + SLICE_BITS == u64::BITS, "slices are part of the format");
 
 fn slice_of(key: PlacementKey) -> Slice {
     (key.get() >> SLICE_BITS) as Slice

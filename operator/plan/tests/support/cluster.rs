@@ -179,7 +179,8 @@ impl Cluster {
         };
         let mut observed = Observed { cells: BTreeMap::new(), next_cell: self.next_cell };
         for (name, cell) in cells.iter() {
-            let loads = cell.ranges.iter().map(|(range, epoch)| users.load(*range, *epoch, factor(name, dice)));
+            let owned: Vec<KeyRange> = cell.ranges.keys().copied().collect();
+            let loads = cell.ranges.iter().map(|(range, epoch)| users.load(*range, *epoch, &owned, factor(name, dice)));
             let mut status = cell.status();
             status.loads = loads.collect();
             let receives = cells.values().flat_map(|from| &from.moves).filter(|moving| moving.is_received_by(name));

@@ -33,11 +33,13 @@ pub(crate) struct Users {
     keys: Vec<u64>,
     /// Messages a second of all users up to this one.
     sums: Vec<f64>,
+    /// Bytes that lie at one key each, beside those that go with the messages.
+    heaps: Vec<(PlacementKey, u64)>,
 }
 
 impl Users {
     pub(crate) fn none() -> Self {
-        Self { keys: Vec::new(), sums: Vec::new() }
+        Self { keys: Vec::new(), sums: Vec::new(), heaps: Vec::new() }
     }
 
     /// The n-th user has this part of all messages, relative to the others.
@@ -50,7 +52,14 @@ impl Users {
             *sum += part / all * messages_per_s;
             Some(*sum)
         };
-        Self { keys: users.iter().map(|(key, _)| *key).collect(), sums: users.iter().scan(0.0, sum).collect() }
+        let (keys, sums) = (users.iter().map(|(key, _)| *key).collect(), users.iter().scan(0.0, sum).collect());
+        Self { keys, sums, heaps: Vec::new() }
+    }
+
+    /// With a large group, or all that one user has kept.
+    pub(crate) fn with_bytes_at(mut self, key: PlacementKey, bytes: u64) -> Self {
+        self.heaps.push((key, bytes));
+        self
     }
 
     pub(crate) fn messages_per_s(&self, range: KeyRange) -> f64 {
@@ -58,8 +67,8 @@ impl Users {
         self.up_to(end) - self.up_to(first)
     }
 
-    /// As a leader measures it, if its clock and luck are off by a factor.
-    pub(crate) fn load(&self, range: KeyRange, epoch: Epoch, factor: f64) -> RangeLoad {
+    /// As a leader measures it, if its clock and luck are off by a factor. `owned`: all ranges of its cell.
+    pub(crate) fn load(&self, range: KeyRange, epoch: Epoch, owned: &[KeyRange], factor: f64) -> RangeLoad {
         let (first, end) = self.inside(range);
         let messages = self.messages_per_s(range);
         let half = self.up_to(first) + messages / 2.0;
@@ -68,10 +77,27 @@ impl Users {
             range,
             epoch,
             millimessages_per_s: (messages * factor * 1_000.0) as u64,
-            bytes: (messages * 1e6) as u64,
+            bytes: self.counted(range, owned) as u64,
             sessions: ((end - first) as f64 * factor) as u32,
             middle: (middle < end).then(|| PlacementKey::new(self.keys[middle])),
         }
+    }
+
+    /// A cell knows its bytes by slice: ranges that it has in one share them as they share its keys.
+    fn counted(&self, range: KeyRange, owned: &[KeyRange]) -> f64 {
+        let error = |slice: KeyRange| {
+            let parts = || owned.iter().filter_map(|owned| owned.intersection(slice));
+            let part = range.intersection(slice).unwrap();
+            let share = part.len() as f64 / parts().map(KeyRange::len).sum::<u128>() as f64;
+            share * parts().map(|part| self.bytes(part)).sum::<f64>() - self.bytes(part)
+        };
+        let (first, last) = (slice(range.start()), slice(range.last()));
+        self.bytes(range) + error(first) + if last == first { 0.0 } else { error(last) }
+    }
+
+    fn bytes(&self, range: KeyRange) -> f64 {
+        let heaps = self.heaps.iter().filter(|(key, _)| range.contains(*key));
+        self.messages_per_s(range) * 1e6 + heaps.map(|(_, bytes)| *bytes as f64).sum::<f64>()
     }
 
     fn inside(&self, range: KeyRange) -> (usize, usize) {
@@ -82,4 +108,9 @@ impl Users {
     fn up_to(&self, index: usize) -> f64 {
         if index == 0 { 0.0 } else { self.sums[index - 1] }
     }
+}
+
+fn slice(key: PlacementKey) -> KeyRange {
+    let start = key.get() >> PlacementKey::SLICE_BITS << PlacementKey::SLICE_BITS;
+    KeyRange::new(PlacementKey::new(start), u128::from(start) + (1 << PlacementKey::SLICE_BITS)).unwrap()
 }
