@@ -118,7 +118,7 @@ impl ByHand {
     /// Adds moves that belong together, and returns what to do next for them.
     pub fn add(&mut self, wanted: &[WantedMove], observed: &Observed) -> &[Action] {
         let owned = owned(observed);
-        let next: Vec<Action> = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, &mut self.sending)).collect();
+        let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.sending)).collect();
         self.wanted.extend(wanted.iter().cloned());
         let before = self.actions.len();
         self.actions.extend(moves::in_parts(next, observed));
@@ -140,13 +140,22 @@ impl WantedMove {
         next(std::slice::from_ref(self), observed)
     }
 
-    fn next_among(&self, owned: &[Owned<'_>], sending: &mut BTreeSet<CellName>) -> Vec<Action> {
+    /// Whether the cell that is to have the range can take it now.
+    pub fn can_arrive(&self, observed: &Observed) -> bool {
+        observed.cells.get(&self.to).and_then(ObservedCell::serving_leader).is_some()
+    }
+
+    fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, sending: &mut BTreeSet<CellName>) -> Vec<Action> {
         let mut actions = Vec::new();
         for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
             if *owned.cell == self.to {
                 actions.extend(stay(owned));
-            } else {
+            } else if self.can_arrive(observed) {
                 actions.extend(self.next_of(owned, sending));
+            } else {
+                // A copy would be tried for a minute, again and again, and its cell could send nothing else.
+                let why = format!("it has no leader that serves, and {} is to go there", self.range);
+                return vec![Action { verb: Verb::Wait { object: self.to.to_string() }, why }];
             }
         }
         if actions.is_empty() && !covers(owned, self.range) {

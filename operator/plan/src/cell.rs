@@ -66,7 +66,7 @@ impl<'a> Cell<'a> {
 
     /// The leader of a cell that can do what it is asked.
     pub(crate) fn serving_leader(&self) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {
-        self.leader().filter(|(_, status)| status.serving && self.seen.has_quorum(&status.voters))
+        self.seen.serving_leader()
     }
 
     pub(crate) fn runs(&self, replica: &ReplicaName) -> bool {

@@ -39,6 +39,11 @@ impl ObservedCell {
         self.answers().filter(|(_, status)| status.role == Role::Leader).max_by_key(|(_, status)| status.raft_term)
     }
 
+    /// The leader of a cell that can do what it is asked.
+    pub fn serving_leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
+        self.leader().filter(|(_, status)| status.serving && self.has_quorum(&status.voters))
+    }
+
     /// The founding is committed. One replica that has seen the cell alive is enough.
     pub(crate) fn is_founded(&self) -> bool {
         self.founding_confirmed || self.answers().any(|(_, status)| status.has_seen_founding())

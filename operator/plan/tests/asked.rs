@@ -142,3 +142,14 @@ fn what_could_not_be_handed_over_in_time_goes_in_two_parts() {
     assert_eq!(next(&wanted(LOW, "c1"), &seen), ["split the range of c0 that holds 4000000000000000"]);
     assert_eq!(next(&wanted(HIGH, "c1"), &seen), [format!("move {} from c0 to c1", range(HIGH))]);
 }
+
+#[test]
+fn a_move_to_a_cell_that_is_down_waits_for_it_and_holds_up_no_other() {
+    let mut seen = observed(&[("c0", &[]), ("c1", &[LOW, HIGH]), ("c2", &[])]);
+    seen.cells.get_mut(&cell("c2")).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
+    let mut by_hand = ByHand::default();
+    by_hand.add(&[wanted(LOW, "c2")], &seen);
+    by_hand.add(&[wanted(HIGH, "c0")], &seen);
+    let verbs: Vec<String> = by_hand.over(Vec::new()).iter().map(|action| action.verb.to_string()).collect();
+    assert_eq!(verbs, ["wait for c2".to_owned(), format!("move {} from c1 to c0", range(HIGH))]);
+}

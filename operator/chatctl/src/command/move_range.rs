@@ -54,6 +54,7 @@ fn judge(wanted: &WantedMove, moves: &MoveList, observed: &Observed) -> State {
             .find(|under_way| under_way.range.overlaps(*range))
             .map(|under_way| moves::in_words(from, under_way))
     });
+    let under_way = under_way.filter(|_| wanted.can_arrive(observed));
     let (permille, what) = (wanted.permille(observed), under_way.unwrap_or_else(|| first.to_string()));
     State::GoesOn {
         line: format!("{} {} {what}", bar(permille), percent(permille)),
@@ -96,5 +97,17 @@ mod tests {
         moves.add(wanted.clone()).unwrap();
         moves.add(WantedMove { range: range("0-10"), to: cell("c2") }).unwrap();
         assert!(matches!(judge(&wanted, &moves, &seen), State::GivenUp(_)));
+    }
+
+    #[test]
+    fn a_copy_to_a_cell_that_is_down_is_shown_as_waiting_for_it() {
+        let wanted = WantedMove { range: range(ALL), to: cell("c1") };
+        let mut moves = MoveList::default();
+        moves.add(wanted.clone()).unwrap();
+        let mut seen = observed(&[("c0", &[ALL]), ("c1", &[])]);
+        status(&mut seen, "c0").moves = vec![under_way(ALL, "c1", MovePhase::Copying, 0)];
+        status(&mut seen, "c1").serving = false;
+        let State::GoesOn { line, .. } = judge(&wanted, &moves, &seen) else { panic!("it goes on") };
+        assert!(line.contains("wait for c1: it has no leader"), "{line}");
     }
 }
