@@ -211,6 +211,17 @@ impl WantedMove {
         u32::try_from(sum / self.range.len()).unwrap_or(PERMILLE).min(PERMILLE)
     }
 
+    /// The cells that this move leaves with nothing. The planner cannot tell them from new ones, and fills them under any policy.
+    pub fn refilled(&self, desired: &Desired, observed: &Observed) -> Vec<CellName> {
+        let owned = owned(observed);
+        let keeps =
+            |owned: &&Owned<'_>| *owned.cell == self.to || self.range.intersection(owned.range) != Some(owned.range);
+        let keeping: BTreeSet<&CellName> = owned.iter().filter(keeps).map(|owned| owned.cell).collect();
+        let owning: BTreeSet<&CellName> = owned.iter().map(|owned| owned.cell).collect();
+        let emptied = owning.difference(&keeping).copied();
+        emptied.filter(|cell| keeps_ranges(desired, observed, cell)).cloned().collect()
+    }
+
     /// Whether a planner's action would undo or disturb this move.
     pub fn minds(&self, verb: &Verb) -> bool {
         match verb {

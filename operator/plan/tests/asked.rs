@@ -6,6 +6,7 @@ mod support;
 use cell_types::{ArrivedMove, CellName, Epoch, MovePhase, PlacementKey, ReplicaName};
 use operator_plan::asked::{self, ByHand, WantedMove, arrivals, has_owners, have_two_owners, owners};
 use operator_plan::{Observed, Verb};
+use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
 
 const LOW: &str = "0-8000000000000000";
@@ -152,4 +153,15 @@ fn a_move_to_a_cell_that_is_down_waits_for_it_and_holds_up_no_other() {
     by_hand.add(&[wanted(HIGH, "c0")], &seen);
     let verbs: Vec<String> = by_hand.over(Vec::new()).iter().map(|action| action.verb.to_string()).collect();
     assert_eq!(verbs, ["wait for c2".to_owned(), format!("move {} from c1 to c0", range(HIGH))]);
+}
+
+#[test]
+fn it_is_known_which_cells_a_move_leaves_empty_and_to_be_filled_again() {
+    let seen = observed(&[("c0", &["0-10", "20-30"]), ("c1", &["10-20", "30-10000000000000000"]), ("c2", &[])]);
+    let mut desired = wish(3, 1);
+    assert_eq!(wanted("0-30", "c2").refilled(&desired, &seen), [cell("c0")]);
+    assert_eq!(wanted("0-10000000000000000", "c1").refilled(&desired, &seen), [cell("c0")]);
+    assert_eq!(wanted("0-2f", "c2").refilled(&desired, &seen), []);
+    desired.offline.insert(cell("c0"));
+    assert_eq!(wanted("0-30", "c2").refilled(&desired, &seen), []);
 }

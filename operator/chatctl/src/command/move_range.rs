@@ -21,8 +21,16 @@ pub(crate) fn run(args: &MoveArgs) -> anyhow::Result<ExitCode> {
 async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
     let wanted = WantedMove { range: args.range, to: args.to.clone() };
     let request = Request::Move { range: args.range, to: args.to.clone() };
+    // Before it is asked for: a small range is there within moments.
+    let before = super::look(&args.data).await?;
     if asking::ask(&args.data, &request, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+    }
+    for cell in before.iter().flat_map(|view| wanted.refilled(&view.desired, &view.observed)) {
+        println!(
+            "this leaves {cell} empty, and an empty cell is filled again like a new one, also if `balance` is `manual`; \
+             `chatctl drain {cell}` keeps it empty"
+        );
     }
     if args.no_wait {
         return Ok(goes_on());
