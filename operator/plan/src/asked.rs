@@ -91,6 +91,18 @@ pub fn has_owners(observed: &Observed, range: KeyRange) -> bool {
     covers(&owned(observed), range)
 }
 
+/// The keys that no cell that answers owns, in key order.
+pub fn unowned(observed: &Observed) -> Vec<KeyRange> {
+    let gap = |start: u128, end: u128| KeyRange::new(PlacementKey::new(start.try_into().ok()?), end).ok();
+    let (mut gaps, mut next) = (Vec::new(), 0);
+    for Owned { range, .. } in owned(observed) {
+        gaps.extend(gap(next, range.start().get().into()));
+        next = next.max(range.end());
+    }
+    gaps.extend(gap(next, KeyRange::ALL.end()));
+    gaps
+}
+
 fn covers(owned: &[Owned<'_>], range: KeyRange) -> bool {
     owned.iter().filter_map(|owned| owned.range.intersection(range)).map(KeyRange::len).sum::<u128>() >= range.len()
 }

@@ -155,8 +155,15 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
     let carries = format!("{} carries {}", ledger.carriers[heaviest].cell.name, ledger.times_mean(heaviest));
     let moves: usize = ledger.carriers.iter().map(|carrier| carrier.status.moves.len()).sum();
     let (drains, moves_wanted) = (drain::give_away(&mut ledger), balance::even_out(&mut ledger, Policy::Automatic));
+    let is_silent =
+        |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.is_founded() && cell.serving_leader().is_none();
     match drains.first().or(moves_wanted.first()) {
         _ if moves > 0 => condition(false, "Moving", format!("ranges on their way: {moves}; {carries}")),
+        None if let Some(cell) = cells.all.iter().find(is_silent) => condition(
+            false,
+            "Unknown",
+            format!("{} has no leader that serves, so nobody knows what it carries", cell.name),
+        ),
         None => condition(true, "Even", format!("no move would make the load more even: {carries}")),
         Some(action) if matches!(action.verb, Verb::Wait { .. }) => condition(false, "Unknown", action.to_string()),
         Some(_) if drains.is_empty() && balance == Policy::Manual => {

@@ -3,7 +3,7 @@
 
 mod support;
 
-use operator_plan::{Action, Policy, Verb, plan, rebalance};
+use operator_plan::{Action, ConditionKind, Policy, Verb, plan, rebalance};
 use support::cluster::{Cluster, Noise, name};
 use support::users::Users;
 
@@ -125,4 +125,13 @@ fn an_action_says_in_numbers_why() {
         reasons.extend(actions.iter().filter(is_ours).map(|action| action.why.clone()));
     }
     assert!(reasons.iter().all(|why| why.contains("times the mean") && why.contains('%')), "{reasons:#?}");
+}
+
+#[test]
+fn while_a_cell_is_down_nobody_knows_whether_the_load_is_even() {
+    let mut cluster = Cluster::settled(2, Users::none());
+    cluster.silent = Some(name(1));
+    let balanced = cluster.health().conditions.into_iter().find(|one| one.kind == ConditionKind::Balanced).unwrap();
+    assert_eq!((balanced.holds, balanced.reason), (false, "Unknown"), "{balanced:?}");
+    assert!(balanced.message.starts_with("c1 has no leader"), "{balanced:?}");
 }

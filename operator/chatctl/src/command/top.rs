@@ -20,6 +20,9 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 const HEADS: [&str; 7] = ["CELL", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS", "SHARE"];
 
+/// Only its leader says what a cell carries.
+const UNKNOWN: &str = "unknown";
+
 pub(crate) fn run(args: &Data) -> anyhow::Result<ExitCode> {
     let runtime = super::runtime()?;
     let ended =
@@ -103,10 +106,13 @@ fn table(observed: &Observed) -> Vec<String> {
     let loads: Vec<Load> = observed.cells.keys().map(load).collect();
     let all: u128 = loads.iter().map(|load| u128::from(load.millimessages)).sum();
     let rows = observed.cells.values().zip(observed.cells.keys()).zip(&loads).map(|((seen, cell), load)| {
+        let Some((leader, _)) = seen.leader() else {
+            return [cell.as_str(), "-", UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN].map(str::to_owned);
+        };
         let share = if all > 0 { share(load.millimessages.into(), all) } else { share(load.keys, 1 << 64) };
         [
             cell.to_string(),
-            seen.leader().map_or_else(|| "-".to_owned(), |(leader, _)| leader.to_string()),
+            leader.to_string(),
             load.ranges.to_string(),
             thousandths(load.millimessages),
             bytes(load.bytes),
@@ -153,5 +159,14 @@ mod tests {
         let busy: Vec<Vec<String>> =
             table(&seen).iter().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
         assert_eq!(busy[1], ["c0", "c0-0", "1", "9.0", "1.5", "MB", "7", "[##################..]", "90", "%"]);
+    }
+
+    #[test]
+    fn what_a_cell_without_a_leader_carries_is_unknown() {
+        let mut seen = observed(&[("c0", &["0-8"]), ("c1", &["8-10000000000000000"])]);
+        status(&mut seen, "c1").role = cell_types::Role::Follower;
+        let lines = table(&seen);
+        let words: Vec<&str> = lines[2].split_whitespace().collect();
+        assert_eq!(words, ["c1", "-", "unknown", "unknown", "unknown", "unknown", "unknown"]);
     }
 }
