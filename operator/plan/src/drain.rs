@@ -57,5 +57,11 @@ fn nobody_takes(ledger: &Ledger<'_>, giver: usize) -> Action {
     let cell = &ledger.carriers[giver].cell.name;
     let clears = "Take one cell out of `offline`, or ask for one more".to_owned();
     let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: cell.to_string(), clears };
-    Action { verb, why: format!("every cell is offline, and somebody must own what {cell} has") }
+    let offline = match ledger.cells.all.iter().find(|cell| cell.purpose == Purpose::Leaves) {
+        Some(last) => {
+            format!("{} is one too many (the last cells go first), every cell that stays is offline", last.name)
+        }
+        None => "every cell is offline".to_owned(),
+    };
+    Action { verb, why: format!("{offline}, and somebody must own what {cell} has") }
 }

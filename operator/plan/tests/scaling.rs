@@ -189,6 +189,15 @@ fn volumes_stay_while_another_cell_may_ask_theirs_what_became_of_a_range() {
 }
 
 #[test]
+fn when_the_only_cell_that_is_not_offline_is_to_go_a_person_is_told_that() {
+    let mut cluster = idle(2);
+    cluster.desired.offline = [name(0)].into();
+    let planned = cluster.settle().scale(1).planned();
+    let why = "c1 is one too many (the last cells go first), every cell that stays is offline";
+    assert!(planned.len() == 1 && planned[0].contains(why), "{planned:?}");
+}
+
+#[test]
 fn when_every_cell_is_offline_a_person_is_told() {
     let mut cluster = idle(2);
     cluster.desired.offline = [name(0), name(1)].into();
