@@ -79,7 +79,8 @@ async fn follow(
         for action in actions.iter().filter(|action| is_step(&action.verb)) {
             progress.say(&action.verb.to_string(), &action.to_string())?;
         }
-        match actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. })) {
+        let blocked = actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. }));
+        match blocked {
             None => blocked_since = None,
             Some(action) => {
                 let since: Instant = *blocked_since.get_or_insert_with(Instant::now);
@@ -88,7 +89,7 @@ async fn follow(
                 }
             }
         }
-        let state = judge(&view, &actions);
+        let state = shown(judge(&view, &actions), blocked);
         sure = if matches!(state, State::GoesOn { .. }) { 0 } else { sure + 1 };
         match state {
             State::GoesOn { line, milestone } => progress.draw(&line, &milestone)?,
@@ -98,6 +99,16 @@ async fn follow(
         }
         let pause_max = if sure == 0 { BETWEEN_LOOKS_MAX } else { BETWEEN_LOOKS };
         tokio::time::sleep((began.elapsed() / 10).clamp(BETWEEN_LOOKS, pause_max)).await;
+    }
+}
+
+/// What waits for a person says more than whatever else is waited for.
+fn shown(state: State, blocked: Option<&Action>) -> State {
+    match (state, blocked) {
+        (State::GoesOn { .. }, Some(action)) => {
+            State::GoesOn { line: action.to_string(), milestone: action.verb.to_string() }
+        }
+        (state, _) => state,
     }
 }
 
@@ -146,6 +157,8 @@ fn in_words(view: &View) -> String {
 
 #[cfg(test)]
 mod tests {
+    use operator_plan::action::Gate;
+
     use super::*;
     use crate::local::example::{observed, status};
 
@@ -157,5 +170,16 @@ mod tests {
         assert!(wait("c0-2") && is_of_one_replica(&Verb::StartReplica { replica: "c0-2".parse().unwrap() }, &seen));
         assert!(!wait("c1-0") && !wait("c0") && !wait("0000000000000000-8000000000000000"));
         assert!(!is_of_one_replica(&Verb::ForgetCell { cell: "c0".parse().unwrap() }, &seen));
+    }
+
+    #[test]
+    fn a_block_is_shown_in_place_of_what_is_waited_for() {
+        let verb = Verb::Blocked { gate: Gate::QuorumLost, object: "c1".into(), clears: "Put it back".into() };
+        let blocked = Action { verb, why: "its volume is gone".into() };
+        let waits = || State::GoesOn { line: "wait for c1-0".into(), milestone: String::new() };
+        let State::GoesOn { line, .. } = shown(waits(), Some(&blocked)) else { panic!("it goes on") };
+        assert_eq!(line, "blocked at c1: its volume is gone. Put it back");
+        assert_eq!(shown(waits(), None), waits());
+        assert_eq!(shown(State::Done("done".into()), Some(&blocked)), State::Done("done".into()));
     }
 }
