@@ -4,6 +4,7 @@ mod backlog;
 mod copies;
 mod ends;
 mod erasing;
+mod groups;
 mod patches;
 mod personal;
 mod retention;

@@ -149,6 +149,11 @@ fn introduce(
         return Ok(());
     }
     let kind = introduced_after(introduction.clone(), since);
+    if let MailboxKind::Group { head, .. } = kind {
+        // What was said before is no news.
+        let member = expect_row(tables.members.get_mut(&MemberKey { user: key, conversation })?, "member")?;
+        (member.head, member.read) = (member.head.max(head), member.read.max(head));
+    }
     // The event that made a group says the same.
     if entry.kind != kind {
         let entry = Arc::new(MailboxEntry { at: tables.position.log_time, kind });
