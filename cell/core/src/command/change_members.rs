@@ -1,5 +1,6 @@
 //! Who is in a group, and what they may do there: each change is an event in its order.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, UserId};
@@ -70,7 +71,8 @@ fn part_of(mid: cell_types::MessageId, part: u32) -> cell_types::MessageId {
 fn check(group: &Group, change: &ChangeMembers) -> Result<(), Rejection> {
     let asker = group.member(change.by.key()).ok_or(Rejection::NoSuchConversation)?;
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
-    let count = |is_meant: &dyn Fn(&UserId) -> bool| change.users.iter().filter(|user| is_meant(user)).count();
+    let named: BTreeSet<&UserId> = change.users.iter().collect();
+    let count = |is_meant: &dyn Fn(&UserId) -> bool| named.iter().filter(|user| is_meant(user)).count();
     match change.change {
         MemberChange::Leave => Ok(()),
         MemberChange::Add => {
@@ -290,6 +292,15 @@ mod tests {
         assert_eq!(change(&mut cell, id, "alice", MemberChange::Leave, "alice"), Reply::Done);
         let bob: Vec<_> = heard(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
         assert_eq!(bob, ["bob 4: Leave alice by alice", "bob 5: Role bob by alice"], "the admin inherits the group");
+    }
+
+    #[test]
+    fn a_user_who_is_named_twice_takes_one_place() {
+        let mut cell = TestCell::new();
+        let id = cell.group_of(MEMBERS_MAX - 1);
+        let mut add = |users| cell.apply(members("alice", id, MemberChange::Add, users));
+        assert_eq!(add(&["bob", "carol"]), rejected(Rejection::LimitReached("members of a group")));
+        assert_eq!(add(&["bob", "bob"]), Reply::Done);
     }
 
     #[test]
