@@ -119,6 +119,8 @@ pub enum Rejection {
     Blocked,
     #[error("nobody blocks themselves: name another user")]
     Oneself,
+    #[error("the named user is no member of the group")]
+    NoSuchMember,
 }
 
 impl Rejection {
@@ -148,6 +150,7 @@ impl Rejection {
             Self::LimitReached(_) => "limit_reached",
             Self::Blocked => "blocked",
             Self::Oneself => "oneself",
+            Self::NoSuchMember => "no_such_member",
         }
     }
 }

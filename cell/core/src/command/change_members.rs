@@ -99,7 +99,7 @@ fn check(group: &Group, change: &ChangeMembers) -> Result<(), Rejection> {
             let gives_a_role = matches!(change.role, Some(MemberRole::Member | MemberRole::Admin));
             let is_own = change.users.contains(&change.by);
             match (is_known, asker.role == MemberRole::Owner && gives_a_role && !is_own) {
-                (false, _) => Err(Rejection::NoSuchConversation),
+                (false, _) => Err(Rejection::NoSuchMember),
                 (true, false) => Err(Rejection::RoleForbids),
                 (true, true) => Ok(()),
             }
@@ -301,6 +301,16 @@ mod tests {
         let mut add = |users| cell.apply(members("alice", id, MemberChange::Add, users));
         assert_eq!(add(&["bob", "carol"]), rejected(Rejection::LimitReached("members of a group")));
         assert_eq!(add(&["bob", "bob"]), Reply::Done);
+    }
+
+    #[test]
+    fn a_role_for_a_stranger_is_refused_in_words_that_say_so() {
+        let mut cell = TestCell::new();
+        let id = group(&mut cell);
+        let Reply::Rejected(why) = change(&mut cell, id, "alice", MemberChange::Role, "dave") else { panic!() };
+        assert_eq!(why.to_string(), "the named user is no member of the group");
+        let stranger = change(&mut cell, id, "dave", MemberChange::Role, "carol");
+        assert_eq!(stranger, rejected(Rejection::NoSuchConversation), "a stranger learns nothing");
     }
 
     #[test]

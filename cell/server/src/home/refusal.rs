@@ -48,7 +48,9 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
     let (code, retry_ms, elsewhere) = match rejection {
         Rejection::NotOwner => (ErrorCode::Unavailable, None, true),
         Rejection::NotFounded => (ErrorCode::Unavailable, None, false),
-        Rejection::NoSuchConversation | Rejection::NoSuchMessage => (ErrorCode::NotFound, None, false),
+        Rejection::NoSuchConversation | Rejection::NoSuchMessage | Rejection::NoSuchMember => {
+            (ErrorCode::NotFound, None, false)
+        }
         Rejection::MidReuse => (ErrorCode::MidReuse, None, false),
         Rejection::OutOfOrder => (ErrorCode::OutOfOrder, Some(OUT_OF_ORDER_RETRY_MS), false),
         Rejection::LimitReached(_) => (ErrorCode::TooLarge, None, false),
