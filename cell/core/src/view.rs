@@ -187,7 +187,8 @@ pub enum MailboxKind {
         user: UserId,
         on: bool,
     },
-    /// The mailbox's owner does not want to see a message.
+    /// The mailbox's owner does not want to see a message. On the way to a mailbox it stands for an event about a message that
+    /// they may not see, and becomes no entry.
     Hidden {
         conversation: ConversationId,
         cseq: Cseq,

@@ -58,7 +58,7 @@ pub(super) fn deliver(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: 
         }
         Some(member) => {
             member.eseq = eseq;
-            if member.is_past(&entry.kind) {
+            if member.is_past(&entry.kind) || matches!(entry.kind, MailboxKind::Hidden { .. }) {
                 return Ok(Taken::Yes);
             }
             was_erased = member.is_erased();

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use cell_types::small_world::inline_members_max;
-use cell_types::{ConversationId, Cseq, Eseq, Ttl, UserId, UserKey};
+use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Ttl, UserId, UserKey};
 
 use super::deliver::{Delivery, Taken, deliver};
-use crate::row::{Group, GroupMember, HeadsDue, HeadsDueKey, MemberKey, Outbox, OutboxKey};
+use crate::row::{Group, GroupMember, HeadsDue, HeadsDueKey, MemberKey, MessageBlockKey, Outbox, OutboxKey};
 use crate::tables::{Tables, expect_row};
-use crate::view::{Lineage, MailboxEntry, MailboxKind};
+use crate::view::{Amendment, Lineage, MailboxEntry, MailboxKind};
 use crate::{Effect, Error};
 
 /// Members of a group who get every event. Above it they are told how far it has got.
@@ -137,10 +137,32 @@ pub(super) fn give_group(
                 let before = Happened { eseq: prev, entry: head, ..*happened };
                 give_head(tables, effects, &before, member.into(), &introduction)?;
             }
-            give(tables, effects, happened, member.into(), &introduction, prev)?;
+            let blank = blank_for(tables, (group, member), happened.eseq, &happened.entry.kind)?;
+            let blank = blank.map(|kind| Arc::new(MailboxEntry { at: happened.entry.at, kind }));
+            let happened = Happened { entry: blank.as_ref().unwrap_or(happened.entry), ..*happened };
+            give(tables, effects, &happened, member.into(), &introduction, prev)?;
         }
     }
     Ok(())
+}
+
+/// What stands for an event about a message from before the member's time: the mailbox takes its number, and no entry.
+pub(crate) fn blank_for(
+    tables: &Tables,
+    (group, member): (&Group, &GroupMember),
+    eseq: Eseq,
+    event: &MailboxKind,
+) -> Result<Option<MailboxKind>, Error> {
+    let MailboxKind::Amended { conversation, cseq, ref amendment, .. } = *event else { return Ok(None) };
+    if group.history == GroupHistory::All || cseq > member.since {
+        return Ok(None);
+    }
+    // Of a message that retention has removed nothing is left to give away.
+    let Some(block) = tables.messages.get(&MessageBlockKey::of(conversation, cseq))? else { return Ok(None) };
+    let stay = member.stay_at(expect_row(block.get(cseq), "message")?.eseq);
+    // The mailbox may hold the body from an earlier stay.
+    let is_told = if *amendment == Amendment::Deleted { stay.is_some() } else { stay == member.stay_at(eseq) };
+    Ok((!is_told).then_some(MailboxKind::Hidden { conversation, cseq }))
 }
 
 /// Says how far a conversation has got, to whoever hears of the events up to `eseq` by that.

@@ -6,7 +6,7 @@ use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
 use super::events::Events;
 use super::{MESSAGE_OVERHEAD, entry_bytes};
-use crate::command::{commands_per_turn, introduced_after, introduction};
+use crate::command::{blank_for, commands_per_turn, introduced_after, introduction};
 use crate::record::Decided;
 use crate::row::{
     Change, ChangeKey, Conversation, DeliveredMarkKey, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
@@ -211,7 +211,8 @@ impl State {
                 last = upto;
                 continue;
             }
-            events.push((eseq, shown));
+            let blank = group.as_deref().zip(member).map(|of| blank_for(&self.tables, of, eseq, &shown));
+            events.push((eseq, blank.transpose()?.flatten().unwrap_or(shown)));
             last = eseq;
         }
         Ok(Some(Due {

@@ -64,9 +64,7 @@ impl Group {
 
     /// How many were in it when this happened.
     pub(crate) fn count_at(&self, eseq: Eseq) -> u32 {
-        let was_in = |member: &&GroupMember| {
-            member.stays.iter().any(|(from, upto)| *from <= eseq && upto.is_none_or(|upto| eseq <= upto))
-        };
+        let was_in = |member: &&GroupMember| member.stay_at(eseq).is_some();
         u32::try_from(self.members.iter().filter(was_in).count()).unwrap_or(u32::MAX)
     }
 
@@ -108,6 +106,11 @@ impl Group {
 impl GroupMember {
     pub(crate) fn is_in(&self) -> bool {
         self.stays.last().is_some_and(|(_, left)| left.is_none())
+    }
+
+    /// In which of this member's stays an event happened.
+    pub(crate) fn stay_at(&self, eseq: Eseq) -> Option<usize> {
+        self.stays.iter().position(|(from, upto)| *from <= eseq && upto.is_none_or(|upto| eseq <= upto))
     }
 
     /// The event of this member's that comes next after another one, if it has happened.

@@ -40,6 +40,27 @@ impl Trip {
         let page = self.two.home(user(name).placement()).state.conversations(&user(name), None, 1, usize::MAX);
         page.unwrap().unwrap().conversations.remove(0)
     }
+
+    fn amend(&mut self, cseq: u64, change: AmendKind) {
+        self.apply(Amend { by: user("alice"), conversation: self.id, cseq: Cseq::new(cseq), change });
+    }
+
+    fn edit(&mut self, cseq: u64, text: &str) {
+        let mid = self.two.home(self.id.home()).message("alice", "alice", text).mid;
+        self.amend(cseq, AmendKind::Edit { mid, body: body(text) });
+    }
+
+    fn react(&mut self, cseq: u64) {
+        self.amend(cseq, AmendKind::React { reaction: "👍".parse().unwrap(), on: true });
+    }
+
+    /// What a replay tells of messages, once everything has arrived.
+    fn replayed(&mut self, name: &str) -> Vec<String> {
+        self.two.deliver(1);
+        let mailbox = self.two.home(user(name).placement()).mailbox(name);
+        let entries = mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned());
+        entries.filter(|entry| !entry.starts_with("group") && !entry.ends_with("by alice")).collect()
+    }
 }
 
 #[test]
@@ -57,5 +78,41 @@ fn what_was_said_before_one_came_is_not_unread() {
         trip.say("meanwhile");
         trip.change(MemberChange::Add);
         assert_eq!(marks(&mut trip), [(8, 8); 3]);
+    }
+}
+
+#[test]
+fn only_who_may_see_a_message_hears_what_becomes_of_it() {
+    let all = ["1 is new now", "alice put 👍 on 1", "2 is gone", "message 3 after", "alice put 👍 on 3"];
+    for (history, heard) in [(GroupHistory::Join, &all[3..]), (GroupHistory::All, &all[..])] {
+        let mut trip = Trip::new(history);
+        (0..2).for_each(|_| trip.say("before"));
+        trip.change(MemberChange::Add);
+        trip.edit(1, "new");
+        trip.react(1);
+        trip.amend(2, AmendKind::Delete);
+        trip.two.deliver(1);
+        trip.say("after");
+        trip.react(3);
+        for name in OTHERS {
+            assert_eq!(trip.replayed(name), heard, "{name}");
+        }
+    }
+}
+
+#[test]
+fn who_comes_back_hears_only_of_deletions_of_what_they_got_before() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    ["one", "two"].iter().for_each(|text| trip.say(text));
+    trip.two.deliver(0);
+    trip.react(1);
+    trip.change(MemberChange::Remove);
+    trip.say("meanwhile");
+    trip.change(MemberChange::Add);
+    trip.edit(1, "new");
+    (2..=3).for_each(|cseq| trip.amend(cseq, AmendKind::Delete));
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name), ["message 1 one", "message 2 (deleted)", "alice put 👍 on 1", "2 is gone"]);
     }
 }

@@ -1,6 +1,7 @@
 //! What is due for one cell, packed into one command: what several members of a group get is in it once.
 
 use std::collections::HashMap;
+use std::mem::{Discriminant, discriminant};
 
 use cell_core::record::{Parcel, ParcelKind, TakeParcels};
 use cell_core::view::MailboxKind;
@@ -12,8 +13,8 @@ use cell_types::{ConversationId, Eseq};
 pub(super) struct Pack {
     keys: Vec<DueKey>,
     take: TakeParcels,
-    /// Where each event is. A big group's newest one, and the head that stands for it, have the same number.
-    places: HashMap<(ConversationId, Eseq, bool), u32>,
+    /// Where each event is. The head or the blank that stands for it with some members has the same number.
+    places: HashMap<(ConversationId, Eseq, Discriminant<MailboxKind>), u32>,
 }
 
 impl Pack {
@@ -26,8 +27,7 @@ impl Pack {
             DueKind::Events { introduction, prev, events } => {
                 let contents = &mut self.take.contents;
                 let place = |(eseq, content)| {
-                    let is_head = matches!(content, MailboxKind::Head { .. });
-                    let place = self.places.entry((conversation, eseq, is_head)).or_insert_with(|| {
+                    let place = self.places.entry((conversation, eseq, discriminant(&content))).or_insert_with(|| {
                         contents.push(content);
                         u32::try_from(contents.len() - 1).expect("a pack has few contents")
                     });
