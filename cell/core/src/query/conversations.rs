@@ -95,7 +95,8 @@ impl Recents<'_> {
         let mut used = 0;
         let floor = self.floor;
         for useq in member.recents.iter().rev().take_while(|useq| **useq > floor) {
-            let Some(message) = self.message(*useq)? else { continue };
+            // Before a head, or the user's coming back, the mailbox has missed events: what it has from then may be deleted.
+            let Some(message) = self.message(*useq)? else { break };
             used += frame_bytes(&message);
             if used > if messages.is_empty() { self.bytes_left } else { share } {
                 used -= frame_bytes(&message);

@@ -116,3 +116,19 @@ fn who_comes_back_hears_only_of_deletions_of_what_they_got_before() {
         assert_eq!(trip.replayed(name), ["message 1 one", "message 2 (deleted)", "alice put 👍 on 1", "2 is gone"]);
     }
 }
+
+#[test]
+fn who_comes_back_is_listed_nothing_from_before() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.say("secret");
+    trip.two.deliver(0);
+    trip.change(MemberChange::Remove);
+    trip.amend(1, AmendKind::Delete);
+    trip.change(MemberChange::Add);
+    trip.say("back");
+    for name in OTHERS {
+        let last: Vec<_> = trip.listed(name).last.into_iter().map(|message| message.body).collect();
+        assert_eq!(last, [Some(body("back"))], "{name}");
+    }
+}
