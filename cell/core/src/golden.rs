@@ -62,6 +62,8 @@ fn stored_formats_match_their_golden_vectors() {
     }
     rows_of_many_cells(&mut lines);
     lines.value(&[0x12], SizesRow([(0x1234, 300), (0x12ff, 1)].into()));
+    let (back_after, first_head) = (Useq::new(7), Some((Cseq::new(5), Eseq::new(6))));
+    lines.value(&[6], GroupView { back_after, first_head, ..GroupView::new("trip".to_owned(), 300) });
     let expected: Vec<&str> = GOLDEN.lines().collect();
     assert_eq!(lines.0, expected, "stored formats changed:\n{}", lines.0.join("\n"));
 }
@@ -204,7 +206,7 @@ fn rows_of_many_cells(lines: &mut Lines) {
     let (change, role) = (MemberChange::Role, Some(MemberRole::Admin));
     let change = Change { user: bob, change, role, by: alice.clone(), ts: START };
     lines.row(ChangeKey { conversation, eseq: Eseq::new(300) }, change);
-    lines.row(GroupViewKey { user: alice.key(), conversation }, GroupView { name: "trip".to_owned(), members: 300 });
+    lines.row(GroupViewKey { user: alice.key(), conversation }, GroupView::new("trip".to_owned(), 300));
     let outgoing = Outgoing {
         attempt: Attempt::new(300),
         range: KeyRange::ALL,

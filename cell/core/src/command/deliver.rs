@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Audience, ConversationId, Cseq, Eseq, MemberChange, Useq, UserId, UserKey};
+use cell_types::{Audience, ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId, UserKey};
 
 use super::fan_out::{Addressee, introduced_after};
 use super::remove_ended::note_end;
@@ -79,6 +79,7 @@ pub(super) fn deliver(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: 
     let useq = append(tables, effects, key, id, Arc::clone(entry))?;
     note_activity(tables, effects, id, at, (useq, &entry.kind))?;
     follow_group(tables, id, at, &entry.kind)?;
+    follow_heads(tables, at, &entry.kind)?;
     follow_timer(tables, at, &entry.kind)?;
     if let MailboxKind::Amended { cseq, revision, amendment, .. } = &entry.kind {
         withdrawn::follow(tables, at, (*cseq, *revision), amendment)?;
@@ -143,7 +144,9 @@ fn introduce(
             }
             return Ok(());
         }
-        tables.group_views.insert_new(at, GroupView { name: name.clone(), members: *members });
+        let back_after = if is_new { None } else { tables.users.get(&key)?.map(|user| user.head) };
+        let view = GroupView { back_after: back_after.unwrap_or(Useq::ZERO), ..GroupView::new(name.clone(), *members) };
+        tables.group_views.insert_new(at, view);
         follow_timer(tables, MemberKey { user: key, conversation }, introduction)?;
     } else if !is_new {
         return Ok(());
@@ -182,6 +185,21 @@ fn follow_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &Mailbox
             _ if goes => view.members = view.members.saturating_sub(1),
             _ => {}
         }
+    }
+    Ok(())
+}
+
+/// Notes whether a group tells its events or heads. A small one tells a head, too, of what retention has removed.
+fn follow_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
+    let head = match event {
+        _ if at.conversation.kind() == ConversationKind::Direct => return Ok(()),
+        MailboxKind::Head { cseq, eseq, .. } => Some((*cseq, *eseq)),
+        MailboxKind::Message { .. } | MailboxKind::Amended { .. } => None,
+        _ => return Ok(()),
+    };
+    let view = GroupViewKey { user: at.user, conversation: at.conversation };
+    if tables.group_views.get(&view)?.is_some_and(|view| view.first_head.is_some() != head.is_some()) {
+        expect_row(tables.group_views.get_mut(&view)?, "group view")?.first_head = head;
     }
     Ok(())
 }

@@ -69,13 +69,14 @@ impl Recents<'_> {
     fn summary(&mut self, id: ConversationId, share: usize) -> Result<ConversationSummary, Error> {
         let member = self.state.tables.members.get(&MemberKey { user: self.user, conversation: id })?;
         let member = expect_row(member, "member")?;
-        let last = self.last(&member, share)?;
         let group = match id.kind() {
             ConversationKind::Direct => None,
             ConversationKind::Group => {
                 self.state.tables.group_views.get(&GroupViewKey { user: self.user, conversation: id })?
             }
         };
+        let is_outdated = group.as_ref().is_some_and(|group| group.first_head.is_some());
+        let last = if is_outdated { Vec::new() } else { self.last(&member, share)? };
         let Member { with, head, read, peer_read, peer_delivered, ttl, .. } = &*member;
         let is_direct = id.kind() == ConversationKind::Direct && with.key() != self.user;
         let peer = is_direct.then(|| (*peer_read, (*peer_delivered).max(*peer_read)));

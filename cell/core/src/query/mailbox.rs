@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use cell_types::{Useq, UserId, UserKey};
+use cell_types::{ConversationKind, Useq, UserId, UserKey};
 
 use super::entry_bytes;
 use crate::command::{end_body, withhold};
-use crate::row::MailboxBlockKey;
+use crate::row::{GroupViewKey, MailboxBlockKey};
 use crate::tables::expect_row;
-use crate::view::{MailboxBounds, MailboxPage};
+use crate::view::{Amendment, MailboxBounds, MailboxEntry, MailboxKind, MailboxPage};
 use crate::{Error, State};
 
 impl State {
@@ -64,11 +64,30 @@ impl State {
                 } else if entry.kind.has_ended(self.tables.position.log_time) {
                     end_body(&mut Arc::make_mut(&mut entry).kind);
                 }
+                if let Some(kind) = self.head_instead(key, useq, &entry.kind)? {
+                    entry = Arc::new(MailboxEntry { at: entry.at, kind });
+                }
                 entries.push((useq, entry));
                 next = useq.next();
             }
         }
         Ok(MailboxPage::Entries(entries))
+    }
+
+    /// What a group said before it grew big may be edited or deleted since, and the mailbox has not heard of it. So its member is
+    /// told to ask. The entry itself stays, for a member who goes and then cannot ask.
+    fn head_instead(&self, user: UserKey, useq: Useq, kind: &MailboxKind) -> Result<Option<MailboxKind>, Error> {
+        let conversation = match *kind {
+            MailboxKind::Amended { amendment: Amendment::Deleted, .. } => return Ok(None),
+            MailboxKind::Message { conversation, .. } | MailboxKind::Amended { conversation, .. } => conversation,
+            _ => return Ok(None),
+        };
+        if conversation.kind() == ConversationKind::Direct {
+            return Ok(None);
+        }
+        let view = self.tables.group_views.get(&GroupViewKey { user, conversation })?;
+        let head = view.filter(|view| useq > view.back_after).and_then(|view| view.first_head);
+        Ok(head.map(|(cseq, eseq)| MailboxKind::Head { conversation, cseq, eseq }))
     }
 }
 

@@ -1,11 +1,11 @@
 //! A group at its home: its members, past and present; and what each member's own home shows of it.
 
 use cell_types::{
-    ConversationId, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Timestamp, UserId, UserKey,
+    ConversationId, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Timestamp, Useq, UserId, UserKey,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
+use crate::store::codec::{Row, postcard_row, read_postcard, write_postcard};
 use crate::store::key::{conversation_key, member_key};
 use crate::store::{Entity, KeyBytes, RowKey};
 
@@ -178,12 +178,39 @@ impl RowKey for ChangeKey {
 }
 
 /// A group as its member's own home shows it; gone when the user is not in it any more.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GroupView {
     pub(crate) name: String,
     pub(crate) members: u32,
+    /// Entries of the mailbox up to this one are of earlier stays; zero in the first one.
+    pub(crate) back_after: Useq,
+    /// The head that came in place of events, if none has come since: the mailbox does not hear what becomes of its messages.
+    pub(crate) first_head: Option<(Cseq, Eseq)>,
 }
-postcard_row!(GroupView, "group view");
+
+impl GroupView {
+    pub(crate) fn new(name: String, members: u32) -> Self {
+        Self { name, members, back_after: Useq::ZERO, first_head: None }
+    }
+}
+
+/// The last two fields came later, and are left out where they say nothing.
+impl Row for GroupView {
+    const NAME: &'static str = "group view";
+
+    fn write(&self, out: &mut Vec<u8>) {
+        write_postcard(&(&self.name, self.members), out);
+        if self.back_after != Useq::ZERO || self.first_head.is_some() {
+            write_postcard(&(self.back_after, self.first_head), out);
+        }
+    }
+
+    fn read(payload: &[u8]) -> Option<Self> {
+        let ((name, members), rest) = postcard::take_from_bytes(payload).ok()?;
+        let (back_after, first_head) = if rest.is_empty() { (Useq::ZERO, None) } else { read_postcard(rest)? };
+        Some(Self { name, members, back_after, first_head })
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GroupViewKey {

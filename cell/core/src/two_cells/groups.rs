@@ -61,6 +61,16 @@ impl Trip {
         let entries = mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned());
         entries.filter(|entry| !entry.starts_with("group") && !entry.ends_with("by alice")).collect()
     }
+
+    /// Makes it a big one.
+    fn grow(&mut self) {
+        let users = (0..256).map(|number| user(&format!("m{number}"))).collect();
+        let mut next = Some(ChangeMembers { users, ..members("alice", self.id, MemberChange::Add, &[]) });
+        while let Some(part) = next {
+            self.apply(part.clone());
+            next = part.next_part();
+        }
+    }
 }
 
 #[test]
@@ -130,5 +140,42 @@ fn who_comes_back_is_listed_nothing_from_before() {
     for name in OTHERS {
         let last: Vec<_> = trip.listed(name).last.into_iter().map(|message| message.body).collect();
         assert_eq!(last, [Some(body("back"))], "{name}");
+    }
+}
+
+#[test]
+fn a_group_that_has_grown_big_tells_of_its_earlier_messages_by_heads() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    ["secret", "old", "mistake"].iter().for_each(|text| trip.say(text));
+    trip.edit(1, "secret too");
+    trip.react(2);
+    trip.amend(3, AmendKind::Delete);
+    trip.two.deliver(0);
+    trip.grow();
+    trip.amend(1, AmendKind::Delete);
+    trip.edit(2, "new");
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name), [&["head 3"; 5][..], &["3 is gone", "head 3"]].concat(), "{name}");
+        assert_eq!(trip.listed(name).last, [], "{name}");
+    }
+}
+
+#[test]
+fn what_one_cannot_ask_a_big_group_for_stays_in_the_mailbox() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.say("one");
+    trip.change(MemberChange::Remove);
+    trip.change(MemberChange::Add);
+    trip.say("two");
+    trip.two.deliver(0);
+    trip.grow();
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name), ["message 1 one", "head 2", "head 2"], "{name}");
+    }
+    trip.change(MemberChange::Remove);
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name)[..2], ["message 1 one", "message 2 two"], "{name}");
     }
 }

@@ -59,6 +59,13 @@ fn is_same(one: &MailboxEntry, other: &MailboxEntry) -> bool {
         }
         _ => None,
     };
-    one.at == other.at
-        && if identity(one).is_some() { identity(one) == identity(other) } else { one.kind == other.kind }
+    // What a group said before it grew big is a head for as long as the user is in it.
+    let stands_for = |head: &MailboxEntry, entry: &MailboxEntry| match head.kind {
+        MailboxKind::Head { conversation, cseq, .. } => {
+            identity(entry).is_some_and(|(of, number, _)| of == conversation && number <= cseq)
+        }
+        _ => false,
+    };
+    let is_alike = if identity(one).is_some() { identity(one) == identity(other) } else { one.kind == other.kind };
+    one.at == other.at && (is_alike || stands_for(one, other) || stands_for(other, one))
 }

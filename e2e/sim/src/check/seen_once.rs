@@ -27,6 +27,19 @@ enum What {
     Shown(Audience),
 }
 
+impl What {
+    /// What a group said before it grew big is a head for as long as the user is in it.
+    fn is(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Head(group, head), Self::Message(of, cseq) | Self::Amended(of, cseq))
+            | (Self::Message(of, cseq) | Self::Amended(of, cseq), Self::Head(group, head)) => {
+                of == group && cseq <= head
+            }
+            _ => self == other,
+        }
+    }
+}
+
 /// A connection's place in its user's mailbox.
 #[derive(Debug, Clone)]
 struct Place {
@@ -59,7 +72,7 @@ impl SeenOnce {
         *at = useq;
         let what = what(&event.kind);
         let first = self.entries.entry((who.user.clone(), useq)).or_insert_with(|| what.clone());
-        if *first != what {
+        if !first.is(&what) {
             return Err(format!("{user}'s entry {useq} was {first:?} and is {what:?}"));
         }
         Ok(())
@@ -103,7 +116,7 @@ impl Check for SeenOnce {
         for (user, mailbox) in &truth.mailboxes {
             for (useq, entry) in &mailbox.entries {
                 let held = held(&entry.kind);
-                if let Some(shown) = self.entries.get(&(user.clone(), *useq)).filter(|shown| **shown != held) {
+                if let Some(shown) = self.entries.get(&(user.clone(), *useq)).filter(|shown| !shown.is(&held)) {
                     return Err(format!("{}'s entry {useq} was shown as {shown:?} and is {held:?}", name(user)));
                 }
             }
