@@ -95,21 +95,21 @@ pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Re
 
 /// One entry of the log tells the senders of 1,024 events.
 pub(crate) async fn every_sender_is_told_however_much_is_acked_at_once(world: World) -> anyhow::Result<()> {
-    world.open("manny", "phone", 0).await?.say_many("mona", 1_030, &json!("hi")).await?;
+    world.open("manny", "phone", 0).await?.say_many("marta", 1_030, &json!("hi")).await?;
     let mut last = world.open("milo", "phone", 1).await?;
-    last.say("mona", "hi").await?;
+    last.say("marta", "hi").await?;
     // Its snapshot acks all, and no further ack comes.
-    let _recipient = world.open("mona", "phone", 2).await?;
-    assert_eq!(last.event_of("dlvd").await?["user"], "mona");
+    let _recipient = world.open("marta", "phone", 2).await?;
+    assert_eq!(last.event_of("dlvd").await?["user"], "marta");
     Ok(())
 }
 
 /// For so long that, where ranges move, some ack is still in the memory of a leader whose range goes.
 pub(crate) async fn an_ack_counts_though_its_device_leaves_at_once(world: World) -> anyhow::Result<()> {
-    let mut sender = world.open("lena", "phone", 0).await?;
+    let mut sender = world.open("leonie", "phone", 0).await?;
     for cseq in 1..=40 {
-        sender.say("lars", "hi").await?;
-        let mut phone = world.open("lars", "phone", 1).await?;
+        sender.say("lutz", "hi").await?;
+        let mut phone = world.open("lutz", "phone", 1).await?;
         // Its snapshot acks the message, if it has it.
         if phone.snapshot()["convs"][0]["head"] != cseq {
             if !phone.opening.iter().any(|frame| frame["k"] == "msg") {
