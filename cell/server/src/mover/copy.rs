@@ -440,11 +440,12 @@ async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
 /// What comes next in a sweep that is so far.
 async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, chunks_max: usize) -> Result<Batch, Stop> {
     let reader = fresh_reader(tools, progress.as_of).await?;
-    let range = outgoing.range;
+    // At a very low rate a whole chunk would be the work of seconds, in which nothing else is sent.
+    let (range, bytes_max) = (outgoing.range, (tools.rate.bytes_per_s() / 4).min(CHUNK_BYTES as u64) as usize);
     let read = run_blocking(move || {
         let (mut after, mut chunks) = (progress.after, Vec::new());
         for _ in 0..chunks_max {
-            let (rows, is_last) = reader.rows(range, &after, CHUNK_BYTES)?;
+            let (rows, is_last) = reader.rows(range, &after, bytes_max)?;
             after = rows.last().map_or(after, |(key, _)| key.to_vec());
             chunks.push(rows);
             if is_last {
