@@ -227,7 +227,8 @@ impl Device {
             Output::Persist { records, .. } => {
                 records.iter().for_each(|record| self.saved.apply(record));
                 let unanswered = self.saved.sends.len();
-                self.tell(|state| state.unanswered = unanswered);
+                let owed = self.saved.owed.len();
+                self.tell(|state| (state.unanswered, state.owed) = (unanswered, owed));
             }
             Output::FetchToken => {
                 let token = (self.setup.token)(&self.setup.user);

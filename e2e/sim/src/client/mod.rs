@@ -30,13 +30,15 @@ pub struct State {
     pub is_live: bool,
     /// Messages without an answer.
     pub unanswered: usize,
+    /// Big groups that have refused it their messages for now: it asks again after up to 30 s.
+    pub owed: usize,
     /// Another connection of the same device took over for good.
     pub is_gone: bool,
 }
 
 impl State {
-    /// Connected, and everything said was answered.
+    /// Connected, and everything said or asked was answered.
     pub fn is_settled(self) -> bool {
-        self.is_gone || (self.is_live && self.unanswered == 0)
+        self.is_gone || (self.is_live && self.unanswered == 0 && self.owed == 0)
     }
 }
