@@ -31,6 +31,11 @@ impl PlacementKey {
         Self(xxh3_64_with_seed(id.as_bytes(), PLACEMENT_SEED))
     }
 
+    /// The number of its slice: its first two bytes. Sizes are stored by it.
+    pub const fn slice(self) -> u16 {
+        (self.0 >> Self::SLICE_BITS) as u16
+    }
+
     pub const fn get(self) -> u64 {
         self.0
     }

@@ -29,6 +29,12 @@ impl KeyRange {
         }
     }
 
+    /// The keys whose [`PlacementKey::slice`] is this one.
+    pub fn of_slice(slice: u16) -> Self {
+        let start = u64::from(slice) << PlacementKey::SLICE_BITS;
+        Self { start, end: u128::from(start) + (1 << PlacementKey::SLICE_BITS) }
+    }
+
     pub const fn start(self) -> PlacementKey {
         PlacementKey::new(self.start)
     }

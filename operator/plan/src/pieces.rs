@@ -43,21 +43,17 @@ fn cut(piece: &Piece, wish: f64) -> Option<PlacementKey> {
 /// Where the slice of this key begins, or else the nearest one that begins inside the range: the bytes of both parts are known then.
 /// None if the range lies in one slice.
 pub(crate) fn between_slices(range: KeyRange, key: PlacementKey) -> Option<PlacementKey> {
-    let (first, last) = (slice(range.start()), slice(range.last()));
-    (first < last).then(|| PlacementKey::new(slice(key).clamp(first + 1, last) << PlacementKey::SLICE_BITS))
+    let (first, last) = (range.start().slice(), range.last().slice());
+    (first < last).then(|| KeyRange::of_slice(key.slice().clamp(first + 1, last)).start())
 }
 
 /// Whether one of two ranges lies in one slice, and the other has keys there too. A cell cannot tell which has the bytes.
 pub(crate) fn share_bytes(one: KeyRange, other: KeyRange) -> bool {
-    let slices = |range: KeyRange| slice(range.start())..=slice(range.last());
-    let lies_in = |inner: RangeInclusive<u64>, outer: RangeInclusive<u64>| {
+    let slices = |range: KeyRange| range.start().slice()..=range.last().slice();
+    let lies_in = |inner: RangeInclusive<u16>, outer: RangeInclusive<u16>| {
         inner.start() == inner.end() && outer.contains(inner.start())
     };
     one != other && (lies_in(slices(one), slices(other)) || lies_in(slices(other), slices(one)))
-}
-
-fn slice(key: PlacementKey) -> u64 {
-    key.get() >> PlacementKey::SLICE_BITS
 }
 
 #[cfg(test)]

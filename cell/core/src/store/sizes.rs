@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_types::{KeyRange, PlacementKey};
+use cell_types::KeyRange;
 use serde::{Deserialize, Serialize};
 
 use super::Entity;
@@ -11,19 +11,6 @@ use super::codec::postcard_row;
 
 /// The first two bytes of a placement key. With 10,000 ranges each has six.
 type Slice = u16;
-
-/// Bits of a placement key after its slice.
-const SLICE_BITS: u32 = PlacementKey::SLICE_BITS;
-const _: () = assert!(Slice::BITS + SLICE_BITS == u64::BITS, "slices are part of the format");
-
-fn slice_of(key: PlacementKey) -> Slice {
-    (key.get() >> SLICE_BITS) as Slice
-}
-
-fn keys_of(slice: Slice) -> KeyRange {
-    let start = PlacementKey::new(u64::from(slice) << SLICE_BITS);
-    KeyRange::new(start, (u128::from(slice) + 1) << SLICE_BITS).expect("a slice has keys")
-}
 
 /// What is stored: bytes of those slices that have any and begin with one byte, which is the row's key. A row for each slice would
 /// nearly double the rows of a checkpoint.
@@ -41,7 +28,7 @@ impl Growth {
     pub(super) fn note(&mut self, key: &[u8], before: Option<usize>, now: Option<usize>) {
         let Some(entity) = Entity::of_key(key).filter(|entity| !entity.is_cluster()) else { return };
         let bytes = |value: Option<usize>| value.map_or(0, |len| (key.len() + len) as i64);
-        let [row, place] = slice_of(entity.placement()).to_be_bytes();
+        let [row, place] = entity.placement().slice().to_be_bytes();
         self.0.entry(row).or_insert_with(|| Box::new([0; 256]))[usize::from(place)] += bytes(now) - bytes(before);
     }
 
@@ -73,13 +60,13 @@ impl FromIterator<SizesRow> for Sizes {
 impl Sizes {
     /// Of keys that the cell owns. Where it owns several ranges in one slice, they share its bytes as they share its keys.
     pub(super) fn of(&self, range: KeyRange, owned: impl Iterator<Item = KeyRange> + Clone) -> u64 {
-        let (first, last) = (slice_of(range.start()), slice_of(range.last()));
+        let (first, last) = (range.start().slice(), range.last().slice());
         let begin = self.0.partition_point(|(slice, _)| *slice < first);
         let share = |&(slice, bytes): &(Slice, u64)| {
             if first < slice && slice < last {
                 return bytes;
             }
-            let keys_in = |range: KeyRange| range.intersection(keys_of(slice)).map_or(0, KeyRange::len);
+            let keys_in = |range: KeyRange| range.intersection(KeyRange::of_slice(slice)).map_or(0, KeyRange::len);
             let all = owned.clone().map(keys_in).sum::<u128>().max(keys_in(range));
             (u128::from(bytes) * keys_in(range) / all) as u64
         };
@@ -89,6 +76,8 @@ impl Sizes {
 
 #[cfg(test)]
 mod tests {
+    use cell_types::PlacementKey;
+
     use super::*;
 
     #[test]

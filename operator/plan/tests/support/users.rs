@@ -91,7 +91,7 @@ impl Users {
             let share = part.len() as f64 / parts().map(KeyRange::len).sum::<u128>() as f64;
             share * parts().map(|part| self.bytes(part)).sum::<f64>() - self.bytes(part)
         };
-        let (first, last) = (slice(range.start()), slice(range.last()));
+        let [first, last] = [range.start(), range.last()].map(|key| KeyRange::of_slice(key.slice()));
         self.bytes(range) + error(first) + if last == first { 0.0 } else { error(last) }
     }
 
@@ -108,9 +108,4 @@ impl Users {
     fn up_to(&self, index: usize) -> f64 {
         if index == 0 { 0.0 } else { self.sums[index - 1] }
     }
-}
-
-fn slice(key: PlacementKey) -> KeyRange {
-    let start = key.get() >> PlacementKey::SLICE_BITS << PlacementKey::SLICE_BITS;
-    KeyRange::new(PlacementKey::new(start), u128::from(start) + (1 << PlacementKey::SLICE_BITS)).unwrap()
 }
