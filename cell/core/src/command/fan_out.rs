@@ -75,11 +75,15 @@ pub(super) fn adds_to_backlog(tables: &Tables, id: ConversationId) -> Result<boo
         let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
         conversation.participants.iter().map(|participant| participant.key()).collect()
     };
-    is_new_elsewhere(tables, id, members)
+    lacks_room(tables, id, members)
 }
 
 /// The same for these members.
-pub(super) fn is_new_elsewhere(tables: &Tables, id: ConversationId, members: Vec<UserKey>) -> Result<bool, Error> {
+pub(super) fn lacks_room(
+    tables: &Tables,
+    id: ConversationId,
+    members: impl IntoIterator<Item = UserKey>,
+) -> Result<bool, Error> {
     for member in members.into_iter().filter(|member| !tables.owns(member.placement)) {
         if !tables.due.has_room_for(member.placement)
             && tables.outboxes.get(&OutboxKey { conversation: id, member })?.is_none()

@@ -7,7 +7,7 @@ use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, Timestamp};
 use sha2::{Digest, Sha256};
 
 use super::change_members::push_event;
-use super::fan_out::{Happened, adds_to_backlog, give_all, is_new_elsewhere};
+use super::fan_out::{Happened, adds_to_backlog, give_all, lacks_room};
 use super::mark_read::tell_read;
 use super::remove_ended::note_end;
 use crate::record::{Recipient, SendMessage};
@@ -88,7 +88,7 @@ fn refuse_or_repeat(
 /// A conversation that nobody has written to has no members yet.
 fn is_too_much(tables: &Tables, id: ConversationId, send: &SendMessage) -> Result<bool, Error> {
     match &send.to {
-        Recipient::User(other) => is_new_elsewhere(tables, id, vec![send.sender.key(), other.key()]),
+        Recipient::User(other) => lacks_room(tables, id, [send.sender.key(), other.key()]),
         Recipient::Conversation(_) => adds_to_backlog(tables, id),
     }
 }

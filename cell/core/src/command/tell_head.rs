@@ -2,9 +2,9 @@
 
 use cell_types::ConversationId;
 
-use super::fan_out::{Happened, give_head, head, introduction, note_outbox};
+use super::fan_out::{Happened, give_head, head, introduction, lacks_room, note_outbox};
 use crate::record::TellHead;
-use crate::row::{Group, GroupKey, GroupMember, HeadsDue, HeadsDueKey, OutboxKey};
+use crate::row::{Group, GroupKey, GroupMember, HeadsDue, HeadsDueKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
@@ -43,9 +43,7 @@ pub(super) fn tell_head(tables: &mut Tables, effects: &mut Vec<Effect>, tell: &T
     for member in part.iter().filter(|member| member.is_in()) {
         if tables.owns(member.key.placement) {
             give_head(tables, effects, &happened, member.into(), introduction)?;
-        } else if !tables.due.has_room_for(member.key.placement)
-            && tables.outboxes.get(&OutboxKey { conversation: id, member: member.key })?.is_none()
-        {
+        } else if lacks_room(tables, id, [member.key])? {
             // In another round.
             told = HeadsDue::NEW.told;
         } else {

@@ -12,7 +12,7 @@ struct Copying {
     progress: CopyProgress,
 }
 
-fn lower_users() -> [&'static str; 2] {
+pub(super) fn lower_users() -> [&'static str; 2] {
     let mut ids = ["alice", "bob", "carol", "dave"];
     ids.sort_by_key(|id| user(id).placement());
     [ids[0], ids[1]]

@@ -5,9 +5,7 @@ use super::*;
 #[test]
 fn what_was_copied_of_a_row_is_not_sent_again_when_the_row_grows() {
     let (mut two, long) = (Two::new(), "x".repeat(5_000));
-    let mut ids = ["alice", "bob", "carol", "dave"];
-    ids.sort_by_key(|id| user(id).placement());
-    let [moves, moves_too, ..] = ids;
+    let [moves, moves_too] = super::copies::lower_users();
     two.send(moves, moves_too, &long);
     let mut copied = 0;
     let moved = two.hand_over(&halves()[0], 0, |two| {
