@@ -80,9 +80,10 @@ impl Entity {
         KeyBytes::new(self, u8::MAX)
     }
 
-    /// A user that is not after this entity, but after every user that is before its placement key.
+    /// A user that no user after this entity comes before. Conversations come after all users of their placement key.
     pub(crate) fn user_at_most(self) -> UserKey {
-        self.as_user().unwrap_or(UserKey { placement: self.placement(), tag: 0 })
+        let tag = if self.is_cluster() { 0 } else { u128::MAX };
+        self.as_user().unwrap_or(UserKey { placement: self.placement(), tag })
     }
 
     /// A conversation that no conversation after this entity comes before.

@@ -226,7 +226,9 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// The first entity after `last` that has a row in memory.
     pub(crate) fn next_in_memory(&self, last: Entity) -> Option<Entity> {
         let at_most = [Entity::user(last.user_at_most()), Entity::conversation(last.conversation_at_most())];
-        let (from, _) = at_most.into_iter().find_map(K::bounds)?;
+        // Behind the rows of `last`, which may be many.
+        let behind = K::bounds(last).map(|(_, end)| end);
+        let from = behind.or_else(|| at_most.into_iter().find_map(K::bounds).map(|(first, _)| first))?;
         let first = |generation: &Generation<K, V>| {
             generation.range(from..).map(|(key, _)| key.entity()).find(|entity| *entity > last)
         };
