@@ -296,7 +296,7 @@ mod tests {
         while loads.is_measuring() {
             serve(&loads, &[(0x10, 1_000)], 1).await;
         }
-        assert!((900..1_100).contains(&rates(&loads, &["0-100"])[0]));
+        assert!((950..1_050).contains(&rates(&loads, &["0-100"])[0]));
         loads.take_over(Vec::new());
         assert!(!loads.is_measuring(), "nothing weighs nothing");
     }

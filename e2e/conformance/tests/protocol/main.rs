@@ -98,7 +98,7 @@ async fn it_holds_while_ranges_move() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// The halves of the key space go round three cells, and are never in the same one.
+/// The halves of the key space go round three cells; the planner evens out in between, which moves more.
 async fn keep_moving(cluster: &LocalCluster, moves: &mut usize) -> anyhow::Result<()> {
     let halves = ["0-8000000000000000", "8000000000000000-10000000000000000"];
     loop {
