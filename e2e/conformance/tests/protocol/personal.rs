@@ -153,8 +153,19 @@ pub(crate) async fn decisions_reach_ones_own_cell(world: World) -> anyhow::Resul
             done(&mut phone, json!({"t": t, "user": other})).await?;
         }
         assert_eq!(refusal(&blocked.ask(to_user(&who, &mid(), "hello")).await?), (403, "blocked"));
-        phone.say(&other, "the end").await?;
-        while phone.event_of("block").await?["on"] != true {}
+        let conversation = &phone.say(&other, "the end").await?["conv"];
+        // Decisions arrive in their order, so this one says that the last `block` is there, and not only the first.
+        done(&mut phone, json!({"t": "hide", "conv": conversation, "cseq": 1})).await?;
+        let mut is_blocked = Value::Null;
+        loop {
+            let event = phone.event().await?;
+            match event["k"].as_str() {
+                Some("block") => is_blocked = event["on"].clone(),
+                Some("hide") => break,
+                _ => {}
+            }
+        }
+        assert_eq!(is_blocked, true, "{who}");
         let fresh = world.open(&who, "watch", n).await?;
         assert_eq!(fresh.snapshot()["convs"][0]["blocked"], true, "{who}");
     }
