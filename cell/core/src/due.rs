@@ -28,7 +28,7 @@ impl DueKey {
     /// Of the user whom it is for. Marks and heads are never refused, and have none.
     fn part(&self) -> Option<usize> {
         let outbox = OutboxKey::from_bytes(&self.0).map(|key| key.member);
-        let member = outbox.or_else(|| PersonalDueKey::from_bytes(&self.0).map(|PersonalDueKey(key)| key.member))?;
+        let member = outbox.or_else(|| PersonalDueKey::from_bytes(&self.0).map(|key| key.member))?;
         Some(part_of(member.placement))
     }
 }

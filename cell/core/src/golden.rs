@@ -232,7 +232,7 @@ fn personal_rows(lines: &mut Lines) {
     }
     let key = PersonalKey { conversation, member: alice.key() };
     lines.row(key, Personal { of: alice.clone(), changed: START, hidden: hidden.clone() });
-    lines.row(PersonalDueKey(key), PersonalDue);
+    lines.row(key.due(), PersonalDue);
     let view = PersonalView {
         incarnation: 2,
         changed: START,

@@ -10,7 +10,7 @@ use super::deliver::{Delivery, append};
 use super::fan_out::Addressee;
 use super::withdrawn;
 use crate::record::Decided;
-use crate::row::{MemberKey, Personal, PersonalDue, PersonalDueKey, PersonalKey, PersonalView, PersonalViewKey};
+use crate::row::{MemberKey, Personal, PersonalDue, PersonalKey, PersonalView, PersonalViewKey};
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, Lineage, MailboxEntry, MailboxKind};
 use crate::{Effect, Error};
@@ -21,7 +21,7 @@ const HIDDEN_AT_ONCE: usize = 256;
 /// Whether somebody's decision can be told now, or can wait until it can.
 pub(super) fn has_room(tables: &Tables, key: PersonalKey) -> Result<bool, Error> {
     let is_noted = tables.owns(key.member.placement) || tables.due.has_room_for(key.member.placement);
-    Ok(is_noted || tables.personal_due.get(&PersonalDueKey(key))?.is_some())
+    Ok(is_noted || tables.personal_due.get(&key.due())?.is_some())
 }
 
 /// Changes what a member has decided, and names the change.
@@ -38,11 +38,11 @@ pub(super) fn decide<'a>(tables: &'a mut Tables, key: PersonalKey, of: &UserId) 
 pub(crate) fn tell(tables: &mut Tables, effects: &mut Vec<Effect>, key: PersonalKey) -> Result<(), Error> {
     let Some((member, lineage, decided)) = tables.decided(key)? else { return Ok(()) };
     if !tables.owns(key.member.placement) {
-        tables.personal_due.get_mut_or(&PersonalDueKey(key), || PersonalDue)?;
+        tables.personal_due.get_mut_or(&key.due(), || PersonalDue)?;
         return Ok(());
     }
     if take(tables, effects, (&member, key.member), key.conversation, lineage, &decided)? < decided.changed {
-        tables.personal_due.get_mut_or(&PersonalDueKey(key), || PersonalDue)?;
+        tables.personal_due.get_mut_or(&key.due(), || PersonalDue)?;
     }
     Ok(())
 }

@@ -22,7 +22,7 @@ pub(super) fn settle_parcels(tables: &mut Tables, settle: &SettleParcels) -> Res
         } else if let Some(key) = DeliveredMarkKey::from_bytes(key) {
             settle_mark(&mut tables.delivered_marks, key, Cseq::new(*upto))?;
         } else if let Some(key) = PersonalDueKey::from_bytes(key)
-            && tables.personal.get(&key.0)?.is_none_or(|personal| personal.changed.as_millis() <= *upto)
+            && tables.personal.get(&key.personal())?.is_none_or(|personal| personal.changed.as_millis() <= *upto)
         {
             tables.personal_due.remove(&key);
         }

@@ -108,7 +108,7 @@ impl State {
             return Ok(Some(key.to.placement));
         }
         if let Some(key) = PersonalDueKey::from_bytes(bytes) {
-            return Ok(Some(key.0.member.placement));
+            return Ok(Some(key.member.placement));
         }
         let Some(key) = DeliveredMarkKey::from_bytes(bytes) else { return Ok(None) };
         Ok(self.tables.delivered_marks.get(&key)?.map(|mark| mark.to.placement()))
@@ -134,10 +134,9 @@ impl State {
         }
         if let Some(key) = PersonalDueKey::from_bytes(bytes) {
             let decided =
-                if self.tables.personal_due.get(&key)?.is_some() { self.tables.decided(key.0)? } else { None };
-            let conversation = key.0.conversation;
+                if self.tables.personal_due.get(&key)?.is_some() { self.tables.decided(key.personal())? } else { None };
             return Ok(decided.map(|(to, lineage, decided)| Due {
-                conversation,
+                conversation: key.conversation,
                 lineage,
                 to,
                 what: DueKind::Decided(decided),

@@ -1,11 +1,10 @@
 //! What a member whose home is in another cell has yet to get of a conversation.
 
-use cell_types::{ConversationId, Eseq, PlacementKey, UserKey};
+use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::store::codec::postcard_row;
-use crate::store::key::take;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::key::per_member_key;
 
 /// One row per remote member, at the conversation's home.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,27 +25,4 @@ impl OutboxKey {
     pub(crate) const LAST: Self = Self { conversation: ConversationId::LAST, member: UserKey::LAST };
 }
 
-impl RowKey for OutboxKey {
-    const KIND: u8 = 20;
-    const IS_DUE: bool = true;
-
-    fn entity(&self) -> Entity {
-        Entity::conversation(self.conversation)
-    }
-
-    fn to_bytes(&self) -> KeyBytes {
-        self.head().with(&self.member.placement.get().to_be_bytes()).with(&self.member.tag.to_be_bytes())
-    }
-
-    fn from_parts(entity: Entity, numbers: &[u8]) -> Option<Self> {
-        let (placement, tag) = (numbers.get(..8)?, numbers.get(8..).filter(|tag| tag.len() == 16)?);
-        let placement = PlacementKey::new(u64::from_be_bytes(take(placement)));
-        let member = UserKey { placement, tag: u128::from_be_bytes(take(tag)) };
-        Some(Self { conversation: entity.as_conversation()?, member })
-    }
-
-    fn bounds(entity: Entity) -> Option<(Self, Self)> {
-        let key = |conversation, member| Self { conversation, member };
-        entity.as_conversation().map(|id| (key(id, UserKey::FIRST), key(id, UserKey::LAST)))
-    }
-}
+per_member_key!(OutboxKey, kind: 20, is_due: true);

@@ -1,13 +1,12 @@
 //! What one member has decided in a conversation for themselves alone: the original at the conversation's home, with a mark while
 //! the member's own home has yet to hear of it, and what that home knows.
 
-use cell_types::{ConversationId, PlacementKey, Timestamp, UserId, UserKey};
+use cell_types::{ConversationId, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::hidden::HiddenMessages;
 use crate::store::codec::postcard_row;
-use crate::store::key::{member_key, take};
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::key::{member_key, per_member_key};
 use crate::view::{Lineage, OwnSettings};
 
 /// At the conversation's home, made by the member's first decision. Whom the member blocks is in the conversation's row, because
@@ -33,7 +32,22 @@ pub(crate) struct PersonalDue;
 postcard_row!(PersonalDue, "personal due");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PersonalDueKey(pub(crate) PersonalKey);
+pub(crate) struct PersonalDueKey {
+    pub(crate) conversation: ConversationId,
+    pub(crate) member: UserKey,
+}
+
+impl PersonalKey {
+    pub(crate) fn due(self) -> PersonalDueKey {
+        PersonalDueKey { conversation: self.conversation, member: self.member }
+    }
+}
+
+impl PersonalDueKey {
+    pub(crate) fn personal(self) -> PersonalKey {
+        PersonalKey { conversation: self.conversation, member: self.member }
+    }
+}
 
 /// At the member's home: a copy of what the conversation's home knows, and what that one does not need.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,55 +85,6 @@ pub(crate) struct PersonalViewKey {
     pub(crate) conversation: ConversationId,
 }
 
-impl PersonalKey {
-    fn numbers(self, head: KeyBytes) -> KeyBytes {
-        head.with(&self.member.placement.get().to_be_bytes()).with(&self.member.tag.to_be_bytes())
-    }
-}
-
-impl RowKey for PersonalKey {
-    const KIND: u8 = 26;
-
-    fn entity(&self) -> Entity {
-        Entity::conversation(self.conversation)
-    }
-
-    fn to_bytes(&self) -> KeyBytes {
-        self.numbers(self.head())
-    }
-
-    fn from_parts(entity: Entity, numbers: &[u8]) -> Option<Self> {
-        let numbers: &[u8; 24] = numbers.try_into().ok()?;
-        let placement = PlacementKey::new(u64::from_be_bytes(take(&numbers[..8])));
-        let member = UserKey { placement, tag: u128::from_be_bytes(take(&numbers[8..])) };
-        Some(Self { conversation: entity.as_conversation()?, member })
-    }
-
-    fn bounds(entity: Entity) -> Option<(Self, Self)> {
-        let key = |conversation, member| Self { conversation, member };
-        entity.as_conversation().map(|id| (key(id, UserKey::FIRST), key(id, UserKey::LAST)))
-    }
-}
-
-impl RowKey for PersonalDueKey {
-    const KIND: u8 = 27;
-    const IS_DUE: bool = true;
-
-    fn entity(&self) -> Entity {
-        self.0.entity()
-    }
-
-    fn to_bytes(&self) -> KeyBytes {
-        self.0.numbers(self.head())
-    }
-
-    fn from_parts(entity: Entity, numbers: &[u8]) -> Option<Self> {
-        PersonalKey::from_parts(entity, numbers).map(Self)
-    }
-
-    fn bounds(entity: Entity) -> Option<(Self, Self)> {
-        PersonalKey::bounds(entity).map(|(first, last)| (Self(first), Self(last)))
-    }
-}
-
+per_member_key!(PersonalKey, kind: 26, is_due: false);
+per_member_key!(PersonalDueKey, kind: 27, is_due: true);
 member_key!(PersonalViewKey, kind: 8, is_due: false);

@@ -218,6 +218,38 @@ macro_rules! member_key {
 }
 pub(crate) use member_key;
 
+/// The same for a key that is a conversation and a member: the conversation's home has one such row at most for each member.
+macro_rules! per_member_key {
+    ($key:ident, kind: $kind:literal, is_due: $is_due:literal) => {
+        impl $crate::store::RowKey for $key {
+            const KIND: u8 = $kind;
+            const IS_DUE: bool = $is_due;
+
+            fn entity(&self) -> $crate::store::Entity {
+                $crate::store::Entity::conversation(self.conversation)
+            }
+
+            fn to_bytes(&self) -> $crate::store::KeyBytes {
+                self.head().with(&self.member.placement.get().to_be_bytes()).with(&self.member.tag.to_be_bytes())
+            }
+
+            fn from_parts(entity: $crate::store::Entity, numbers: &[u8]) -> Option<Self> {
+                let (placement, tag) = numbers.split_first_chunk()?;
+                let placement = cell_types::PlacementKey::new(u64::from_be_bytes(*placement));
+                let member = cell_types::UserKey { placement, tag: u128::from_be_bytes(tag.try_into().ok()?) };
+                Some(Self { conversation: entity.as_conversation()?, member })
+            }
+
+            fn bounds(entity: $crate::store::Entity) -> Option<(Self, Self)> {
+                let key = |conversation, member| Self { conversation, member };
+                let (first, last) = (cell_types::UserKey::FIRST, cell_types::UserKey::LAST);
+                entity.as_conversation().map(|id| (key(id, first), key(id, last)))
+            }
+        }
+    };
+}
+pub(crate) use per_member_key;
+
 /// Whether the row goes with this range; some are the cell's own.
 pub(crate) fn moves_with(range: KeyRange, key: &[u8]) -> bool {
     Entity::of_key(key).is_some_and(|entity| !entity.is_cluster() && range.contains(entity.placement()))
