@@ -199,6 +199,15 @@ impl Session {
         }
     }
 
+    /// Waits until such an event is among those [`Self::heard`]. Silence does not say that nothing is on its way from another cell.
+    pub async fn hear(&mut self, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
+        while !self.heard.iter().any(&wanted) {
+            let event = self.client.expect_that(is_event).await?;
+            self.heard.push(event);
+        }
+        Ok(())
+    }
+
     /// All events up to the next silence.
     pub async fn events(&mut self) -> anyhow::Result<Vec<Value>> {
         let mut events = std::mem::take(&mut self.heard);

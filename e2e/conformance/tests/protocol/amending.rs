@@ -45,6 +45,7 @@ pub(crate) async fn an_edit_reaches_every_device_and_a_late_repeat_undoes_nothin
     let [message] = &history(&mut others[1], &said).await?[..] else { panic!("one message") };
     assert_eq!((&message["body"], &message["rev"]), (&json!("hello!"), &json!(2)));
     assert_eq!(refusal(&others[1].ask(edit(&said, &mid(), "mine")).await?), (403, "denied"));
+    assert_eq!(told(&mut others[1], "edit", &["rev"]).await?, [2]);
     let late = world.open("elvira", "laptop", 0).await?;
     assert_eq!(late.snapshot()["convs"][0]["last"][0]["body"], "hello!");
     Ok(())

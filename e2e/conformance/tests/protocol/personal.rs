@@ -36,6 +36,7 @@ pub(crate) async fn whom_one_blocks_cannot_write_and_is_told_nothing(world: Worl
     let mut blocked = world.open("boris", "phone", 2).await?;
     let known = mid();
     blocked.ask(to_user("bianca", &known, "hello")).await?;
+    laptop.event_of("msg").await?;
     for _ in 0..2 {
         done(&mut blocker, json!({"t": "block", "user": "boris"})).await?;
     }

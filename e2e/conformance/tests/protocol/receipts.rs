@@ -31,6 +31,11 @@ pub(crate) async fn reading_is_a_maximum_that_both_sides_hear_of(world: World) -
         let ok = reader.ask(json!({"t": "read", "conv": conversation, "upto": upto})).await?;
         assert_eq!(ok["t"], "ok", "{ok}");
         let expected: Vec<_> = heard.map(|upto| receipt("read", "rio", upto)).into_iter().collect();
+        if heard.is_some() {
+            for session in [&mut reader, &mut laptop, &mut sender] {
+                session.hear(|event| event["k"] == "read").await?;
+            }
+        }
         let (phone, laptop, other) = tokio::try_join!(reader.events(), laptop.events(), sender.events())?;
         for events in [phone, laptop, other] {
             assert_eq!(receipts(&events), expected, "read up to {upto}");
@@ -49,6 +54,9 @@ pub(crate) async fn a_send_raises_ones_own_read_without_an_event(world: World) -
     let mut remy = world.open("remy", "phone", 1).await?;
     ruth.say_many("remy", 3, &json!("hi")).await?;
     remy.say("ruth", "a reply").await?;
+    for session in [&mut remy, &mut ruth] {
+        session.hear(|event| event["cseq"] == 4).await?;
+    }
     assert_eq!(receipts(&remy.events().await?), []);
     for (session, read, unread) in [(&mut remy, 4, 0), (&mut ruth, 3, 1)] {
         let list = session.ask(json!({"t": "convs"})).await?;
@@ -63,6 +71,7 @@ pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Re
     let mut phone = world.open("doug", "phone", 1).await?;
     let mut laptop = world.open("doug", "laptop", 2).await?;
     sender.say_many("doug", 3, &json!("hi")).await?;
+    phone.hear(|event| event["cseq"] == 3).await?;
     phone.events().await?;
     assert_eq!(receipts(&sender.events().await?), [], "sent is not delivered");
 
@@ -82,7 +91,9 @@ pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Re
     world.resume("doug", "phone", 2, &phone.ep(), useq).await?;
     assert_eq!(sender.event_of("dlvd").await?["upto"], 4, "a resume acks");
 
+    let mut early = world.open("dolf", "laptop", 2).await?;
     sender.say("dolf", "hi").await?;
+    early.event_of("msg").await?;
     assert_eq!(receipts(&sender.events().await?), []);
     let mut fresh = world.open("dolf", "phone", 1).await?;
     assert_eq!(sender.event_of("dlvd").await?["user"], "dolf", "a snapshot acks");
