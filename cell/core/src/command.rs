@@ -22,6 +22,7 @@ mod merge_ranges;
 mod offer_range;
 mod personal;
 mod push;
+mod recall;
 mod receipts;
 mod register_volume;
 mod remove_ended;
@@ -50,7 +51,7 @@ pub(crate) use fan_out::{blank_for, introduced_after, introduction};
 pub(crate) use personal::tell as tell_decided;
 pub(crate) use sweep::next_entity;
 pub(crate) use tell_head::commands_per_turn;
-pub(crate) use withdrawn::{end_body, withhold};
+pub(crate) use withdrawn::{WITHDRAWN_MAX, end_body, withhold};
 
 use crate::digest::Recent;
 use crate::tables::Tables;

@@ -25,7 +25,7 @@ impl DueKey {
         HeadsDueKey::from_bytes(&self.0).map(|HeadsDueKey(conversation)| conversation)
     }
 
-    /// Of the user whom it is for. Marks and heads are never refused, and have none.
+    /// Of the user whom it is for. Marks, heads and withdrawals are never refused, and have none.
     fn part(&self) -> Option<usize> {
         let outbox = OutboxKey::from_bytes(&self.0).map(|key| key.member);
         let member = outbox.or_else(|| PersonalDueKey::from_bytes(&self.0).map(|key| key.member))?;

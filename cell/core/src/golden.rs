@@ -64,6 +64,7 @@ fn stored_formats_match_their_golden_vectors() {
     lines.value(&[0x12], SizesRow([(0x1234, 300), (0x12ff, 1)].into()));
     let (back_after, first_head) = (Useq::new(7), Some((Cseq::new(5), Eseq::new(6))));
     lines.value(&[6], GroupView { back_after, first_head, ..GroupView::new("trip".to_owned(), 300) });
+    withdrawals(&mut lines);
     let expected: Vec<&str> = GOLDEN.lines().collect();
     assert_eq!(lines.0, expected, "stored formats changed:\n{}", lines.0.join("\n"));
 }
@@ -251,6 +252,15 @@ fn personal_rows(lines: &mut Lines) {
     let entries = kinds.map(|kind| Arc::new(MailboxEntry { at: START, kind })).to_vec();
     lines.row(MailboxBlockKey { user: alice.key(), block: 3 }, MailboxBlock { entries });
     lines.row(EndKey { entity: Entity::conversation(conversation), at: START, block: 2 }, End);
+}
+
+fn withdrawals(lines: &mut Lines) {
+    let (conversation, after, upto) = (direct("alice", "bob"), Eseq::new(5), Eseq::new(300));
+    lines.row(WithdrawalKey { conversation, member: user("bob").key() }, Withdrawal { after, upto });
+    let what = ParcelKind::Withdrawn { messages: vec![Cseq::new(4)], upto };
+    let parcels = vec![Parcel { conversation, lineage: Lineage::FIRST, to: user("bob"), what }];
+    let batch = Batch { stamp: START, commands: vec![TakeParcels { contents: Vec::new(), parcels }.into()] };
+    lines.line("record TakeParcels", &batch.encode());
 }
 
 fn commands() -> Vec<Command> {

@@ -15,6 +15,7 @@ mod personal;
 mod push;
 mod signing_key;
 mod user;
+mod withdrawal;
 
 pub(crate) use bucket::{Bucket, BucketKey, Sent};
 pub(crate) use conversation::{Conversation, Floor};
@@ -31,3 +32,4 @@ pub(crate) use personal::{Personal, PersonalDue, PersonalDueKey, PersonalKey, Pe
 pub(crate) use push::{PushKey, Pushes};
 pub(crate) use signing_key::SigningKeyId;
 pub(crate) use user::{Device, User, Withdrawn};
+pub(crate) use withdrawal::{Withdrawal, WithdrawalKey};

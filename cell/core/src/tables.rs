@@ -12,7 +12,8 @@ use crate::row::{
     ActivityKey, Bucket, BucketKey, Change, ChangeKey, Conversation, DeliveredMarkKey, End, EndKey, EventBlock,
     EventBlockKey, Group, GroupKey, GroupView, GroupViewKey, HeadsDue, HeadsDueKey, MailboxBlock, MailboxBlockKey,
     Mark, Member, MemberKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, Personal, PersonalDue, PersonalDueKey,
-    PersonalKey, PersonalView, PersonalViewKey, PushKey, Pushes, ReadMarkKey, SigningKeyId, User,
+    PersonalKey, PersonalView, PersonalViewKey, PushKey, Pushes, ReadMarkKey, SigningKeyId, User, Withdrawal,
+    WithdrawalKey,
 };
 use crate::store::{Checkpoint, Disk, Entity, Index, RowKey, Table};
 use crate::transfer::{Changes, Transfers};
@@ -54,6 +55,7 @@ pub(crate) struct Tables {
     pub(crate) personal: Table<PersonalKey, Personal>,
     pub(crate) personal_due: Table<PersonalDueKey, PersonalDue>,
     pub(crate) personal_views: Table<PersonalViewKey, PersonalView>,
+    pub(crate) withdrawals: Table<WithdrawalKey, Withdrawal>,
     pub(crate) ends: Table<EndKey, End>,
     disk: Arc<Disk>,
 }
@@ -83,6 +85,7 @@ macro_rules! each_table {
             personal,
             personal_due,
             personal_views,
+            withdrawals,
             ends,
             cell: _,
             position: _,
@@ -96,8 +99,8 @@ macro_rules! each_table {
             disk: _,
         } = $tables;
         each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_marks delivered_marks
-            groups changes_of_members group_views heads_due signing_keys pushes personal personal_due personal_views ends
-            users conversations);
+            groups changes_of_members group_views heads_due signing_keys pushes personal personal_due personal_views
+            withdrawals ends users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
@@ -138,6 +141,7 @@ impl Tables {
             personal: Table::new(Arc::clone(&disk)),
             personal_due: Table::new(Arc::clone(&disk)),
             personal_views: Table::new(Arc::clone(&disk)),
+            withdrawals: Table::new(Arc::clone(&disk)),
             ends: Table::new(Arc::clone(&disk)),
             disk,
         };
@@ -180,6 +184,7 @@ impl Tables {
                 self.delivered_marks.has(key.as_slice())?,
                 self.heads_due.has(key.as_slice())?,
                 self.personal_due.has(key.as_slice())?,
+                self.withdrawals.has(key.as_slice())?,
             ];
             let Some(is_due) = is_due.into_iter().flatten().next() else { continue };
             let key = DueKey(key.as_slice().to_vec());

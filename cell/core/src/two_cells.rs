@@ -44,6 +44,7 @@ fn pack(state: &State) -> (Vec<DueKey>, TakeParcels) {
             DueKind::Read { of, upto } => ParcelKind::Read { of, upto },
             DueKind::Delivered { of, upto } => ParcelKind::Delivered { of, upto },
             DueKind::Decided(decided) => ParcelKind::Decided(decided),
+            DueKind::Withdrawn { messages, upto } => ParcelKind::Withdrawn { messages, upto },
             DueKind::Events { introduction, prev, events } => {
                 let mut content = |(eseq, kind)| {
                     take.contents.push(kind);
@@ -76,7 +77,7 @@ impl Two {
 
     /// Hands over what is due until nothing is; `loses` answers are lost on the way.
     fn deliver(&mut self, mut loses: usize) {
-        for _ in 0..20 {
+        for _ in 0..1_000 {
             for from in 0..2 {
                 for group in self.cells[from].state.due_keys(None, usize::MAX).iter().filter_map(DueKey::group) {
                     self.cells[from].apply(TellHead { conversation: group });

@@ -98,6 +98,8 @@ planted! {
     DeliveredWhenSent = "delivered-when-sent",
     /// A snapshot shows messages as they were sent, whatever was edited since.
     SnapshotShowsOldBody = "snapshot-shows-old-body",
+    /// A deleted body stays in the mailboxes of those who have left its group.
+    DeletionSkipsWhoLeft = "deletion-skips-who-left",
     /// A range moves without who blocks whom.
     BlocksLeftBehind = "blocks-left-behind",
     /// A home forgets what its user has decided in a conversation that it does not know yet.

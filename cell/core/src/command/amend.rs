@@ -7,6 +7,7 @@ use cell_types::{ConversationId, Cseq, MemberRole, Timestamp, UserId};
 
 use super::change_members::push_event;
 use super::fan_out::{Happened, adds_to_backlog, give_all};
+use super::recall::recall;
 use crate::record::{Amend, AmendKind};
 use crate::row::{Event, MessageBlock, MessageBlockKey};
 use crate::tables::{Tables, expect_row};
@@ -111,9 +112,13 @@ pub(super) fn record(
     };
     let (revision, exp) = change(tables, id, cseq, amend, &amendment)?;
     push_event(tables, id, eseq, event)?;
+    let is_deleted = amendment == Amendment::Deleted;
     let kind = MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp };
     let entry = &Arc::new(MailboxEntry { at: ts, kind });
     give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)?;
+    if is_deleted {
+        recall(tables, (id, lineage), cseq, eseq)?;
+    }
     Ok(revision)
 }
 

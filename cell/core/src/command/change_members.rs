@@ -7,6 +7,7 @@ use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, UserId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::fan_out::{Happened, give_group, is_big};
+use super::recall::recall_waiting;
 use crate::record::ChangeMembers;
 use crate::row::{Change, ChangeKey, Event, EventBlock, EventBlockKey, Group, GroupKey};
 use crate::tables::{Tables, expect_row};
@@ -141,7 +142,10 @@ fn apply(
             None
         }
     };
-    group.is_big |= is_big(group.present().count());
+    if !group.is_big && is_big(group.present().count()) {
+        group.is_big = true;
+        recall_waiting(tables, id)?;
+    }
     let (kind, by, ts) = (change.change, change.by.clone(), tables.position.log_time);
     record(tables, effects, id, Change { user: user.clone(), change: kind, role, by, ts })?;
     // The owner's role goes to the one who is there longest, admins first.

@@ -7,6 +7,7 @@ use super::amend;
 use super::change_members::change_members;
 use super::fan_out::adds_to_backlog;
 use super::personal::{decide, tell};
+use super::recall::last_in_full;
 use crate::record::{Amend, AmendKind, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
 use crate::row::{MessageBlockKey, PersonalKey};
@@ -42,9 +43,9 @@ pub(super) fn erase_conversation(
     let (head, place) = (conversation.head, conversation.place_of(user));
     let since = place.map_or(Cseq::ZERO, |place| conversation.participants[place].since).max(conversation.floor.cseq);
     drop(conversation);
-    let changes_max = changes_max(tables, *id)?;
-    let mut changes_left = changes_max;
     let from = since.max(*after);
+    let changes_max = changes_max(tables, *id, from.next().min(head))?;
+    let mut changes_left = changes_max;
     let last = Cseq::new(from.get().saturating_add(LOOKED_AT_MAX)).min(head);
     let mut cseq = from;
     while cseq < last {
@@ -71,9 +72,14 @@ pub(super) fn erase_conversation(
     Ok(Reply::Erased(erased))
 }
 
-fn changes_max(tables: &Tables, id: ConversationId) -> Result<usize, Error> {
-    let members = tables.group(id)?.map_or(2, |group| if group.is_big { 1 } else { group.present().count() });
-    Ok((DELIVERIES_MAX / members.max(1)).clamp(1, CHANGES_MAX))
+/// For the messages from this one on. Who has left counts, too, and so do the members of a big group for what it said before it grew.
+fn changes_max(tables: &Tables, id: ConversationId, from: Cseq) -> Result<usize, Error> {
+    let Some(group) = tables.group(id)? else { return Ok(CHANGES_MAX) };
+    let block = if from == Cseq::ZERO { None } else { tables.messages.get(&MessageBlockKey::of(id, from))? };
+    let said = block.and_then(|block| block.get(from).map(|message| message.eseq));
+    let is_in_mailboxes = said.is_some_and(|said| last_in_full(&group, said, said).is_some());
+    let mailboxes = if is_in_mailboxes { group.members.len() } else { 1 };
+    Ok((DELIVERIES_MAX / mailboxes).clamp(1, CHANGES_MAX))
 }
 
 /// What of a message is the user's, and is to go.

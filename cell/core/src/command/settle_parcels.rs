@@ -3,7 +3,7 @@
 use cell_types::{Cseq, Eseq};
 
 use crate::record::SettleParcels;
-use crate::row::{DeliveredMarkKey, Mark, OutboxKey, PersonalDueKey, ReadMarkKey};
+use crate::row::{DeliveredMarkKey, Mark, OutboxKey, PersonalDueKey, ReadMarkKey, WithdrawalKey};
 use crate::store::{Entity, RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, Reply};
@@ -21,6 +21,8 @@ pub(super) fn settle_parcels(tables: &mut Tables, settle: &SettleParcels) -> Res
             settle_mark(&mut tables.read_marks, key, Cseq::new(*upto))?;
         } else if let Some(key) = DeliveredMarkKey::from_bytes(key) {
             settle_mark(&mut tables.delivered_marks, key, Cseq::new(*upto))?;
+        } else if let Some(key) = WithdrawalKey::from_bytes(key) {
+            settle_withdrawal(tables, key, Eseq::new(*upto))?;
         } else if let Some(key) = PersonalDueKey::from_bytes(key)
             && tables.personal.get(&key.personal())?.is_none_or(|personal| personal.changed.as_millis() <= *upto)
         {
@@ -49,6 +51,15 @@ fn has_everything(tables: &Tables, key: OutboxKey, upto: Eseq, newest: Eseq) -> 
     let group = tables.group(key.conversation)?;
     let member = group.as_ref().and_then(|group| group.known(key.member));
     Ok(member.is_some_and(|member| member.next_event(upto, newest).is_none()))
+}
+
+fn settle_withdrawal(tables: &mut Tables, key: WithdrawalKey, upto: Eseq) -> Result<(), Error> {
+    let Some(row) = tables.withdrawals.get_mut(&key)? else { return Ok(()) };
+    row.after = row.after.max(upto);
+    if row.after >= row.upto {
+        tables.withdrawals.remove(&key);
+    }
+    Ok(())
 }
 
 fn settle_mark<K: RowKey>(marks: &mut Table<K, Mark>, key: K, upto: Cseq) -> Result<(), Error> {

@@ -6,8 +6,9 @@ use cell_types::{Cseq, Eseq, UserKey};
 
 use super::deliver::{Delivery, Taken, Watermark, deliver, deliver_watermark};
 use super::fan_out::Addressee;
-use super::personal;
+use super::{personal, recall};
 use crate::record::{Parcel, ParcelKind, Receipt, TakeParcels};
+use crate::row::MemberKey;
 use crate::tables::Tables;
 use crate::view::{MailboxEntry, MailboxKind};
 use crate::{Effect, Error, Reply};
@@ -45,6 +46,10 @@ fn take_parcel(
             let changed =
                 personal::take(tables, effects, (&parcel.to, key), parcel.conversation, parcel.lineage, decided)?;
             return Ok(changed.as_millis());
+        }
+        ParcelKind::Withdrawn { messages, upto } => {
+            recall::take(tables, MemberKey { user: key, conversation: parcel.conversation }, parcel.lineage, messages)?;
+            return Ok(upto.get());
         }
         ParcelKind::Read { of, upto } => (of, Watermark::Read(*upto), upto),
         ParcelKind::Delivered { of, upto } => (of, Watermark::Delivered(*upto), upto),

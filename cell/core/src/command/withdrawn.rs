@@ -11,7 +11,7 @@ use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, MailboxKind, Message};
 
 /// Deleted messages whose bodies a mailbox may still hold. Past it they are taken out at once, which reads the whole mailbox.
-const WITHDRAWN_MAX: usize = 64;
+pub(crate) const WITHDRAWN_MAX: usize = 64;
 
 /// Snapshots are made of the mailbox, so the messages that they show follow. A deleted body is hidden wherever else it is.
 pub(super) fn follow(
@@ -63,7 +63,8 @@ fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn
     Ok(())
 }
 
-fn withdraw(tables: &mut Tables, at: MemberKey, cseq: Cseq, withdrawn: Withdrawn) -> Result<(), Error> {
+/// From now on no replay shows the body.
+pub(super) fn withdraw(tables: &mut Tables, at: MemberKey, cseq: Cseq, withdrawn: Withdrawn) -> Result<(), Error> {
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.push((at.conversation, cseq, withdrawn));
     if user.withdrawn.len() > WITHDRAWN_MAX {

@@ -6,15 +6,19 @@ use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
 use super::events::Events;
 use super::{MESSAGE_OVERHEAD, entry_bytes};
-use crate::command::{blank_for, commands_per_turn, introduced_after, introduction};
+use crate::command::{WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction};
 use crate::record::Decided;
 use crate::row::{
     Change, ChangeKey, Conversation, DeliveredMarkKey, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
+    WithdrawalKey,
 };
 use crate::store::{Entity, RowKey};
 use crate::tables::expect_row;
 use crate::view::{Lineage, MailboxKind};
 use crate::{DueKey, Error, State};
+
+/// For the deletions in one parcel: 16 rows.
+const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
 
 /// For one user whose home may be elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +45,7 @@ struct Known {
 
 type NumberedChange = (Eseq, Arc<Change>);
 
-/// What is due: events, or a mark.
+/// What is due: events, or something that has no place in their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DueKind {
     /// In order, without gaps, after `prev`.
@@ -60,6 +64,11 @@ pub enum DueKind {
     },
     /// What the user has decided in this conversation for themselves alone.
     Decided(Decided),
+    /// Messages that were deleted by the events up to `upto`, which the user does not get.
+    Withdrawn {
+        messages: Vec<Cseq>,
+        upto: Eseq,
+    },
 }
 
 impl Due {
@@ -69,6 +78,8 @@ impl Due {
             DueKind::Events { events, .. } => events.iter().map(|(_, kind)| entry_bytes(kind)).sum(),
             DueKind::Read { .. } | DueKind::Delivered { .. } => MESSAGE_OVERHEAD,
             DueKind::Decided(decided) => MESSAGE_OVERHEAD + decided.hidden.weight(),
+            // As many messages: taking them out is as much work.
+            DueKind::Withdrawn { messages, .. } => MESSAGE_OVERHEAD * messages.len().max(1),
         }
     }
 }
@@ -110,6 +121,9 @@ impl State {
         if let Some(key) = PersonalDueKey::from_bytes(bytes) {
             return Ok(Some(key.member.placement));
         }
+        if let Some(key) = WithdrawalKey::from_bytes(bytes) {
+            return Ok(Some(key.member.placement));
+        }
         let Some(key) = DeliveredMarkKey::from_bytes(bytes) else { return Ok(None) };
         Ok(self.tables.delivered_marks.get(&key)?.map(|mark| mark.to.placement()))
     }
@@ -122,6 +136,9 @@ impl State {
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {
             return self.due_events(key, bytes_max, known);
+        }
+        if let Some(key) = WithdrawalKey::from_bytes(bytes) {
+            return self.due_withdrawal(key);
         }
         if let Some(key) = ReadMarkKey::from_bytes(bytes) {
             let mark = self.tables.read_marks.get(&key)?;
@@ -220,6 +237,28 @@ impl State {
             to,
             what: DueKind::Events { introduction, prev: row.taken, events },
         }))
+    }
+
+    /// Not beyond what the mailbox has taken of the member's own events: a body that is still on its way would come after its withdrawal.
+    fn due_withdrawal(&self, key: WithdrawalKey) -> Result<Option<Due>, Error> {
+        let Some(row) = self.tables.withdrawals.get(&key)? else { return Ok(None) };
+        let id = key.conversation;
+        let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
+        let group = expect_row(self.tables.group(id)?, "group")?;
+        let member = expect_row(group.known(key.member), "member")?;
+        let waiting = self.tables.outboxes.get(&OutboxKey { conversation: id, member: key.member })?;
+        let not_taken = waiting.and_then(|waiting| member.next_event(waiting.taken, conversation.eseq));
+        let last = not_taken.map_or(row.upto, |next| row.upto.min(Eseq::new(next.get() - 1)));
+        let mut upto = row.after.max(conversation.floor.eseq).min(last);
+        let last = last.min(Eseq::new(upto.get() + EVENTS_LOOKED_AT_MAX));
+        let mut stored = Events::of(&self.tables, id, &conversation, Some(&group));
+        let mut messages = Vec::new();
+        while upto < last && messages.len() < WITHDRAWN_MAX {
+            upto = upto.next();
+            messages.extend(stored.deleted_by(upto)?);
+        }
+        let what = DueKind::Withdrawn { messages, upto };
+        Ok(Some(Due { conversation: id, lineage: conversation.lineage, to: member.user.clone(), what }))
     }
 
     /// The next event that is for a member, of those that are left: before the floor these are changes of members. Where nothing

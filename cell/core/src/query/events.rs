@@ -64,6 +64,13 @@ impl<'a> Events<'a> {
         })
     }
 
+    /// The message that an event has deleted; or edited, if it was deleted since. Retention must not have removed the event.
+    pub(super) fn deleted_by(&mut self, eseq: Eseq) -> Result<Option<Cseq>, Error> {
+        let block = expect_row(self.events.get(EventBlockKey::of(self.id, eseq))?, "event")?;
+        let Event::Revised(cseq, _) = *expect_row(block.get(eseq), "event")? else { return Ok(None) };
+        Ok(self.message(cseq)?.is_none_or(|message| message.body.is_none()).then_some(cseq))
+    }
+
     /// What is told of an event that retention has removed.
     fn remnant(&self, eseq: Eseq) -> Result<MailboxKind, Error> {
         let Self { tables, id, conversation, .. } = *self;

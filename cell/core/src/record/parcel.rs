@@ -45,19 +45,29 @@ pub enum ParcelKind {
     },
     /// What the user has decided in this conversation for themselves alone.
     Decided(Decided),
+    /// Messages that were deleted by the events up to `upto`, which the user does not get.
+    Withdrawn {
+        messages: Vec<Cseq>,
+        upto: Eseq,
+    },
 }
 
 impl Parcel {
     /// Roughly its bytes, without what it shares.
     pub(super) fn weight(&self) -> usize {
-        96 + if let ParcelKind::Decided(decided) = &self.what { decided.hidden.weight() } else { 0 }
+        96 + match &self.what {
+            ParcelKind::Decided(decided) => decided.hidden.weight(),
+            ParcelKind::Withdrawn { messages, .. } => size_of_val(messages.as_slice()),
+            _ => 0,
+        }
     }
 }
 
 /// What became of a parcel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Receipt {
-    /// The mailbox has every event up to this one; or the mark is known, up to its number; or every decision up to this change.
+    /// The mailbox has every event up to this one; or the mark is known, up to its number; or every decision up to this change; or
+    /// no body is shown that the events up to this one have deleted.
     Upto(u64),
     /// That user's home is elsewhere.
     Elsewhere,

@@ -155,8 +155,9 @@ fn a_group_that_has_grown_big_tells_of_its_earlier_messages_by_heads() {
     trip.grow();
     trip.amend(1, AmendKind::Delete);
     trip.edit(2, "new");
+    let after = ["1 is gone", "head 3", "3 is gone", "head 3"];
     for name in OTHERS {
-        assert_eq!(trip.replayed(name), [&["head 3"; 5][..], &["3 is gone", "head 3"]].concat(), "{name}");
+        assert_eq!(trip.replayed(name), [&["head 3"; 3][..], &after].concat(), "{name}");
         assert_eq!(trip.listed(name).last, [], "{name}");
     }
 }
@@ -177,5 +178,111 @@ fn what_one_cannot_ask_a_big_group_for_stays_in_the_mailbox() {
     trip.change(MemberChange::Remove);
     for name in OTHERS {
         assert_eq!(trip.replayed(name)[..2], ["message 1 one", "message 2 two"], "{name}");
+    }
+}
+
+#[test]
+fn who_has_left_is_not_shown_what_was_deleted_afterwards_and_hears_nothing_of_it() {
+    for has_arrived in [true, false] {
+        let mut trip = Trip::new(GroupHistory::Join);
+        trip.change(MemberChange::Add);
+        ["secret", "stays"].iter().for_each(|text| trip.say(text));
+        trip.change(MemberChange::Remove);
+        if has_arrived {
+            trip.two.deliver(0);
+        }
+        trip.amend(1, AmendKind::Delete);
+        for name in OTHERS {
+            assert_eq!(trip.replayed(name), ["message 1 (deleted)", "message 2 stays"], "{name}");
+        }
+    }
+}
+
+#[test]
+fn who_got_a_body_only_by_its_edit_loses_it_too() {
+    let mut trip = Trip::new(GroupHistory::All);
+    trip.say("before");
+    trip.change(MemberChange::Add);
+    trip.edit(1, "secret");
+    trip.change(MemberChange::Remove);
+    trip.two.deliver(0);
+    trip.amend(1, AmendKind::Delete);
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name), ["1 is gone"], "{name}");
+    }
+}
+
+#[test]
+fn who_leaves_a_big_group_is_not_shown_what_it_deleted_by_heads() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    ["one", "two", "stays"].iter().for_each(|text| trip.say(text));
+    trip.two.deliver(0);
+    // This one is still on its way when the group grows.
+    trip.amend(1, AmendKind::Delete);
+    trip.grow();
+    trip.amend(2, AmendKind::Delete);
+    trip.change(MemberChange::Remove);
+    for name in OTHERS {
+        assert_eq!(
+            trip.replayed(name)[..3],
+            ["message 1 (deleted)", "message 2 (deleted)", "message 3 stays"],
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn what_a_big_group_never_gave_to_mailboxes_is_recalled_from_none() {
+    let mut trip = Trip::new(GroupHistory::All);
+    trip.grow();
+    trip.say("in a crowd");
+    let leave = |name: &str| members("alice", trip.id, MemberChange::Remove, &[name]);
+    let leaving: Vec<_> = (0..8).map(|number| leave(&format!("m{number}"))).collect();
+    leaving.into_iter().for_each(|change| trip.apply(change));
+    trip.say("among fewer");
+    trip.two.deliver(0);
+    (1..=2).for_each(|cseq| trip.amend(cseq, AmendKind::Delete));
+    assert_eq!(trip.two.home(trip.id.home()).state.due_len(), 1, "its heads");
+}
+
+#[test]
+fn a_withdrawal_waits_for_a_body_that_is_on_its_way() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.say("secret");
+    trip.change(MemberChange::Remove);
+    let (_, late) = pack(&trip.two.home(trip.id.home()).state);
+    trip.amend(1, AmendKind::Delete);
+    let (keys, mut early) = pack(&trip.two.home(trip.id.home()).state);
+    let is_withdrawal = |parcel: &Parcel| matches!(parcel.what, ParcelKind::Withdrawn { .. });
+    let keys: Vec<_> =
+        keys.into_iter().zip(&early.parcels).filter(|(_, it)| is_withdrawal(it)).map(|it| it.0).collect();
+    early.parcels.retain(is_withdrawal);
+    let elsewhere = trip.two.home(early.parcels[0].to.placement());
+    let Reply::Taken(receipts) = elsewhere.apply(early) else { panic!("not taken") };
+    elsewhere.apply(late);
+    let upto = |receipt| if let Receipt::Upto(upto) = receipt { upto } else { panic!("elsewhere") };
+    trip.apply(SettleParcels { taken: keys.into_iter().zip(receipts.into_iter().map(upto)).collect() });
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name), ["message 1 (deleted)"], "{name}");
+    }
+}
+
+#[test]
+fn more_deletions_than_one_parcel_holds_all_arrive() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    for _ in 0..150 {
+        trip.say("secret");
+        trip.two.deliver(0);
+    }
+    trip.change(MemberChange::Remove);
+    (1..=149).for_each(|cseq| trip.amend(cseq, AmendKind::Delete));
+    (0..1_100).for_each(|_| trip.say("far between"));
+    trip.amend(150, AmendKind::Delete);
+    for name in OTHERS {
+        let deleted: Vec<_> = (1..=150).map(|cseq| format!("message {cseq} (deleted)")).collect();
+        assert_eq!(trip.replayed(name), deleted, "{name}");
     }
 }

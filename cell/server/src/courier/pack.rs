@@ -24,6 +24,7 @@ impl Pack {
             DueKind::Read { of, upto } => ParcelKind::Read { of, upto },
             DueKind::Delivered { of, upto } => ParcelKind::Delivered { of, upto },
             DueKind::Decided(decided) => ParcelKind::Decided(decided),
+            DueKind::Withdrawn { messages, upto } => ParcelKind::Withdrawn { messages, upto },
             DueKind::Events { introduction, prev, events } => {
                 let contents = &mut self.take.contents;
                 let place = |(eseq, content)| {

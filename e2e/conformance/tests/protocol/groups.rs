@@ -363,3 +363,37 @@ pub(crate) async fn who_is_no_member_finds_no_group(world: World) -> anyhow::Res
     assert_eq!(members(&mut maker, &group).await?, roles(&[("blake", "owner"), ("doris", "member")]));
     Ok(())
 }
+
+pub(crate) async fn who_has_left_is_not_shown_what_was_deleted_since(world: World) -> anyhow::Result<()> {
+    let mut owner = world.open("olga", "phone", 0).await?;
+    let names = ["oskar", "otto", "odile"];
+    let mut gone = Vec::new();
+    for name in names {
+        gone.push(world.open(name, "phone", 1).await?);
+    }
+    let group = make(&mut owner, &names).await?;
+    for text in ["secret", "stays"] {
+        done(&mut owner, to_conversation(&group, &mid(), text)).await?;
+    }
+    done(&mut owner, about(&group, "remove", json!({"mid": mid(), "users": names}))).await?;
+    for (name, session) in names.into_iter().zip(&mut gone) {
+        while session.event_of("member").await?["user"] != name {}
+    }
+    done(&mut owner, about(&group, "del", json!({"cseq": 1}))).await?;
+    // No event says when it has reached their homes.
+    let until = Instant::now() + LIMIT;
+    for (name, session) in names.into_iter().zip(&mut gone) {
+        let replay = async || {
+            let replayed = world.resume(name, "laptop", 2, &session.ep(), 0).await?;
+            anyhow::Ok(json!(replayed.opening).to_string())
+        };
+        while replay().await?.contains("secret") {
+            anyhow::ensure!(Instant::now() < until, "{name} is still shown the deleted body");
+            sleep(AGAIN_AFTER).await;
+        }
+        let shown = replay().await?;
+        assert!(shown.contains("stays") && shown.contains(r#""deleted":true"#), "{shown}");
+        assert_eq!(session.events().await?, [Value::Null; 0], "{name} hears nothing more");
+    }
+    Ok(())
+}

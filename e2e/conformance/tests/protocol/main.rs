@@ -151,6 +151,7 @@ fn start_common(checks: &mut Checks) {
 /// What needs a connection: a `welcome` to whoever resumes, acks of one's own, and news of the moment.
 fn start_lasting(checks: &mut Checks) {
     checks.start(amending::a_deleted_body_is_never_shown_again);
+    checks.start(groups::who_has_left_is_not_shown_what_was_deleted_since);
     checks.start(company::whoever_watches_hears_who_comes_online);
     checks.start(company::one_decides_who_sees_that_one_is_online);
     checks.start(company::typing_is_heard_by_the_others_and_leaves_no_trace);

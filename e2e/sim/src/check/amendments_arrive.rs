@@ -1,4 +1,4 @@
-//! What becomes of a message after it was sent is never lost, and reaches every device that shows it.
+//! What becomes of a message after it was sent is never lost, and reaches every device that shows it. No replay shows a deleted body.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -111,6 +111,12 @@ impl Check for AmendmentsArrive {
             if !held(place).is_some_and(|held| held.revision >= *rev && (held.body.is_none() || !is_deleted)) {
                 let now = held(place);
                 return Err(format!("message {} was amended to revision {rev} and is {now:?} now", place.1));
+            }
+        }
+        for (user, conversation, cseq) in &truth.bodies {
+            // Each cell goes by its own clock in what ends by itself.
+            if held(&(*conversation, *cseq)).is_some_and(|held| held.body.is_none() && held.exp.is_none()) {
+                return Err(format!("a replay shows {} the deleted message {cseq} of {conversation}", name(user)));
             }
         }
         let connected: BTreeSet<_> = self.connected.values().collect();

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cell_core::view::{ConversationSummary, HistoryPage, MailboxEntry, MailboxPage, Message, OwnSettings, OwnedRange};
+use cell_core::view::{
+    Amendment, ConversationSummary, HistoryPage, MailboxEntry, MailboxKind, MailboxPage, Message, OwnSettings,
+    OwnedRange,
+};
 use cell_core::{Error, State};
 use cell_types::{ConversationId, Cseq, Timestamp, Ttl, Useq, UserId};
 
@@ -28,6 +31,8 @@ pub struct Truth {
     pub groups: BTreeMap<ConversationId, Group>,
     /// With what was in them before it was trimmed, as far as it was seen.
     pub mailboxes: BTreeMap<UserId, Mailbox>,
+    /// The messages of which a replay of each user's mailbox shows a body now.
+    pub bodies: BTreeSet<(UserId, ConversationId, Cseq)>,
     /// What each user's list of conversations names, in its order.
     pub lists: BTreeMap<UserId, Vec<ConversationId>>,
     /// What each user has decided for themselves alone in each of these.
@@ -100,6 +105,8 @@ impl Truth {
             if mailbox.floor > Useq::ZERO {
                 reach(Reached::MailboxTrimmed);
             }
+            let bodies = mailbox.entries.iter().filter_map(|(_, entry)| body_of(&entry.kind));
+            truth.bodies.extend(bodies.map(|(conversation, cseq)| (user.clone(), conversation, cseq)));
             *mailbox = checks.with_what_was(user, std::mem::take(mailbox));
         }
         Ok(truth)
@@ -159,6 +166,16 @@ fn mailbox(state: &State, user: &UserId) -> Result<Mailbox, Error> {
             MailboxPage::Entries(entries) => mailbox.entries.extend(entries),
             MailboxPage::Trimmed => return Err(Error::Corrupt(format!("{user}'s mailbox ends below its floor"))),
         }
+    }
+}
+
+fn body_of(entry: &MailboxKind) -> Option<(ConversationId, Cseq)> {
+    match entry {
+        MailboxKind::Message { conversation, message } if message.body.is_some() => Some((*conversation, message.cseq)),
+        MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(_), .. } => {
+            Some((*conversation, *cseq))
+        }
+        _ => None,
     }
 }
 

@@ -3,7 +3,7 @@
 use cell_client::session::Input;
 use cell_client::{SendTarget, to_body};
 use cell_protocol::{Command, Page};
-use cell_types::{ConversationId, Cseq, MessageId};
+use cell_types::{ConversationId, ConversationKind, Cseq, MessageId};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -44,6 +44,9 @@ impl Device {
         let known: Vec<(ConversationId, Cseq)> = self.heads.iter().map(|(id, head)| (*id, *head)).collect();
         let Some((id, head)) = known.choose(&mut self.random).copied() else { return };
         let some = Cseq::new(self.random.random_range(1..=head.get().max(1)));
+        if self.setup.habits.customs.regrets && id.kind() == ConversationKind::Group && self.random.random_bool(0.5) {
+            return self.query(Command::Delete { conversation: Ok(id), cseq: some });
+        }
         if self.random.random_bool(0.15) {
             return self.amend(id, some);
         }
@@ -57,8 +60,7 @@ impl Device {
             8 => history([Page::After(some), Page::Around(some)][self.random.random_range(0..2)]),
             _ => Command::Conversations { cursor: None, limit },
         };
-        let request = self.next_request();
-        self.session.handle(self.now(), Input::Query { request, command });
+        self.query(command);
     }
 
     /// Does something to a message: the cell refuses what is not one's own to change.
@@ -75,6 +77,10 @@ impl Device {
                 Command::React { conversation, cseq, reaction, on: self.random.random_bool(0.7) }
             }
         };
+        self.query(command);
+    }
+
+    pub(super) fn query(&mut self, command: Command) {
         let request = self.next_request();
         self.session.handle(self.now(), Input::Query { request, command });
     }

@@ -1,6 +1,5 @@
 //! What a person does with groups: makes them, asks others in and out, leaves.
 
-use cell_client::session::Input;
 use cell_client::{GroupHistory, MemberRole};
 use cell_protocol::Command;
 use cell_types::{ConversationId, ConversationKind, UserId};
@@ -37,8 +36,7 @@ impl Device {
             }
             (Some(id), _) => Command::Members { conversation: Ok(id), cursor: None },
         };
-        let request = self.next_request();
-        self.session.handle(self.now(), Input::Query { request, command });
+        self.query(command);
     }
 
     pub(super) fn some_friend(&mut self) -> UserId {

@@ -26,6 +26,9 @@ pub struct Customs {
     pub watches: bool,
     /// Whether at last one of them goes for good, and is missed.
     pub ends_with_farewell: bool,
+    /// Whether much is deleted in groups.
+    #[serde(default)]
+    pub regrets: bool,
 }
 
 impl Customs {
@@ -37,6 +40,7 @@ impl Customs {
         pushes: true,
         watches: true,
         ends_with_farewell: true,
+        regrets: true,
     };
 
     pub(super) fn draw(random: &mut SmallRng) -> Self {
@@ -52,6 +56,7 @@ impl Customs {
             pushes: random.random_bool(0.5),
             watches: random.random_bool(0.5),
             ends_with_farewell: random.random_bool(0.3),
+            regrets: random.random_bool(0.4),
         }
     }
 
