@@ -63,7 +63,7 @@ impl Session {
                 user: peer.user().clone(),
                 command,
             };
-            turn.home(pending.key, message);
+            turn.home(pending.home(), message);
         });
     }
 
@@ -73,6 +73,9 @@ impl Session {
         }
         let is_early = result.as_ref().is_err_and(|error| error.code == ErrorCode::OutOfOrder);
         if is_early && !is_planted(Planted::EarlySendRefused) && self.pending.refuse_as_early(request, turn.ms()) {
+            return self.dispatch(turn);
+        }
+        if self.pending.doubt(request, &result, turn.ms()) {
             return self.dispatch(turn);
         }
         if let Some(peer) = &self.peer {

@@ -9,11 +9,12 @@
 
 use std::collections::VecDeque;
 
+use cell_protocol::{Answer, ErrorCode};
 use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
 use super::limits::{HOME_RETRY_MS, PAGES_OUTSTANDING_MAX};
 use crate::counters::CommandKind;
-use crate::home::{HomeCommand, RequestId};
+use crate::home::{HomeCommand, HomeError, HomePage, RequestId};
 
 /// A command that waits for its answer.
 #[derive(Debug)]
@@ -21,13 +22,15 @@ pub(super) struct Pending {
     /// The client's.
     pub(super) id: u32,
     pub(super) request: RequestId,
-    pub(super) key: PlacementKey,
+    key: PlacementKey,
     pub(super) command: HomeCommand,
     pub(super) deadline_ms: u64,
     /// Of a send: where it goes, and its `mid`.
     message: Option<(ConversationId, MessageId)>,
     /// How often it has reached its home before the one that it comes after.
     times_early: u8,
+    /// Of a `set` whose conversation the user's home does not know: that one's home is asked whether it is on its way.
+    is_in_doubt: bool,
     state: State,
 }
 
@@ -71,6 +74,18 @@ impl Pending {
         }
     }
 
+    /// Where it goes next.
+    pub(super) fn home(&self) -> PlacementKey {
+        self.doubted().map_or(self.key, ConversationId::home)
+    }
+
+    fn doubted(&self) -> Option<ConversationId> {
+        match self.command {
+            HomeCommand::Arrange { conversation, .. } if self.is_in_doubt => Some(conversation),
+            _ => None,
+        }
+    }
+
     /// What the client said that this send comes after.
     fn after(&self) -> Option<MessageId> {
         if let HomeCommand::Send { after, .. } = self.command { after } else { None }
@@ -78,6 +93,9 @@ impl Pending {
 
     /// As its home gets it: a send comes after `before`, unless its client has said that.
     fn command_after(&self, before: Option<MessageId>) -> HomeCommand {
+        if let Some(conversation) = self.doubted() {
+            return HomeCommand::History { conversation, page: HomePage::Newest, limit: 1 };
+        }
         let mut command = self.command.clone();
         if let HomeCommand::Send { after, .. } = &mut command {
             *after = after.or(before);
@@ -148,8 +166,18 @@ impl PendingCommands {
         self.requests += 1;
         let request = RequestId(self.requests);
         self.unsent += 1;
-        let (times_early, state) = (0, State::Waiting);
-        self.commands.push_back(Pending { id, request, key, command, deadline_ms, message, times_early, state });
+        let (times_early, is_in_doubt, state) = (0, false, State::Waiting);
+        self.commands.push_back(Pending {
+            id,
+            request,
+            key,
+            command,
+            deadline_ms,
+            message,
+            times_early,
+            is_in_doubt,
+            state,
+        });
     }
 
     /// Marks as sent, and gives to `send`, whatever may go to its home now, in order.
@@ -241,9 +269,26 @@ impl PendingCommands {
         true
     }
 
+    /// True if this answer is not the last word on a `set`. The user's home hears of a new conversation after its `ok`, so only the
+    /// conversation's home can say that the user is no member; while that shows them a page, the `set` goes again.
+    pub(super) fn doubt(&mut self, request: RequestId, result: &Result<Answer, HomeError>, now_ms: u64) -> bool {
+        let pending = self.position(request).map(|at| &mut self.commands[at]);
+        let Some(pending) = pending.filter(|pending| matches!(pending.command, HomeCommand::Arrange { .. })) else {
+            return false;
+        };
+        let (is_in_doubt, pause_ms) = match result {
+            Ok(Answer::Page { .. }) => (false, HOME_RETRY_MS),
+            Err(HomeError { code: ErrorCode::NotFound, .. }) if !pending.is_in_doubt => (true, 0),
+            _ => return false,
+        };
+        pending.is_in_doubt = is_in_doubt;
+        self.refuse(request, now_ms + pause_ms);
+        true
+    }
+
     /// What was sent to these homes may be lost.
     pub(super) fn forget_sent(&mut self, affected: &dyn Fn(PlacementKey) -> bool) {
-        for pending in self.commands.iter_mut().filter(|pending| affected(pending.key)) {
+        for pending in self.commands.iter_mut().filter(|pending| affected(pending.home())) {
             if pending.state == State::Sent {
                 self.unsent += 1;
             }

@@ -115,6 +115,7 @@ async fn it_holds_over_two_cells() -> anyhow::Result<()> {
     let world = World::of(&mut cluster).await?;
     let mut checks = Checks::new(&world);
     checks.start(personal::decisions_reach_ones_own_cell);
+    checks.start(personal::what_was_just_begun_can_be_muted);
     checks.hold().await;
     cluster.finish().await
 }

@@ -172,3 +172,16 @@ pub(crate) async fn decisions_reach_ones_own_cell(world: World) -> anyhow::Resul
     }
     Ok(())
 }
+
+/// The answer comes from the conversation's home before the user's own has heard of it.
+pub(crate) async fn what_was_just_begun_can_be_muted(world: World) -> anyhow::Result<()> {
+    let mut phone = world.open("jonas", "phone", 0).await?;
+    for n in 0..20 {
+        let group = json!({"t": "mk", "mid": mid(), "name": "quiet", "users": []});
+        for begin in [group, to_user(&format!("jana{n}"), &mid(), "hello")] {
+            let conversation = &phone.ask(begin).await?["conv"];
+            done(&mut phone, json!({"t": "set", "conv": conversation, "archived": true})).await?;
+        }
+    }
+    Ok(())
+}

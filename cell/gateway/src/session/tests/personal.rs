@@ -1,6 +1,17 @@
 //! What a user changes for themselves alone: the conversation's home decides, or the user's own.
 
+use cell_protocol::PageMore;
+
 use super::*;
+use crate::home::HomePage;
+
+fn asked(rig: &mut Rig) -> Vec<(PlacementKey, HomeCommand)> {
+    let asked = rig.home_messages().into_iter().filter_map(|(to, message)| match message {
+        ToHome::Command { command, .. } => Some((to, command)),
+        _ => None,
+    });
+    asked.collect()
+}
 
 #[test]
 fn each_command_goes_to_the_home_that_has_to_know() {
@@ -23,10 +34,31 @@ fn each_command_goes_to_the_home_that_has_to_know() {
         let mut rig = Rig::live_at(0);
         command["id"] = json!(5);
         rig.text(&command.to_string());
-        let asked = rig.home_messages().into_iter().filter_map(|(to, message)| match message {
-            ToHome::Command { command, .. } => Some((to, command)),
-            _ => None,
-        });
-        assert_eq!(asked.collect::<Vec<_>>(), [(home, expected)], "{command}");
+        assert_eq!(asked(&mut rig), [(home, expected)], "{command}");
+    }
+}
+
+#[test]
+fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
+    let conversation = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1));
+    for is_member in [true, false] {
+        let mut rig = Rig::live_at(0);
+        rig.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
+        let set = asked(&mut rig);
+        rig.home(failed(1, ErrorCode::NotFound, false));
+        let question = [(conversation.home(), HomeCommand::History { conversation, page: HomePage::Newest, limit: 1 })];
+        assert_eq!(asked(&mut rig), question);
+        rig.reset(&[conversation.home()]);
+        assert_eq!(asked(&mut rig), question, "it may be lost");
+        if is_member {
+            let page = Answer::Page { conversation, messages: Vec::new(), more: PageMore::OneWay(false) };
+            rig.home(FromHome::Answered { session: ID, request: RequestId(1), result: Ok(page) });
+            rig.pass(100);
+            assert_eq!(asked(&mut rig), set);
+            rig.home(done(1));
+        } else {
+            rig.home(failed(1, ErrorCode::NotFound, false));
+        }
+        assert_eq!(rig.frames(), [if is_member { "ok 5" } else { "err 5 not_found" }]);
     }
 }
