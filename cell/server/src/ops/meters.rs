@@ -73,6 +73,11 @@ impl Meters {
         self.copies_differ.inc();
     }
 
+    /// How often that was so since the process started.
+    pub fn copies_differed(&self) -> u64 {
+        self.copies_differ.get()
+    }
+
     /// A provider was asked to tell a device.
     pub fn pushed(&self, provider: &str, outcome: &Outcome) {
         let outcome = match outcome {

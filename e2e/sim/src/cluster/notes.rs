@@ -45,6 +45,10 @@ impl Cell {
                 *before = now;
                 if let Some(assembly) = replica.assembly() {
                     assembly.replica.read(|state| look_into(replica, state, &users, &checks));
+                    // The range stays and is copied again, so no client would ever tell.
+                    if assembly.meters.copies_differed() > 0 && !checks.has_findings() {
+                        checks.found("copies are equal", format!("a range that {} copied was refused", replica.host()));
+                    }
                 }
             }
             sleep(LOOK).await;
