@@ -10,7 +10,7 @@ use cell_core::{Command, Reply};
 use cell_gateway::home::FromHome;
 use cell_raft::Role;
 use cell_raft::runtime::spawn;
-use cell_types::{PlacementKey, Timestamp};
+use cell_types::{KeyRange, PlacementKey, Timestamp};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::keyring::Keys;
@@ -178,24 +178,28 @@ impl Home {
         while changes.changed().await.is_ok() {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let is_here = |key| is_within(&ranges, key);
-            self.lock().presence.keep(is_here);
+            // Of a range that has not come yet no gateway will hear that it went: those watchers are sent away in time.
+            self.lock().presence.keep(|key| is_here(key) || !is_within(&before, key));
             for ((_, session), gone) in
                 self.lock().table.remove_where(|subscription| !is_here(subscription.key.placement))
             {
                 gone.outlet.push(FromHome::NotNow { session });
             }
-            let was_taken_back = |(range, epoch): &OwnedRange| {
+            let was_taken_back = |(range, epoch): &&OwnedRange| {
                 before.iter().any(|(known, earlier): &OwnedRange| known == range && earlier < epoch)
             };
-            if ranges.iter().any(was_taken_back) {
-                self.go_on_after_freeze();
+            for (range, _) in ranges.iter().filter(was_taken_back) {
+                self.go_on_after_freeze(*range);
             }
             before = ranges;
         }
     }
 
-    /// A range has stayed after all: what was read and acked while it was frozen came to nothing.
-    fn go_on_after_freeze(&self) {
+    /// A range has stayed after all: what was read, acked and due for a push while it was frozen came to nothing.
+    fn go_on_after_freeze(&self, range: KeyRange) {
+        if let Some(pushes) = self.pushes() {
+            pushes.scan(range);
+        }
         self.note_connected();
         let behind = self.lock().table.places_where(Subscription::wants_more);
         behind.into_iter().for_each(|place| self.catch_up(place));

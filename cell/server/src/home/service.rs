@@ -384,7 +384,14 @@ impl Home {
                 }
                 Effect::KeyringChanged => self.keyring_changed.send_modify(|changes| *changes += 1),
                 Effect::CellChanged => self.cell_changed.send_modify(|changes| *changes += 1),
-                Effect::RangeCame { range, load } => self.loads.expect(range, load),
+                Effect::RangeCame { range, load } => {
+                    self.loads.expect(range, load);
+                    // Whoever asked before now was judged without the user's rows.
+                    presence.send_away(|key| !range.contains(key));
+                    if let Some(pushes) = self.pushes() {
+                        pushes.scan(range);
+                    }
+                }
                 Effect::Due(key) => {
                     if let Some(courier) = self.courier.get() {
                         courier.note(key);

@@ -10,11 +10,12 @@ use cell_core::view::{DeadPush, PushDevice, PushNews, PushesDue};
 use cell_push::{Notification, Outcome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Replica, Role};
-use cell_types::{DeviceId, PushRegistration, UserKey};
+use cell_types::{DeviceId, KeyRange, PushRegistration, UserKey};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::carrier::Carrier;
 use super::plan::{Plan, plan};
+use super::scans::Scans;
 use super::waiting::Waiting;
 use crate::ops::Meters;
 
@@ -49,12 +50,23 @@ pub(crate) struct Pushes {
 #[derive(Default)]
 struct Inner {
     waiting: Waiting,
+    scans: Scans,
     /// Devices that are being told, and those that are told again later.
-    devices: HashMap<(UserKey, DeviceId), Trying>,
+    devices: HashMap<UserKey, HashMap<DeviceId, Trying>>,
     /// By provider.
     under_way: HashMap<Box<str>, usize>,
     /// What the state has yet to know, and whether the device is done with.
     settled: Vec<(SettledPush, bool)>,
+}
+
+impl Inner {
+    fn forget(&mut self, user: UserKey, is_over: impl Fn(&DeviceId, &Trying) -> bool) {
+        let Some(devices) = self.devices.get_mut(&user) else { return };
+        devices.retain(|device, trying| !is_over(device, trying));
+        if devices.is_empty() {
+            self.devices.remove(&user);
+        }
+    }
 }
 
 /// A device between the first push to it and what came of it.
@@ -94,6 +106,11 @@ impl Pushes {
         users.into_iter().for_each(|user| inner.waiting.note(user, at));
     }
 
+    /// A range has come, or has stayed after a freeze: who in it was still to be told, nobody here knows.
+    pub(crate) fn scan(&self, range: KeyRange) {
+        self.lock().scans.begin(range);
+    }
+
     /// Users who wait to be looked at.
     pub(crate) fn waiting(&self) -> usize {
         self.lock().waiting.len()
@@ -107,8 +124,6 @@ impl Pushes {
         let mut ticks = interval(ROUND);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut term_led = None;
-        // Whom an earlier leader has not told yet: everybody is looked at once. The last one who was, while there are more.
-        let mut scan: Option<Option<UserKey>> = None;
         loop {
             ticks.tick().await;
             let leads = {
@@ -117,20 +132,21 @@ impl Pushes {
                 (status.role == Role::Leader).then_some(status.term)
             };
             if leads != term_led {
-                (term_led, scan) = (leads, leads.map(|_| None));
+                term_led = leads;
                 *self.lock() = Inner::default();
+                self.scan(KeyRange::ALL);
             }
             if leads.is_none() {
                 continue;
             }
-            if let Some(after) = scan {
-                let users = self.replica.read(|state| state.push_users(after, LOOKS_MAX)).unwrap_or_default();
-                scan = users.last().map(|last| Some(*last));
-                self.note(users);
-            }
             self.settle().await;
             let users = self.lock().waiting.take(Instant::now(), LOOKS_MAX);
+            // A scan gets what is left of a round: it must not make others late.
+            let room = LOOKS_MAX - users.len();
             users.into_iter().for_each(|user| self.look(user));
+            let scanned =
+                self.replica.read(|state| self.lock().scans.next(room, |after| state.push_users(after, room)));
+            self.note(scanned.unwrap_or_default());
         }
     }
 
@@ -148,15 +164,18 @@ impl Pushes {
             tracing::debug!(%error, "what became of pushes was not written now");
         }
         let (mut inner, now) = (self.lock(), Instant::now());
-        for device in done {
+        for (user, device) in done {
             // Its user may have got more meanwhile.
-            inner.waiting.note(device.0, now);
-            inner.devices.remove(&device);
+            inner.waiting.note(user, now);
+            inner.forget(user, |known, _| *known == device);
         }
     }
 
     fn look(self: &Arc<Self>, user: UserKey) {
-        let Some(Some(due)) = self.replica.query(|state| state.pushes_due(user)) else { return };
+        let Some(Some(due)) = self.replica.query(|state| state.pushes_due(user)) else {
+            // Acked meanwhile, or moved: what has failed does not count against the next push.
+            return self.lock().forget(user, |_, trying| !trying.is_under_way);
+        };
         for device in &due.devices {
             if let Some(job) = self.take_on(user, &due, device) {
                 spawn(self.clone().tell(job));
@@ -176,8 +195,7 @@ impl Pushes {
             Plan::Tell(news) => news.into_iter().map(|(news, notification)| (news.clone(), notification)).collect(),
         };
         let mut inner = self.lock();
-        let place = (user, device.device.clone());
-        let trying = inner.devices.get(&place).copied().unwrap_or_default();
+        let trying = inner.devices.get(&user).and_then(|known| known.get(&device.device)).copied().unwrap_or_default();
         if trying.is_under_way {
             return None;
         }
@@ -191,7 +209,7 @@ impl Pushes {
             return None;
         }
         *under_way += 1;
-        inner.devices.insert(place, Trying { is_under_way: true, ..trying });
+        inner.devices.entry(user).or_default().insert(device.device.clone(), Trying { is_under_way: true, ..trying });
         let (name, head) = (due.user.clone(), due.head);
         Some(Job { user, name, device: device.clone(), head, news, failures: trying.failures })
     }
@@ -238,7 +256,7 @@ impl Pushes {
         if let Some(later) = later {
             let at = Instant::now() + later;
             let trying = Trying { failures: failures + 1, is_under_way: false, not_before: Some(at) };
-            inner.devices.insert((user, settled.device.clone()), trying);
+            inner.devices.entry(user).or_default().insert(settled.device.clone(), trying);
             inner.waiting.note(user, at);
         }
         inner.settled.push((settled, later.is_none()));

@@ -1,5 +1,6 @@
 //! `push.reg`: devices of users who are away are told through a provider, here a webhook of the operator's own.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -41,6 +42,17 @@ impl Hook {
         Ok(url)
     }
 
+    /// Of a cluster that pushes here; its settings are put into this folder.
+    async fn options(&self, folder: &Path) -> anyhow::Result<Options> {
+        let settings = folder.join("push.json");
+        let webhook = json!({"webhook": {"url": self.clone().start().await?, "secret": "a long and random text"}});
+        std::fs::write(&settings, webhook.to_string())?;
+        Ok(Options {
+            arguments: vec!["--push".to_owned(), settings.to_string_lossy().into_owned()],
+            ..Options::default()
+        })
+    }
+
     /// What this device was told.
     fn told(&self, token: &str) -> Vec<Value> {
         let heard = self.heard.lock().expect("no panic happens under this lock");
@@ -67,11 +79,7 @@ async fn take(State(hook): State<Hook>, Json(push): Json<Value>) -> StatusCode {
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_is_away_is_told_once_whatever_fails() -> anyhow::Result<()> {
     let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
-    let settings = folder.path().join("push.json");
-    let webhook = json!({"webhook": {"url": hook.clone().start().await?, "secret": "a long and random text"}});
-    std::fs::write(&settings, webhook.to_string())?;
-    let arguments = vec!["--push".to_owned(), settings.to_string_lossy().into_owned()];
-    let mut cluster = LocalCluster::start(Options { arguments, ..Options::default() }).await?;
+    let mut cluster = LocalCluster::start(hook.options(folder.path()).await?).await?;
     let world = World::of(&mut cluster).await?;
 
     let mut alice = world.open("alice", "phone", 0).await?;
@@ -99,6 +107,27 @@ async fn whoever_is_away_is_told_once_whatever_fails() -> anyhow::Result<()> {
     hook.is_down.store(false, Ordering::Relaxed);
     let told = hook.tells("carl's phone", 1).await?.remove(0);
     assert_eq!((&told["text"], &told["user"]), (&Value::Null, &"carl".into()), "his provider is to know no content");
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_is_still_to_be_told_is_told_by_their_next_home() -> anyhow::Result<()> {
+    let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..hook.options(folder.path()).await? }).await?;
+    let world = World::of(&mut cluster).await?;
+    // So many that some are in either half of the key space.
+    let users: Vec<_> = (0..12).map(|number| format!("user{number}")).collect();
+    let mut alice = world.open("alice", "phone", 0).await?;
+    hook.is_down.store(true, Ordering::Relaxed);
+    for user in &users {
+        registered(&world, user, true).await?;
+        alice.say(user, "hello").await?;
+    }
+    cluster.scale(2).await?;
+    hook.is_down.store(false, Ordering::Relaxed);
+    for user in &users {
+        hook.tells(&format!("{user}'s phone"), 1).await?;
+    }
     cluster.finish().await
 }
 

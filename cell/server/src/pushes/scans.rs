@@ -1,0 +1,50 @@
+//! Ranges whose users are all looked at once, because whoever looked after them before may not have told them yet. Pure.
+
+use std::collections::BTreeMap;
+
+use cell_types::{KeyRange, PlacementKey, UserKey};
+
+/// For each range the last user who was given out, or a key before its first.
+#[derive(Debug, Default)]
+pub(super) struct Scans(BTreeMap<KeyRange, Option<UserKey>>);
+
+impl Scans {
+    /// From its start, also if it is being scanned.
+    pub(super) fn begin(&mut self, range: KeyRange) {
+        let before = range.start().get().checked_sub(1).map(PlacementKey::new);
+        self.0.insert(range, before.map(|placement| UserKey { placement, ..UserKey::LAST }));
+    }
+
+    /// The next users of one range. `read` gives those after a key in their order, `count_max` of them unless there are fewer.
+    pub(super) fn next(
+        &mut self,
+        count_max: usize,
+        read: impl FnOnce(Option<UserKey>) -> Vec<UserKey>,
+    ) -> Vec<UserKey> {
+        let Some((range, after)) = self.0.pop_first() else { return Vec::new() };
+        let mut users = read(after);
+        users.retain(|user| range.contains(user.placement));
+        if users.len() == count_max {
+            self.0.insert(range, users.last().copied().or(after));
+        }
+        users
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_user_of_a_range_comes_once_and_no_other() {
+        let users: Vec<_> = (0..12).map(|key| UserKey { placement: PlacementKey::new(key), tag: 0 }).collect();
+        let read = |after: Option<UserKey>| users.iter().copied().filter(|user| Some(*user) > after).take(2).collect();
+        let mut scans = Scans::default();
+        for (start, end) in [(2, 4), (5, 10)] {
+            scans.begin(KeyRange::new(PlacementKey::new(start), end).unwrap());
+        }
+        assert_eq!(scans.next(0, |_| Vec::new()), [], "no room in this round");
+        let given: Vec<_> = (0..9).flat_map(|_| scans.next(2, read)).map(|user| user.placement.get()).collect();
+        assert_eq!(given, [2, 3, 5, 6, 7, 8, 9]);
+    }
+}
