@@ -11,7 +11,7 @@ use cell_types::{CellName, ReplicaName};
 use tokio::time::timeout;
 
 use super::{Answer, Told};
-use crate::gossip::Board;
+use crate::gossip::{Board, Lead};
 use crate::peers::{Mesh, Purpose};
 
 /// Longer than any election and commit; whoever asked asks again, because every command may be repeated.
@@ -43,7 +43,7 @@ pub(crate) enum Failed {
 pub(crate) struct Line {
     caller: Caller,
     cell: CellName,
-    connection: Option<Connection>,
+    connection: Option<(Connection, Lead)>,
     hint: Option<ReplicaName>,
     attempt: usize,
 }
@@ -63,15 +63,15 @@ impl Line {
         let frame = Bytes::from(postcard::to_stdvec(&commands).expect("commands are plain data"));
         for _ in 0..HOPS_MAX {
             // Kept only with its answer: who does not wait for it must not leave it to the next call.
-            let Some(mut connection) = self.connect().await? else { continue };
-            let sent = connection.outgoing.send(frame.clone()).await;
-            let answered = match sent {
-                Ok(()) => timeout(ANSWER_MAX, connection.incoming.recv()).await.ok().flatten(),
-                Err(_) => None,
+            let Some((mut connection, lead)) = self.connect().await? else { continue };
+            let answered = tokio::select! {
+                biased;
+                answered = ask(&mut connection, frame.clone()) => answered,
+                () = self.caller.board.replaced(&lead) => None,
             };
             match answered.and_then(|frame| postcard::from_bytes(&frame).ok()) {
                 Some(Answer::Told(told)) => {
-                    self.connection = Some(connection);
+                    self.connection = Some((connection, lead));
                     return Ok(told);
                 }
                 Some(Answer::NotLeading(leader)) => {
@@ -79,11 +79,11 @@ impl Line {
                     self.hint = leader;
                 }
                 Some(Answer::Unknown) => {
-                    self.connection = Some(connection);
+                    self.connection = Some((connection, lead));
                     return Err(Failed::Unknown);
                 }
                 None => {
-                    self.attempt += 1;
+                    self.give_up(&lead);
                     return Err(Failed::Unknown);
                 }
             }
@@ -97,19 +97,35 @@ impl Line {
     }
 
     /// The connection that is open, or one to the next replica that may lead; `None` if that one does not answer.
-    async fn connect(&mut self) -> Result<Option<Connection>, Failed> {
-        if let Some(connection) = self.connection.take() {
-            return Ok(Some(connection));
+    async fn connect(&mut self) -> Result<Option<(Connection, Lead)>, Failed> {
+        let Caller { board, mesh, .. } = self.caller.clone();
+        match self.connection.take() {
+            Some((_, lead)) if board.is_replaced(&lead) => self.give_up(&lead),
+            Some(open) => return Ok(Some(open)),
+            None => {}
         }
-        let (known, incarnation) = self.caller.board.replica(&self.cell, self.attempt).ok_or(Failed::NoSuchCell)?;
+        let (known, incarnation) = board.replica(&self.cell, self.attempt).ok_or(Failed::NoSuchCell)?;
         let to = self.hint.take().unwrap_or(known);
-        match self.caller.mesh.dial_cell(&to, Some(incarnation), Purpose::Commands).await {
-            Ok(connection) => Ok(Some(connection)),
-            Err(error) => {
-                tracing::debug!(%error, %to, "another cell's replica could not be reached");
-                self.attempt += 1;
-                Ok(None)
-            }
+        let lead = board.lead(&self.cell, &to);
+        tokio::select! {
+            biased;
+            dialled = mesh.dial_cell(&to, Some(incarnation), Purpose::Commands) => match dialled {
+                Ok(connection) => return Ok(Some((connection, lead))),
+                Err(error) => tracing::debug!(%error, %to, "another cell's replica could not be reached"),
+            },
+            () = board.replaced(&lead) => {}
         }
+        self.give_up(&lead);
+        Ok(None)
     }
+
+    /// Next comes its successor, if one has been heard of, or else the next replica in turn.
+    fn give_up(&mut self, lead: &Lead) {
+        self.attempt = if self.caller.board.is_replaced(lead) { 0 } else { self.attempt + 1 };
+    }
+}
+
+async fn ask(connection: &mut Connection, frame: Bytes) -> Option<Bytes> {
+    connection.outgoing.send(frame).await.ok()?;
+    timeout(ANSWER_MAX, connection.incoming.recv()).await.ok().flatten()
 }

@@ -30,6 +30,15 @@ struct Known {
     directory: Directory,
 }
 
+/// A replica that somebody takes for the leader of its cell.
+#[derive(Debug)]
+pub(crate) struct Lead {
+    cell: CellName,
+    replica: ReplicaName,
+    /// Of the cell's card at that time, which may name an earlier leader.
+    term: u64,
+}
+
 impl Board {
     /// Who owns a key, as far as is known.
     pub fn owner(&self, key: PlacementKey) -> Option<CellName> {
@@ -65,6 +74,25 @@ impl Board {
         let mut all = std::iter::once(&card.leader).chain(others);
         let place = attempt % card.replicas.len().max(1);
         Some((all.nth(place)?.clone(), card.incarnation))
+    }
+
+    /// From now on this replica is taken for its cell's leader.
+    pub(crate) fn lead(&self, cell: &CellName, replica: &ReplicaName) -> Lead {
+        let term = self.known().cards.get(cell).map_or(0, |card| card.version.0);
+        Lead { cell: cell.clone(), replica: replica.clone(), term }
+    }
+
+    /// Whether another leader has been heard of since.
+    pub(crate) fn is_replaced(&self, lead: &Lead) -> bool {
+        self.known().cards.get(&lead.cell).is_some_and(|card| card.version.0 > lead.term && card.leader != lead.replica)
+    }
+
+    /// Waits for that. A leader that hangs, or whose machine is gone, closes no connection: this is known sooner than any time-out.
+    pub(crate) async fn replaced(&self, lead: &Lead) {
+        let mut changes = self.changes();
+        while !self.is_replaced(lead) {
+            changes.changed().await.expect("the board outlives this call");
+        }
     }
 
     /// It owns nothing any more, and only answers what became of things.
@@ -254,6 +282,26 @@ mod tests {
             assert!(heard.as_mut().now_or_never().is_none());
             ending(&board);
             assert!(heard.now_or_never().is_some());
+        }
+    }
+
+    #[test]
+    fn a_leader_is_replaced_only_by_another_of_a_later_term() {
+        let (board, cell) = (Board::default(), "c0".parse().unwrap());
+        let hear = |ordinal, version| {
+            board.take_cards(vec![Card {
+                leader: ReplicaName::in_cell(&cell, ordinal),
+                ..card("c0", version, Vec::new())
+            }])
+        };
+        hear(0, Version(1, 1));
+        let lead = board.lead(&cell, &ReplicaName::in_cell(&cell, 1));
+        let mut replaced = pin!(board.replaced(&lead));
+        for (ordinal, version, is_replaced) in
+            [(0, Version(1, 2), false), (1, Version(2, 1), false), (2, Version(3, 1), true)]
+        {
+            hear(ordinal, version);
+            assert_eq!(replaced.as_mut().now_or_never().is_some(), is_replaced, "{version:?}");
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cell_raft::runtime::spawn;
 use cell_raft::seams::{Connection, Entropy};
 use cell_types::{CellName, ReplicaName};
 use serde::de::DeserializeOwned;
@@ -19,6 +20,9 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// While nothing is known of any other cell, or of one that owns something, it is asked more often: somebody waits for it.
 const PERIOD_WANTING: Duration = Duration::from_millis(200);
+
+/// Cells that a new leader tells at once; in a larger cluster the others hear it in the rounds.
+const ANNOUNCED_TO_MAX: usize = 16;
 
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
@@ -66,12 +70,30 @@ pub(crate) async fn run(board: Arc<Board>, mesh: Arc<Mesh>, contacts: Contacts, 
     loop {
         let attempt = usize::try_from(entropy.u64() % 64).unwrap_or_default();
         let (to_ask, period) = contacts.round(&board, &own, attempt);
-        if let Some(to) = pick(to_ask, &*entropy)
-            && let Err(error) = ask(&board, &mesh, &to).await
-        {
-            tracing::debug!(%error, %to, "no news from another cell");
+        if let Some(to) = pick(to_ask, &*entropy) {
+            talk(board.clone(), mesh.clone(), to).await;
         }
         sleep(period).await;
+    }
+}
+
+/// This replica has begun to lead. Other cells may be waiting for its predecessor, so their leaders hear it now; each passes it on to its
+/// followers.
+pub(super) fn announce(board: &Arc<Board>, mesh: &Arc<Mesh>) {
+    let own = &mesh.belonging().cell;
+    let mut others = board.cells();
+    others.retain(|cell| cell != own);
+    // Those after the own one, so that not all cells tell the same.
+    let before = others.partition_point(|cell| cell < own);
+    others.rotate_left(before);
+    for (leader, _) in others.iter().take(ANNOUNCED_TO_MAX).filter_map(|cell| board.replica(cell, 0)) {
+        spawn(talk(board.clone(), mesh.clone(), leader));
+    }
+}
+
+async fn talk(board: Arc<Board>, mesh: Arc<Mesh>, to: ReplicaName) {
+    if let Err(error) = ask(&board, &mesh, &to).await {
+        tracing::debug!(%error, %to, "no news from another cell");
     }
 }
 

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use super::Board;
 use super::card::{Card, PublicKey, Version};
+use super::exchange::announce;
 use crate::peers::Mesh;
 
 /// A snapshot brings ranges whose effects this process has not seen: so they are looked at anyway.
@@ -40,13 +41,13 @@ pub(crate) fn follow(
                 if role == Role::Leader && knows_its_term(&replica, term) {
                     report_contested(&replica, &board, &card.cell, &mut contested);
                 }
-                let is_news =
-                    written.as_ref().is_none_or(|before| Card { version: before.version, ..card.clone() } != *before);
-                if role == Role::Leader && is_news {
-                    let number =
-                        written.as_ref().filter(|before| before.version.0 == term).map_or(0, |before| before.version.1);
-                    let card = Card { version: Version(term, number + 1), ..card };
+                if role == Role::Leader
+                    && let Some(card) = successor(written.as_ref(), card)
+                {
                     board.take_cards(vec![card.clone()]);
+                    if written.as_ref().is_none_or(|before| before.version.0 != term) {
+                        announce(&board, &mesh);
+                    }
                     written = Some(card);
                 }
             }
@@ -62,6 +63,15 @@ pub(crate) fn follow(
             }
         }
     });
+}
+
+/// The card with its number, unless it says what the last one said. A new term is news by itself: another leader's card may lie between.
+fn successor(written: Option<&Card>, card: Card) -> Option<Card> {
+    let Version(term, _) = card.version;
+    match written.filter(|before| before.version.0 == term) {
+        Some(before) if *before == (Card { version: before.version, ..card.clone() }) => None,
+        before => Some(Card { version: Version(term, before.map_or(0, |before| before.version.1) + 1), ..card }),
+    }
 }
 
 /// Whether everything that was decided before this term is applied: until then a replica has ranges that went long ago.
@@ -108,4 +118,30 @@ fn look(replica: &Replica, slots: &[ReplicaName], mesh: &Mesh, term: u64) -> Opt
 
 fn public(key: &SigningKey) -> PublicKey {
     PublicKey { id: key.id, public: key.public, until: key.until }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::Incarnation;
+
+    use super::*;
+
+    #[test]
+    fn a_card_is_written_for_each_change_and_in_each_term() {
+        let card = |term, is_retired| Card {
+            cell: "c0".parse().unwrap(),
+            incarnation: Incarnation::new(1),
+            version: Version(term, 0),
+            leader: "c0-0".parse().unwrap(),
+            replicas: Vec::new(),
+            claims: Vec::new(),
+            keys: Vec::new(),
+            is_retired,
+        };
+        let first = successor(None, card(1, false)).unwrap();
+        let next = |card| successor(Some(&first), card).map(|card| card.version);
+        assert_eq!(next(card(1, false)), None);
+        assert_eq!(next(card(1, true)), Some(Version(1, 2)));
+        assert_eq!(next(card(3, false)), Some(Version(3, 1)));
+    }
 }

@@ -51,14 +51,20 @@ impl Uplink {
         let replica = |attempt| self.board.replica(cell, attempt).filter(|_| !self.board.has_ended(cell));
         while let Some((known, incarnation)) = replica(attempt) {
             let leader = hint.take().unwrap_or(known);
-            let visited = self.visit(gateway, cell, (&leader, incarnation)).await;
+            let lead = self.board.lead(cell, &leader);
+            let visited = tokio::select! {
+                biased;
+                visited = self.visit(gateway, cell, (&leader, incarnation)) => visited,
+                () = self.board.replaced(&lead) => Visit::Broken,
+            };
             let was_open = matches!(self.links().insert(cell.clone(), Link::Opening), Some(Link::Remote(_)));
-            if was_open {
+            let begins_anew = was_open || self.board.is_replaced(&lead);
+            if begins_anew {
                 (pause, attempt) = (PAUSE_MIN, 0);
             }
             if let Visit::Elsewhere(Some(leader)) = visited {
                 hint = Some(leader);
-            } else if !was_open {
+            } else if !begins_anew {
                 attempt += 1;
             }
             sleep(pause).await;

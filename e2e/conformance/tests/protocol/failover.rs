@@ -3,16 +3,20 @@
 use std::time::Duration;
 
 use e2e_conformance::World;
-use e2e_conformance::session::{Session, mid, useqs};
+use e2e_conformance::session::{Session, mid, to_user, useqs};
 use e2e_faults::{HEAL_LIMIT, LocalCluster};
+use futures_util::future::try_join_all;
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// From asking for the end to the last close.
 const GOAWAY_LIMIT: Duration = Duration::from_secs(15);
 
 /// Unanswered or refused for now: said again after this.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// An election, and the news of it in another cell. By their time-outs alone, connections to a leader that hangs end after about 6 s.
+const FAR_FAILOVER_MAX: Duration = Duration::from_secs(4);
 
 /// The numbers of the gateways at the leader and at two others.
 async fn seats(cluster: &mut LocalCluster, world: &World) -> anyhow::Result<(usize, usize, usize)> {
@@ -177,4 +181,38 @@ async fn until_taken(session: &mut Session, send: &Value) -> anyhow::Result<Valu
         }
         sleep(AGAIN_AFTER).await;
     }
+}
+
+/// A leader that hangs closes no connection, as one whose machine is gone.
+#[tokio::test(flavor = "multi_thread")]
+async fn other_cells_leave_a_leader_that_hangs_when_they_hear_of_the_next() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::of_three().await?;
+    cluster.scale(2).await?;
+    let world = World::of(&mut cluster).await?;
+    // So many that users and conversations are at home in either cell, in every combination; all connect to the first.
+    let mut pairs = Vec::new();
+    for number in 0..24 {
+        let (from, to) = (format!("from{number}"), format!("to{number}"));
+        pairs.push((world.open(&from, "phone", number % 3).await?, world.open(&to, "phone", number % 3).await?, to));
+    }
+    let mut all_talk = async || {
+        let talks = pairs.iter_mut().map(async |(from, to, name)| {
+            let send = to_user(name, &mid(), "hello");
+            while from.ask(send.clone()).await?["temp"] == true {}
+            to.event_of("msg").await
+        });
+        try_join_all(talks).await
+    };
+    all_talk().await?;
+
+    let leader = cluster.leader_of("c1").await?;
+    let sleeper = cluster.pid(&leader.name).await?;
+    sleeper.stop().await?;
+    let since = Instant::now();
+    let (talked, took) = (all_talk().await, since.elapsed());
+    sleeper.resume()?;
+    talked?;
+    println!("all had their message after {took:?}");
+    assert!(took < FAR_FAILOVER_MAX, "the last message came after {took:?}");
+    cluster.finish().await
 }
