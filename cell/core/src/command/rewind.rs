@@ -25,6 +25,9 @@ pub(super) fn rewind(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberK
         let key = PersonalViewKey { user: at.user, conversation: at.conversation };
         expect_row(tables.personal_views.get_mut(&key)?, "personal view")?.rewind(to);
     }
+    // A withdrawal may name messages that came after the member had left.
+    let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
+    user.withdrawn.retain(|(conversation, cseq, _)| *conversation != at.conversation || *cseq <= to.cseq);
     if !is_told_of_more {
         return Ok(());
     }
@@ -46,7 +49,6 @@ pub(super) fn rewind(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberK
     tables.group_views.remove(&GroupViewKey { user: at.user, conversation: at.conversation });
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.ep = user.ep.next();
-    user.withdrawn.retain(|(conversation, cseq, _)| *conversation != at.conversation || *cseq <= to.cseq);
     effects.push(Effect::Rewound { user: at.user });
     Ok(())
 }

@@ -286,3 +286,23 @@ fn more_deletions_than_one_parcel_holds_all_arrive() {
         assert_eq!(trip.replayed(name), deleted, "{name}");
     }
 }
+
+#[test]
+fn a_number_that_a_recovered_group_gives_again_is_not_withdrawn() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    ["one", "two"].iter().for_each(|text| trip.say(text));
+    trip.change(MemberChange::Remove);
+    trip.two.deliver(0);
+    let entries = trip.two.home(trip.id.home()).log.len();
+    trip.say("lost");
+    // The withdrawal names all that was deleted between these two.
+    [1, 3, 2].into_iter().for_each(|cseq| trip.amend(cseq, AmendKind::Delete));
+    trip.two.deliver(0);
+    recover(trip.two.home(trip.id.home()), entries);
+    trip.change(MemberChange::Add);
+    trip.say("another third one");
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name).last().unwrap(), "message 3 another third one", "{name}");
+    }
+}
