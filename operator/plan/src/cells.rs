@@ -62,7 +62,12 @@ impl<'a> Cells<'a> {
         let knows = |other: &Cell<'_>| {
             other.purpose == Purpose::Over || !other.seen.has_begun() || other.serving_leader().is_some()
         };
-        self.all_heard && self.all.iter().all(knows) && !self.targets.contains(cell)
+        self.all_heard && self.all.iter().all(knows) && !self.is_target(cell)
+    }
+
+    /// Another cell is known to wait for its word on a range.
+    pub(crate) fn is_target(&self, cell: &CellName) -> bool {
+        self.targets.contains(cell)
     }
 }
 

@@ -49,10 +49,16 @@ pub(crate) fn clear_away(cell: &Cell<'_>) -> Vec<Action> {
     }
 }
 
-/// Another cell may still ask what became of a range that it sent.
-pub(crate) fn stay(cell: &Cell<'_>) -> Vec<Action> {
+/// Another cell may still ask what became of a range that it sent. If one does, the processes have to run for the answer.
+pub(crate) fn stay(cell: &Cell<'_>, is_asked: bool) -> Vec<Action> {
+    let is_down = |(_, slot): &(&ReplicaName, &Slot)| is_asked && slot.volume_exists && slot.process == Process::Absent;
+    let start = |(replica, _): (&ReplicaName, &Slot)| Action {
+        verb: Verb::StartReplica { replica: replica.clone() },
+        why: format!("{} has ended, and another cell waits to hear what became of a range that it sent", cell.name),
+    };
     let why = format!("{} has ended, and stays until no other cell can have a question to it", cell.name);
-    vec![Action { verb: Verb::Wait { object: cell.name.to_string() }, why }]
+    let wait = Action { verb: Verb::Wait { object: cell.name.to_string() }, why };
+    cell.seen.slots.iter().filter(is_down).map(start).chain([wait]).collect()
 }
 
 fn ask(replica: &ReplicaName, slot: &Slot) -> Action {

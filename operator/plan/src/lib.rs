@@ -86,7 +86,11 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
         if let Some(first) = ending::remember(cell) {
             return vec![first];
         }
-        return if cells.nobody_asks(&cell.name) { ending::clear_away(cell) } else { ending::stay(cell) };
+        return if cells.nobody_asks(&cell.name) {
+            ending::clear_away(cell)
+        } else {
+            ending::stay(cell, cells.is_target(&cell.name))
+        };
     }
     let (start, stop, wait) = (replicas::start(cell), replicas::stop(cell), replicas::wait(cell));
     let renounce = recovery::renounce(cell);

@@ -4,7 +4,7 @@
 mod support;
 
 use cell_types::{KeyRange, MovePhase, MoveStatus};
-use operator_plan::{Observed, Policy, plan};
+use operator_plan::{Observed, Policy, Process, plan};
 use proptest::prelude::*;
 use support::cluster::{Cluster, name};
 use support::users::Users;
@@ -170,7 +170,7 @@ fn a_cell_that_has_ended_does_not_come_back_though_nothing_is_left_of_it_and_the
 }
 
 #[test]
-fn volumes_stay_while_another_cell_may_ask_theirs_what_became_of_a_range() {
+fn a_cell_that_has_ended_stays_and_runs_while_another_asks_it_what_became_of_a_range() {
     let mut cluster = idle(2);
     cluster.scale(1);
     while !cluster.cells[&name(1)].retired {
@@ -186,6 +186,11 @@ fn volumes_stay_while_another_cell_may_ask_theirs_what_became_of_a_range() {
         !actions.is_empty() && actions.iter().all(|action| action.verb.to_string().starts_with("wait")),
         "{actions:?}"
     );
+
+    let slot = observed.cells.get_mut(&name(1)).unwrap().slots.values_mut().next().unwrap();
+    (slot.process, slot.status) = (Process::Absent, None);
+    let actions = plan(&cluster.desired, &observed);
+    assert!(actions.iter().any(|action| action.verb.to_string() == "start c1-0"), "{actions:?}");
 }
 
 #[test]
