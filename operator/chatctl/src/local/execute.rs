@@ -35,6 +35,9 @@ pub(crate) enum Error {
     Unknown { replica: ReplicaName },
 }
 
+/// With a line for people where it is not what the action says.
+pub(crate) type Outcome = Result<Option<String>, Error>;
+
 /// What performing works on.
 pub(crate) struct Executor {
     pub(crate) dir: DataDir,
@@ -49,8 +52,8 @@ pub(crate) struct Executor {
 }
 
 impl Executor {
-    /// Does what this machine does itself. Returns a line for people where the outcome is not what the action says.
-    pub(crate) async fn perform(&mut self, verb: &Verb) -> Result<Option<String>, Error> {
+    /// Does what this machine does itself.
+    pub(crate) async fn perform(&mut self, verb: &Verb) -> Outcome {
         match verb {
             Verb::StartReplica { replica } => self.start(replica).map(|()| None),
             // The next look sees that no process runs.
@@ -115,14 +118,23 @@ impl Executor {
         self.write(|cluster| cluster.add(found))
     }
 
-    pub(super) async fn stop(&mut self, replica: &ReplicaName) -> Result<Option<String>, Error> {
-        let stopped = self.processes.stop(replica).await;
-        let stopped = stopped.map_err(|source| Error::Stop { replica: replica.clone(), source })?;
-        Ok((stopped == Some(Stopped::Killed)).then(|| format!("{replica} did not end in time and was killed")))
+    pub(super) async fn stop(&mut self, replica: &ReplicaName) -> Outcome {
+        self.processes.stop(replica).await.transpose().map_or(Ok(None), |stopped| outcome(replica, stopped))
+    }
+
+    /// Ends the processes of these replicas at the same time; what became of each.
+    pub(super) async fn stop_together(&mut self, replicas: &[&ReplicaName]) -> BTreeMap<ReplicaName, Outcome> {
+        let stopped = self.processes.stop_together(|replica| replicas.contains(&replica)).await;
+        stopped.into_iter().map(|(replica, stopped)| (replica.clone(), outcome(&replica, stopped))).collect()
     }
 
     fn record_founders(&self, record: &FoundingRecord) -> Result<Option<String>, founding::Error> {
         let written = founding::record(&self.dir, record)?;
         Ok((!written).then(|| format!("the founders of {} were recorded before; that record counts", record.cell)))
     }
+}
+
+fn outcome(replica: &ReplicaName, stopped: io::Result<Stopped>) -> Outcome {
+    let stopped = stopped.map_err(|source| Error::Stop { replica: replica.clone(), source })?;
+    Ok((stopped == Stopped::Killed).then(|| format!("{replica} did not end in time and was killed")))
 }

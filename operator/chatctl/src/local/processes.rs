@@ -103,12 +103,20 @@ impl Processes {
 
     /// All at the same time. May be dropped half-way, and followed by [`Self::kill_all`].
     pub(crate) async fn stop_all(&mut self) -> Vec<(ReplicaName, io::Result<Stopped>)> {
+        self.stop_together(|_| true).await
+    }
+
+    /// Each takes seconds to send its clients away, so not one after the other.
+    pub(crate) async fn stop_together(
+        &mut self,
+        is_meant: impl Fn(&ReplicaName) -> bool,
+    ) -> Vec<(ReplicaName, io::Result<Stopped>)> {
         let children = self.entries.iter_mut().filter_map(|(replica, entry)| match entry {
-            Entry::Running { child, .. } => Some((replica.clone(), child)),
-            Entry::BackingOff { .. } => None,
+            Entry::Running { child, .. } if is_meant(replica) => Some((replica.clone(), child)),
+            Entry::Running { .. } | Entry::BackingOff { .. } => None,
         });
         let stopped = join_all(children.map(|(replica, child)| async { (replica, stop_in_place(child).await) })).await;
-        self.entries.clear();
+        self.entries.retain(|replica, _| !is_meant(replica));
         stopped
     }
 
@@ -185,6 +193,24 @@ mod tests {
         assert_eq!(processes.state(&replica()), Process::Absent);
         processes.start(&replica(), &mut shell("exit 3")).unwrap();
         assert_eq!(ended(&mut processes).await.again_in, BACKOFF_MIN * 2);
+    }
+
+    #[tokio::test]
+    async fn processes_that_end_together_are_all_asked_before_one_is_waited_for() {
+        let (mut processes, folder) = (Processes::default(), tempfile::tempdir().unwrap());
+        let [first, second, other] = ["c1-0", "c1-1", "c0-0"].map(|name| name.parse::<ReplicaName>().unwrap());
+        for (own, peer) in [(&first, &second), (&second, &first)] {
+            let on_signal = format!("touch asked-{own}; until [ -e asked-{peer} ]; do sleep 0.01; done; exit");
+            let script = format!("trap '{on_signal}' TERM; touch {own}; while :; do sleep 0.01; done");
+            processes.start(own, shell(&script).current_dir(folder.path())).unwrap();
+            while !folder.path().join(own.as_str()).exists() {
+                tokio::task::yield_now().await;
+            }
+        }
+        processes.start(&other, &mut shell("exec sleep 60")).unwrap();
+        let stopped = processes.stop_together(|replica| *replica != other).await;
+        let stopped: Vec<_> = stopped.into_iter().map(|(_, stopped)| stopped.unwrap()).collect();
+        assert_eq!((stopped, processes.pids().into_keys().collect()), (vec![Stopped::Gracefully; 2], vec![other]));
     }
 
     #[tokio::test]

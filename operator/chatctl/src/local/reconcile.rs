@@ -7,10 +7,10 @@ use std::time::Duration;
 use cell_types::ReplicaName;
 use futures_util::future::join_all;
 use operator_adapter::Call;
-use operator_plan::{Action, Observed, Policy, Process, assess, plan, rebalance};
+use operator_plan::{Action, Observed, Policy, Process, Verb, assess, plan, rebalance};
 
 use super::control::{Answer, Request};
-use super::execute::{self, Executor};
+use super::execute::{Executor, Outcome};
 use super::logs::{self, Shown};
 use super::report::Report;
 use super::run_file::RunFile;
@@ -125,9 +125,20 @@ impl Reconciler {
         for (action, outcome) in join_all(asked).await {
             failed.extend(say_outcome(action, outcome.map(|()| None), report));
         }
-        for action in actions.iter().filter(|action| Call::of(&action.verb).is_none()) {
-            let outcome = self.executor.perform(&action.verb).await;
-            failed.extend(say_outcome(action, outcome, report));
+        // What takes no time comes first: a replica that died must not wait for those that end.
+        let own = actions.iter().filter(|action| Call::of(&action.verb).is_none());
+        let (slow, quick): (Vec<_>, Vec<_>) = own.partition(|action| ends(&action.verb).is_some());
+        for action in quick {
+            failed.extend(say_outcome(action, self.executor.perform(&action.verb).await, report));
+        }
+        let ending: Vec<_> = slow.iter().filter_map(|action| ends(&action.verb)).collect();
+        let mut stopped = self.executor.stop_together(&ending).await;
+        for (action, replica) in slow.into_iter().zip(ending) {
+            let failure = match stopped.remove(replica).and_then(|outcome| say_outcome(action, outcome, report)) {
+                None => say_outcome(action, self.executor.perform(&action.verb).await, report),
+                failure => failure,
+            };
+            failed.extend(failure);
         }
         failed
     }
@@ -158,12 +169,19 @@ impl Reconciler {
     }
 }
 
+/// The replica whose process has to end for this.
+fn ends(verb: &Verb) -> Option<&ReplicaName> {
+    match verb {
+        Verb::StopReplica { replica }
+        | Verb::RestartReplica { replica, .. }
+        | Verb::SetVolumeAside { replica }
+        | Verb::ReplaceReplica { replica } => Some(replica),
+        _ => None,
+    }
+}
+
 /// What failed is tried again if the next look says that it is still to be done.
-fn say_outcome<W: io::Write>(
-    action: &Action,
-    outcome: Result<Option<String>, execute::Error>,
-    report: &mut Report<W>,
-) -> Option<String> {
+fn say_outcome<W: io::Write>(action: &Action, outcome: Outcome, report: &mut Report<W>) -> Option<String> {
     match outcome {
         Ok(line) => {
             line.iter().for_each(|line| report.line(line));
