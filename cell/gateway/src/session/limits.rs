@@ -26,6 +26,12 @@ pub const HOME_RETRY_MS: u64 = 100;
 /// Pages (`hist`, `convs`) of a session that are outstanding at homes: each may be 1 MiB.
 pub const PAGES_OUTSTANDING_MAX: usize = 2;
 
+/// A page that is outstanding for longer makes room for another: its cell may be down, and those of other cells are not to wait for that.
+pub const PAGE_OVERDUE_MS: u64 = 250;
+
+/// Outstanding pages, the overdue ones included: their answers may all come at once.
+pub const PAGES_WITH_OVERDUE_MAX: usize = 16;
+
 /// How long `watch` waits for the homes of all whom it names.
 pub const WATCH_ANSWER_MS: u64 = 1_000;
 

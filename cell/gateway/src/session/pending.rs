@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use cell_protocol::{Answer, ErrorCode};
 use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
-use super::limits::{HOME_RETRY_MS, PAGES_OUTSTANDING_MAX};
+use super::limits::{HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX};
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, RequestId};
 
@@ -31,6 +31,8 @@ pub(super) struct Pending {
     times_early: u8,
     /// Of a `set` whose conversation the user's home does not know: that one's home is asked whether it is on its way.
     is_in_doubt: bool,
+    /// Of a page that was sent, until it is overdue.
+    overdue_at_ms: Option<u64>,
     state: State,
 }
 
@@ -176,6 +178,7 @@ impl PendingCommands {
             message,
             times_early,
             is_in_doubt,
+            overdue_at_ms: None,
             state,
         });
     }
@@ -185,9 +188,8 @@ impl PendingCommands {
         if self.unsent == 0 {
             return;
         }
-        let is_outstanding = |pending: &&Pending| pending.is_page() && pending.state == State::Sent;
-        let outstanding = self.commands.iter().filter(is_outstanding).count();
-        let mut pages_left = if may_page { PAGES_OUTSTANDING_MAX.saturating_sub(outstanding) } else { 0 };
+        let room = self.room_for_pages(now_ms);
+        let mut pages_left = if may_page { room } else { 0 };
         for at in 0..self.commands.len() {
             let this = &self.commands[at];
             match this.state {
@@ -207,10 +209,22 @@ impl PendingCommands {
                 continue;
             }
             pages_left -= usize::from(this.is_page());
+            this.overdue_at_ms = this.is_page().then_some(now_ms + PAGE_OVERDUE_MS);
             this.state = State::Sent;
             self.unsent -= 1;
             send(this, this.command_after(before));
         }
+    }
+
+    /// How many more may be asked for; takes note of those that are overdue.
+    fn room_for_pages(&mut self, now_ms: u64) -> usize {
+        let (mut recent, mut all) = (0, 0);
+        for page in self.commands.iter_mut().filter(|pending| pending.is_page() && pending.state == State::Sent) {
+            page.overdue_at_ms.take_if(|at| *at <= now_ms);
+            recent += usize::from(page.overdue_at_ms.is_some());
+            all += 1;
+        }
+        PAGES_OUTSTANDING_MAX.saturating_sub(recent).min(PAGES_WITH_OVERDUE_MAX.saturating_sub(all))
     }
 
     /// Of a send: the last one before it into the same conversation that has no answer yet.
@@ -319,7 +333,8 @@ impl PendingCommands {
         }
         let again = self.commands.iter().filter_map(|pending| match pending.state {
             State::Refused { again_at_ms } => Some(again_at_ms),
-            State::Waiting | State::Sent => None,
+            State::Sent => pending.overdue_at_ms,
+            State::Waiting => None,
         });
         Some(again.fold(deadline, u64::min))
     }

@@ -159,6 +159,18 @@ fn at_most_two_pages_are_asked_for_at_a_time_and_sends_do_not_wait_for_them() {
 }
 
 #[test]
+fn pages_that_get_no_answer_make_room_for_others_up_to_sixteen() {
+    let mut rig = Rig::live_at(0);
+    (1..=20).for_each(|id| rig.text(&json!({"t": "convs", "id": id}).to_string()));
+    rig.pass(249);
+    assert_eq!(rig.requests(), [1, 2]);
+    rig.pass(1);
+    assert_eq!(rig.requests(), [3, 4]);
+    (0..20).for_each(|_| rig.pass(250));
+    assert_eq!(rig.requests(), (5..=16).collect::<Vec<_>>());
+}
+
+#[test]
 fn no_page_is_asked_for_while_the_client_does_not_take_what_it_has() {
     let mut rig = Rig::live_at(0);
     rig.outputs.frames = vec![b'\n'; PAGE_BACKLOG_MAX + 1];
