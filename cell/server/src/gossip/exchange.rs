@@ -71,7 +71,8 @@ pub(crate) async fn run(board: Arc<Board>, mesh: Arc<Mesh>, contacts: Contacts, 
         let attempt = usize::try_from(entropy.u64() % 64).unwrap_or_default();
         let (to_ask, period) = contacts.round(&board, &own, attempt);
         if let Some(to) = pick(to_ask, &*entropy) {
-            talk(board.clone(), mesh.clone(), to).await;
+            // One that hangs must not hold up the next round; time-outs end it within seconds.
+            spawn(talk(board.clone(), mesh.clone(), to));
         }
         sleep(period).await;
     }
