@@ -120,6 +120,8 @@ impl<'a> Copy<'a> {
         self.sweep(line).await?;
         self.follow_changes(line, None).await?;
         let digest = self.digest(line).await?;
+        // A quiet range has nothing more to send, and frozen it would wait for a target that has gone meanwhile.
+        self.sign_of_life(line).await?;
         // All that can be done before people wait.
         self.tools.caller.board.expect(&self.outgoing.to);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
@@ -229,9 +231,14 @@ impl<'a> Copy<'a> {
             if let Ok(digest) = timeout(SIGN_OF_LIFE_PERIOD, &mut digest).await {
                 return digest.map_err(unreadable);
             }
-            let progress = CopyProgress { next: self.progress.next + 1, ..self.progress.clone() };
-            self.stage(line, vec![(Vec::new(), progress)]).await?;
+            self.sign_of_life(line).await?;
         }
+    }
+
+    /// Both cells learn that the other one is still there.
+    async fn sign_of_life(&mut self, line: &mut Line) -> Result<(), Stop> {
+        let progress = CopyProgress { next: self.progress.next + 1, ..self.progress.clone() };
+        self.stage(line, vec![(Vec::new(), progress)]).await
     }
 
     /// How far a key is in the range, as parts of a thousand: keys are spread evenly.
