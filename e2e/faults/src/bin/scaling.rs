@@ -99,6 +99,13 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
     let percent = longest.iter().filter(|ms| **ms >= TARGET_MS).count() * 100 / longest.len();
     let title = format!("longest wait in each {PART_MS} ms, ms");
     println!("{title:<34} p50 {median}; {TARGET_MS} or more in {percent} %, from the first hand-over to the last");
+    let seconds = |unix_ms: u64| (unix_ms as f64 - *first as f64) / 1_000.0;
+    let times: Vec<_> = hand_overs.iter().map(|(end, _)| seconds(*end)).collect();
+    println!("{:<34} {times:.1?}", "hand-overs at, s");
+    for wait in verdict.report.waits.at_least(TARGET_MS) {
+        let (at, stalled) = (seconds(wait.start_unix_ms), stalled_ms(wait, &verdict.stalls));
+        println!("  a wait of {} ms at {at:.1} s; the machine stood still for {stalled} of them", wait.length_ms);
+    }
     Ok(())
 }
 

@@ -5,6 +5,8 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
+use super::Gap;
+
 const SLOT_MS: u64 = 50;
 
 /// The last hour.
@@ -41,6 +43,22 @@ impl Waits {
         longest.sort_unstable();
         longest
     }
+
+    /// Waits of so many milliseconds or more, in order; of those that overlap the longest. Their times are right to 50 ms.
+    pub fn at_least(&self, length_ms_min: u64) -> Vec<Gap> {
+        let (mut found, mut last_end) = (Vec::<Gap>::new(), 0);
+        for (slot, &length_ms) in self.0.iter().filter(|(_, length_ms)| **length_ms >= length_ms_min) {
+            let end = slot * SLOT_MS + SLOT_MS / 2;
+            let wait = Gap { start_unix_ms: end.saturating_sub(length_ms), length_ms };
+            match found.last_mut().filter(|_| wait.start_unix_ms <= last_end) {
+                Some(last) if last.length_ms < length_ms => *last = wait,
+                Some(_) => {}
+                None => found.push(wait),
+            }
+            last_end = end;
+        }
+        found
+    }
 }
 
 #[cfg(test)]
@@ -57,5 +75,8 @@ mod tests {
         assert_eq!(waits.longest_ms(1_000..=1_600), Some(400));
         assert_eq!(waits.longest_ms(3_000..=3_100), None);
         assert_eq!(waits.longest_by_part_ms(700..=2_000, 300), [30, 400, 400, 700]);
+        waits.note(2_060, 150);
+        let long = waits.at_least(100).into_iter().map(|wait| (wait.start_unix_ms, wait.length_ms));
+        assert_eq!(long.collect::<Vec<_>>(), [(225, 700), (1_625, 400)]);
     }
 }
