@@ -18,6 +18,11 @@ const OWN_BINARY: &str = "/proc/self/exe";
 /// default of one second the kernel clears the same hundred megabytes again for each, on cores that all replicas share.
 const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "30000");
 
+/// For cells that may end while others go on. A virtual machine that reports free memory to its host stops its disk for 100 to 200 ms over
+/// the huge pages of one cell. Small ones cost a tenth of a cell's throughput, so the first cell, which never ends, keeps the default
+/// (ADR 0032).
+const SMALL_PAGES: (&str, &str) = ("MIMALLOC_ALLOW_THP", "0");
+
 /// Ready to start.
 pub(crate) fn build(
     dir: &DataDir,
@@ -29,8 +34,9 @@ pub(crate) fn build(
     let output = logs::open(dir, replica)?;
     let errors = output.try_clone().map_err(|source| file::Error::new("open", &dir.log(replica), source))?;
     let mut command = Command::new(OWN_BINARY);
-    let (variable, millis) = PURGE_DELAY;
-    command.env(variable, std::env::var_os(variable).unwrap_or_else(|| millis.into()));
+    for (variable, value) in allocator_options(replica) {
+        command.env(variable, std::env::var_os(variable).unwrap_or_else(|| value.into()));
+    }
     command
         .arg0("chatctl")
         .args(arguments(dir, desired, cluster, replica, log))
@@ -40,6 +46,12 @@ pub(crate) fn build(
         // Ctrl-C goes to every process of the terminal's group; only `up` is to hear it, and to stop the replicas in order.
         .process_group(0);
     Ok(command)
+}
+
+/// Unless the environment of `up` says otherwise.
+fn allocator_options(replica: &ReplicaName) -> Vec<(&'static str, &'static str)> {
+    let is_first = replica.cell().is_some_and(|cell| cell.as_str() == "c0");
+    if is_first { vec![PURGE_DELAY] } else { vec![PURGE_DELAY, SMALL_PAGES] }
 }
 
 fn arguments(
