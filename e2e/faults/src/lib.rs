@@ -20,6 +20,7 @@ pub mod trickle;
 pub mod wait;
 
 mod logs;
+mod subnet;
 mod turn;
 mod up;
 

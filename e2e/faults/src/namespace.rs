@@ -3,8 +3,6 @@
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::AsFd;
-use std::process::Command;
-use std::sync::atomic::{AtomicU8, Ordering};
 
 use anyhow::Context;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
@@ -12,8 +10,10 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinHandle;
 
-/// The first of the networks 198.18.N.0/30, which are reserved for tests between devices.
-const NETWORK: [u8; 2] = [198, 18];
+use crate::subnet::{NAMESPACES, Subnet, ip};
+
+/// The name of the namespace, and of the device in it.
+const FAR: &str = "far";
 
 /// Whether this process may mount and make network namespaces; says so when a test is left out for want of it.
 pub fn may_administer(what: &str) -> bool {
@@ -27,43 +27,38 @@ pub fn may_administer(what: &str) -> bool {
 /// A network of two addresses. Removed when dropped.
 #[derive(Debug)]
 pub struct Link {
-    name: String,
-    octet: u8,
+    subnet: Subnet,
     relays: Vec<JoinHandle<()>>,
 }
 
 impl Link {
     /// Needs root.
     pub fn make() -> anyhow::Result<Self> {
-        static LINKS: AtomicU8 = AtomicU8::new(0);
-        let octet = LINKS.fetch_add(1, Ordering::Relaxed);
-        // Names of devices have 15 bytes at most; two runs of the tests at a time are told apart by the process.
-        let name = format!("cf{}-{octet}", std::process::id());
-        let (near, far) = (format!("{name}n"), format!("{name}f"));
-        ip(&["netns", "add", &name])?;
-        let link = Self { name, octet, relays: Vec::new() };
-        ip(&["link", "add", &near, "type", "veth", "peer", "name", &far, "netns", &link.name])?;
+        let link = Self { subnet: Subnet::take()?, relays: Vec::new() };
+        let (near, namespace) = (link.subnet.device(), link.subnet.namespace(FAR));
+        ip(&["netns", "add", &namespace])?;
+        ip(&["link", "add", &near, "type", "veth", "peer", "name", FAR, "netns", &namespace])?;
         ip(&["address", "add", &format!("{}/30", link.near()), "dev", &near])?;
         ip(&["link", "set", &near, "up"])?;
-        ip(&["-n", &link.name, "address", "add", &format!("{}/30", link.far()), "dev", &far])?;
-        ip(&["-n", &link.name, "link", "set", &far, "up"])?;
+        ip(&["-n", &namespace, "address", "add", &format!("{}/30", link.far()), "dev", FAR])?;
+        ip(&["-n", &namespace, "link", "set", FAR, "up"])?;
         Ok(link)
     }
 
     /// The address on this side: servers that listen on it are reached through the link.
     pub fn near(&self) -> Ipv4Addr {
-        Ipv4Addr::new(NETWORK[0], NETWORK[1], self.octet, 1)
+        self.subnet.near(0)
     }
 
     fn far(&self) -> Ipv4Addr {
-        Ipv4Addr::new(NETWORK[0], NETWORK[1], self.octet, 2)
+        self.subnet.far(0)
     }
 
     /// A port on loopback; what connects to it reaches `server` from the far side of the link.
     pub async fn relay(&mut self, server: SocketAddr) -> anyhow::Result<SocketAddr> {
         let listener = TcpListener::bind(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
-        let name = self.name.clone();
+        let name = self.subnet.namespace(FAR);
         self.relays.push(tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 match far_socket(&name) {
@@ -77,7 +72,7 @@ impl Link {
 
     /// Packets vanish from now on; nobody is told.
     pub fn cut(&self) -> anyhow::Result<()> {
-        ip(&["-n", &self.name, "link", "set", &format!("{}f", self.name), "down"])
+        ip(&["-n", &self.subnet.namespace(FAR), "link", "set", FAR, "down"])
     }
 }
 
@@ -85,12 +80,6 @@ impl Drop for Link {
     fn drop(&mut self) {
         for relay in &self.relays {
             relay.abort();
-        }
-        // The device is named too, because sockets keep the namespace for a while; it takes its peer with it.
-        for arguments in [["link", "del", &format!("{}n", self.name)], ["netns", "del", &self.name]] {
-            if let Err(error) = ip(&arguments) {
-                eprintln!("{error:#}");
-            }
         }
     }
 }
@@ -109,7 +98,7 @@ async fn carry(mut near: TcpStream, socket: TcpSocket, server: SocketAddr) {
 
 /// A socket belongs to the namespace of the thread that makes it, wherever it is used.
 fn far_socket(namespace: &str) -> anyhow::Result<TcpSocket> {
-    let file = File::open(format!("/run/netns/{namespace}")).context("the namespace is gone")?;
+    let file = File::open(format!("{NAMESPACES}/{namespace}")).context("the namespace is gone")?;
     std::thread::scope(|scope| {
         let made = scope.spawn(|| {
             move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network))?;
@@ -117,14 +106,6 @@ fn far_socket(namespace: &str) -> anyhow::Result<TcpSocket> {
         });
         made.join().expect("nothing there panics").context("failed to make a socket in the namespace")
     })
-}
-
-/// Runs `ip`; what it says on failure is in the error.
-pub(crate) fn ip(arguments: &[&str]) -> anyhow::Result<()> {
-    let output = Command::new("ip").args(arguments).output().context("failed to run ip (iproute2)")?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    anyhow::ensure!(output.status.success(), "ip {} failed: {said}", arguments.join(" "));
-    Ok(())
 }
 
 #[cfg(test)]

@@ -4,10 +4,7 @@
 use std::net::Ipv4Addr;
 use std::process::Command;
 
-use crate::namespace::ip;
-
-/// The networks 198.19.N.0/30, which are reserved for tests between devices; number 0 is this machine's own.
-const NETWORK: [u8; 2] = [198, 19];
+use crate::subnet::{Subnet, ip};
 
 /// One of the sites, counted from 0.
 pub type Site = u8;
@@ -15,8 +12,8 @@ pub type Site = u8;
 /// A running network. Removed when dropped.
 #[derive(Debug)]
 pub struct Network {
-    name: String,
-    sites: Site,
+    /// Its link 0 leads to this machine's own network, link N + 1 to site N.
+    subnet: Subnet,
     /// Rules that drop packets, as `ip rule` takes them.
     cuts: Vec<[String; 4]>,
 }
@@ -24,7 +21,7 @@ pub struct Network {
 impl Network {
     /// Needs root.
     pub fn make(sites: Site) -> anyhow::Result<Self> {
-        let network = Self { name: format!("cn{}", std::process::id()), sites, cuts: Vec::new() };
+        let network = Self { subnet: Subnet::take()?, cuts: Vec::new() };
         let router = network.router();
         ip(&["netns", "add", &router])?;
         network.enter(&router, &["sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"])?;
@@ -33,17 +30,16 @@ impl Network {
             ip(&["netns", "add", &namespace])?;
             ip(&["-n", &namespace, "link", "set", "lo", "up"])?;
             network.connect(site + 1, &["-n", &namespace])?;
-            ip(&["-n", &namespace, "route", "add", "default", "via", &far(site + 1).to_string()])?;
+            ip(&["-n", &namespace, "route", "add", "default", "via", &network.subnet.far(site + 1).to_string()])?;
         }
         network.connect(0, &[])?;
-        let all = format!("{}/16", Ipv4Addr::new(NETWORK[0], NETWORK[1], 0, 0));
-        ip(&["route", "add", &all, "via", &far(0).to_string()])?;
+        ip(&["route", "add", &network.subnet.prefix(), "via", &network.subnet.far(0).to_string()])?;
         Ok(network)
     }
 
     /// Where a site is reached, from everywhere.
     pub fn address(&self, site: Site) -> Ipv4Addr {
-        near(site + 1)
+        self.subnet.near(site + 1)
     }
 
     /// A command that runs at a site; its process replaces the one that is started.
@@ -78,52 +74,28 @@ impl Network {
     }
 
     fn router(&self) -> String {
-        format!("{}r", self.name)
+        self.subnet.namespace("router")
     }
 
     fn namespace(&self, site: Site) -> String {
-        format!("{}s{site}", self.name)
+        self.subnet.namespace(&format!("site{site}"))
     }
 
     /// A pair of devices: one where `place` says, with the near address, and one at the router.
     fn connect(&self, number: u8, place: &[&str]) -> anyhow::Result<()> {
-        let (here, there) = (format!("{}-{number}", self.name), format!("{}r{number}", self.name));
+        let (here, there) = (self.subnet.device(), format!("link{number}"));
         let router = self.router();
         let at = |arguments: &[&str]| ip(&[place, arguments].concat());
         at(&["link", "add", &here, "type", "veth", "peer", "name", &there, "netns", &router])?;
-        at(&["address", "add", &format!("{}/30", near(number)), "dev", &here])?;
+        at(&["address", "add", &format!("{}/30", self.subnet.near(number)), "dev", &here])?;
         at(&["link", "set", &here, "up"])?;
-        ip(&["-n", &router, "address", "add", &format!("{}/30", far(number)), "dev", &there])?;
+        ip(&["-n", &router, "address", "add", &format!("{}/30", self.subnet.far(number)), "dev", &there])?;
         ip(&["-n", &router, "link", "set", &there, "up"])
     }
 
     fn enter(&self, namespace: &str, command: &[&str]) -> anyhow::Result<()> {
         ip(&[&["netns", "exec", namespace], command].concat())
     }
-}
-
-impl Drop for Network {
-    fn drop(&mut self) {
-        // Sockets keep a namespace for a while; without its device, the route to it is gone at once.
-        let device = format!("{}-0", self.name);
-        let mut removals = vec![vec!["link".to_owned(), "del".to_owned(), device]];
-        let namespaces = (0..self.sites).map(|site| self.namespace(site)).chain([self.router()]);
-        removals.extend(namespaces.map(|namespace| vec!["netns".to_owned(), "del".to_owned(), namespace]));
-        for removal in removals {
-            let arguments: Vec<_> = removal.iter().map(String::as_str).collect();
-            if let Err(error) = ip(&arguments) {
-                eprintln!("{error:#}");
-            }
-        }
-    }
-}
-
-fn near(number: u8) -> Ipv4Addr {
-    Ipv4Addr::new(NETWORK[0], NETWORK[1], number, 1)
-}
-
-fn far(number: u8) -> Ipv4Addr {
-    Ipv4Addr::new(NETWORK[0], NETWORK[1], number, 2)
 }
 
 #[cfg(test)]
@@ -135,13 +107,9 @@ mod tests {
 
     /// Whether a datagram from one site reaches the other: python and ping may be missing, bash is not.
     fn reaches(network: &Network, from: Site, to: Site) -> bool {
-        let route =
-            format!("get {} from {} iif {}r{}", network.address(to), network.address(from), network.name, from + 1);
-        let arguments: Vec<_> = ["-n", "ROUTER", "route"].into_iter().chain(route.split(' ')).collect();
-        let router = network.router();
-        let arguments: Vec<_> =
-            arguments.iter().map(|word| if *word == "ROUTER" { router.as_str() } else { word }).collect();
-        ip(&arguments).is_ok()
+        let (sender, receiver) = (network.address(from).to_string(), network.address(to).to_string());
+        let link = format!("link{}", from + 1);
+        ip(&["-n", &network.router(), "route", "get", &receiver, "from", &sender, "iif", &link]).is_ok()
     }
 
     #[test]

@@ -1,0 +1,142 @@
+//! The addresses and names of one test's network namespaces. They are the test's own for as long as it holds a lock, which the kernel
+//! takes back however the process ends; whoever gets the lock next removes what a killed run has left.
+
+use std::fs::{self, File, TryLockError};
+use std::io::ErrorKind;
+use std::net::Ipv4Addr;
+use std::process::Command;
+
+use anyhow::Context;
+
+/// The networks 198.18.N.0/24, which are reserved for tests between devices (RFC 2544).
+const NETWORK: [u8; 2] = [198, 18];
+
+/// Where `ip netns` keeps its names.
+pub(crate) const NAMESPACES: &str = "/run/netns";
+
+/// Room for 64 links of two addresses, one device in this machine's own network, and any number of namespaces. Emptied when dropped.
+#[derive(Debug)]
+pub(crate) struct Subnet {
+    number: u8,
+    _lock: File,
+}
+
+impl Subnet {
+    /// The first one that no running test has. Needs root.
+    pub(crate) fn take() -> anyhow::Result<Self> {
+        (0..=u8::MAX)
+            .find_map(|number| Self::try_take(number).transpose())
+            .context("all subnets of tests are in use")?
+    }
+
+    fn try_take(number: u8) -> anyhow::Result<Option<Self>> {
+        let path = format!("/run/chatcells-subnet-{number}.lock");
+        let lock = File::create(&path).with_context(|| format!("failed to create {path}"))?;
+        match lock.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Ok(None),
+            Err(TryLockError::Error(error)) => return Err(error).with_context(|| format!("failed to lock {path}")),
+        }
+        let subnet = Self { number, _lock: lock };
+        subnet.empty().context("failed to remove what an earlier test has left")?;
+        Ok(Some(subnet))
+    }
+
+    /// All of its addresses, as a route names them.
+    pub(crate) fn prefix(&self) -> String {
+        format!("{}/24", self.address(0))
+    }
+
+    /// The first address of a link, which is a /30.
+    pub(crate) fn near(&self, link: u8) -> Ipv4Addr {
+        self.address(4 * link + 1)
+    }
+
+    /// The second address of a link.
+    pub(crate) fn far(&self, link: u8) -> Ipv4Addr {
+        self.address(4 * link + 2)
+    }
+
+    /// The name for the device in this machine's own network; such names have 15 bytes at most.
+    pub(crate) fn device(&self) -> String {
+        format!("chatcells{}", self.number)
+    }
+
+    /// The name for one of its namespaces.
+    pub(crate) fn namespace(&self, label: &str) -> String {
+        format!("{}-{label}", self.device())
+    }
+
+    fn address(&self, host: u8) -> Ipv4Addr {
+        Ipv4Addr::new(NETWORK[0], NETWORK[1], self.number, host)
+    }
+
+    fn empty(&self) -> anyhow::Result<()> {
+        // Sockets keep a namespace for a while; without the device, the route to it is gone at once.
+        if self.has_device() {
+            ip(&["link", "del", &self.device()])?;
+        }
+        self.namespaces()?.iter().try_for_each(|namespace| ip(&["netns", "del", namespace]))
+    }
+
+    fn has_device(&self) -> bool {
+        ip(&["link", "show", "dev", &self.device()]).is_ok()
+    }
+
+    fn namespaces(&self) -> anyhow::Result<Vec<String>> {
+        let entries = match fs::read_dir(NAMESPACES) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries.with_context(|| format!("failed to list {NAMESPACES}"))?,
+        };
+        let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+        let mut names = names.collect::<anyhow::Result<Vec<_>>>()?;
+        names.retain(|name| name.starts_with(&self.namespace("")));
+        Ok(names)
+    }
+}
+
+impl Drop for Subnet {
+    fn drop(&mut self) {
+        if let Err(error) = self.empty() {
+            eprintln!("{error:#}");
+        }
+    }
+}
+
+/// Runs `ip`; what it says on failure is in the error.
+pub(crate) fn ip(arguments: &[&str]) -> anyhow::Result<()> {
+    let output = Command::new("ip").args(arguments).output().context("failed to run ip (iproute2)")?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    anyhow::ensure!(output.status.success(), "ip {} failed: {said}", arguments.join(" "));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::mem::ManuallyDrop;
+
+    use super::*;
+    use crate::may_administer;
+
+    /// Other tests take the lowest numbers.
+    const LAST: u8 = u8::MAX;
+
+    #[test]
+    fn what_a_killed_test_has_left_is_removed_and_what_a_running_one_has_is_not() {
+        if !may_administer("a subnet") {
+            return;
+        }
+        let killed = ManuallyDrop::new(Subnet::try_take(LAST).unwrap().unwrap());
+        let namespace = killed.namespace("left");
+        ip(&["netns", "add", &namespace]).unwrap();
+        ip(&["link", "add", &killed.device(), "type", "veth", "peer", "name", "far", "netns", &namespace]).unwrap();
+        assert!(Subnet::try_take(LAST).unwrap().is_none());
+        assert!(killed.has_device());
+        assert_eq!(killed.namespaces().unwrap(), [namespace]);
+
+        killed._lock.unlock().unwrap();
+        let next = Subnet::try_take(LAST).unwrap().unwrap();
+        assert!(!next.has_device());
+        assert!(next.namespaces().unwrap().is_empty());
+    }
+}
