@@ -100,10 +100,12 @@ impl Gateway {
         let Seams { clock, entropy, spawn } = seams;
         let wheel = Arc::new(Wheel::new());
         spawn(Box::pin(Arc::clone(&wheel).run()));
+        let asked = Arc::clone(&homes);
         let shared = Shared {
             environment: Environment {
                 verifier,
                 entropy,
+                is_down: Arc::new(move |key| asked.is_down(key)),
                 counters: Counters::default(),
                 last_hello: AtomicU64::new(0),
                 admitted: Admitted::default(),

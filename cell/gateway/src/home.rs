@@ -390,4 +390,7 @@ pub trait Homes: Send + Sync + 'static {
     /// Hands a message over, in order per placement key; never blocks. A message that cannot be delivered is answered
     /// by a reset of the session ([`crate::Gateway::reset`]) once the home is reachable again.
     fn send(&self, key: PlacementKey, message: ToHome);
+
+    /// Whether this home has carried out no command for longer than a failover takes. Never blocks.
+    fn is_down(&self, key: PlacementKey) -> bool;
 }

@@ -4,7 +4,8 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use anyhow::Context;
-use serde::Deserialize;
+use cell_types::PlacementKey;
+use serde::{Deserialize, Deserializer};
 
 use crate::process::Pid;
 
@@ -39,7 +40,26 @@ pub struct Condition {
 pub struct Cell {
     pub name: String,
     pub leader: Option<String>,
+    pub ranges: Vec<Range>,
     pub replicas: Vec<Replica>,
+}
+
+impl Cell {
+    pub fn owns(&self, key: PlacementKey) -> bool {
+        self.ranges.iter().any(|range| (range.start..range.end).contains(&u128::from(key.get())))
+    }
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub struct Range {
+    #[serde(deserialize_with = "hexadecimal")]
+    start: u128,
+    #[serde(deserialize_with = "hexadecimal")]
+    end: u128,
+}
+
+fn hexadecimal<'de, D: Deserializer<'de>>(from: D) -> Result<u128, D::Error> {
+    u128::from_str_radix(&String::deserialize(from)?, 16).map_err(serde::de::Error::custom)
 }
 
 #[derive(Debug, Clone, Deserialize)]

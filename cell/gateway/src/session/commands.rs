@@ -41,6 +41,7 @@ impl Session {
             Err((code, message)) => self.refuse(turn, id, kind, code, None, message.to_owned()),
             Ok(command) => {
                 self.pending.push(id, peer.user(), command, turn.ms() + ANSWER_MS);
+                self.refuse_stranded(turn);
                 self.dispatch(turn);
             }
         }
@@ -114,6 +115,17 @@ impl Session {
             let message = "no answer in time: whether it was done is unknown".to_owned();
             let retry_ms = Some(UNAVAILABLE_RETRY_MS);
             self.refuse(turn, pending.id, pending.kind(), ErrorCode::Unavailable, retry_ms, message);
+        }
+    }
+
+    /// A cell that is down must not use up the limits of those who write to others as well (ADR 0001).
+    pub(super) fn refuse_stranded(&mut self, turn: &mut Turn<'_>) {
+        for pending in self.pending.take_stranded(turn.ms(), &*turn.environment.is_down) {
+            if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer) {
+                rates.give_back(&peer.key);
+            }
+            let message = "its home does not answer: whether it was done is unknown".to_owned();
+            self.refuse(turn, pending.id, pending.kind(), ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS), message);
         }
     }
 

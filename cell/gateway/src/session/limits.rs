@@ -20,6 +20,13 @@ pub const UNAVAILABLE_RETRY_MS: u64 = 500;
 /// What a client with too many unanswered commands should wait: a few round trips inside the cluster.
 pub const INFLIGHT_RETRY_MS: u64 = 100;
 
+/// Commands of a session that may wait for homes that are down; more are refused. A person's few outlast a restart without an error, and
+/// a program's many leave it places in flight, and pages, for all other homes.
+pub const STRANDED_MAX: usize = 8;
+
+/// Between looks whether commands that wait are for homes that are down. A home that was down has so long to answer, too.
+pub const STRANDED_LOOK_MS: u64 = 250;
+
 /// How soon a home that refused is asked again, unless a reset says sooner.
 pub const HOME_RETRY_MS: u64 = 100;
 

@@ -12,7 +12,10 @@ use std::collections::VecDeque;
 use cell_protocol::{Answer, ErrorCode};
 use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
-use super::limits::{HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX};
+use super::limits::{
+    ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_LOOK_MS,
+    STRANDED_MAX,
+};
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, RequestId};
 
@@ -152,6 +155,8 @@ pub(super) struct PendingCommands {
     requests: u64,
     /// How many are not `Sent`: nothing is looked through while there are none.
     unsent: usize,
+    /// Of the next [`Self::take_stranded`], while there are more than may be stranded.
+    look_at_ms: u64,
 }
 
 impl PendingCommands {
@@ -325,9 +330,27 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// When [`Self::expired`] or [`Self::dispatch`] has something to do next.
+    /// Those for homes that are down, but for the oldest [`STRANDED_MAX`]. They are looked for now and then, and at once when the newest
+    /// is one of them.
+    pub(super) fn take_stranded(&mut self, now_ms: u64, is_down: &dyn Fn(PlacementKey) -> bool) -> Vec<Pending> {
+        let is_stranded = |pending: &Pending| is_down(pending.home());
+        if self.len() <= STRANDED_MAX || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
+            return Vec::new();
+        }
+        self.look_at_ms = now_ms + STRANDED_LOOK_MS;
+        let mut stranded = self.commands.iter().filter(|pending| is_stranded(pending)).peekable();
+        // It may be back: only an answer shows that.
+        if stranded.peek().is_none_or(|oldest| now_ms + ANSWER_MS < oldest.deadline_ms + STRANDED_LOOK_MS) {
+            return Vec::new();
+        }
+        let too_many: Vec<_> = stranded.skip(STRANDED_MAX).map(|pending| pending.request).collect();
+        too_many.into_iter().filter_map(|request| self.take(request)).collect()
+    }
+
+    /// When [`Self::expired`], [`Self::take_stranded`] or [`Self::dispatch`] has something to do next.
     pub(super) fn next_wake_ms(&self) -> Option<u64> {
-        let deadline = self.commands.front()?.deadline_ms;
+        let look_at_ms = if self.len() > STRANDED_MAX { self.look_at_ms } else { u64::MAX };
+        let deadline = self.commands.front()?.deadline_ms.min(look_at_ms);
         if self.unsent == 0 {
             return Some(deadline);
         }

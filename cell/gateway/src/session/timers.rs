@@ -31,6 +31,7 @@ impl Session {
             self.open(turn);
         }
         self.give_up(turn);
+        self.refuse_stranded(turn);
         self.wake_watching(turn);
         self.dispatch(turn);
         self.pending.shrink();

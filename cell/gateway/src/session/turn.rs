@@ -18,6 +18,8 @@ pub struct Environment {
     pub verifier: Verifier,
     /// Random numbers, good enough for names that must not be guessed.
     pub entropy: Arc<dyn Fn() -> u64 + Send + Sync>,
+    /// See [`crate::home::Homes::is_down`].
+    pub is_down: Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>,
     pub counters: Counters,
     /// The time of the last `hello`, in milliseconds.
     pub last_hello: AtomicU64,

@@ -105,7 +105,7 @@ impl Uplink {
                 self.reset(gateway, cell);
             }
             Down::Elsewhere { leader } => ended = Visit::Elsewhere(leader),
-            Down::Session(message) => self.arrivals.deliver(gateway, message),
+            Down::Session(message) => self.arrivals.deliver(gateway, cell, message),
             Down::Moved(claims) => drop(self.board.take_claims(&claims)),
             Down::News(cards) => gossip::learn(&self.board, &self.mesh, cards),
             Down::Expect(cell) => self.want(cell),

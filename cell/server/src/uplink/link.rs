@@ -7,10 +7,11 @@ use std::time::Duration;
 use cell_gateway::Gateway;
 use cell_gateway::home::{FromHome, SessionId, ToHome};
 use cell_raft::seams::Clock;
-use cell_types::UserId;
+use cell_types::{CellName, UserId};
 use tokio::time::Instant;
 
 use super::queue::Queue;
+use super::silence::Silences;
 use crate::home::{LinkId, Outlet};
 use crate::ops::Meters;
 
@@ -19,12 +20,18 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// Measures what arrives for this process's sessions.
 pub struct Arrivals {
-    pub meters: Arc<Meters>,
-    pub clock: Arc<dyn Clock>,
+    meters: Arc<Meters>,
+    clock: Arc<dyn Clock>,
+    pub(super) silences: Silences,
 }
 
 impl Arrivals {
-    pub(super) fn deliver(&self, gateway: &Gateway, message: FromHome) {
+    pub fn new(meters: Arc<Meters>, clock: Arc<dyn Clock>) -> Self {
+        Self { meters, clock, silences: Silences::default() }
+    }
+
+    pub(super) fn deliver(&self, gateway: &Gateway, from: &CellName, message: FromHome) {
+        self.silences.hear(from, &message);
         self.meters.delivered(&message, self.clock.now());
         gateway.deliver(message);
     }
@@ -84,12 +91,13 @@ impl Remote {
 pub(super) struct LocalOutlet {
     gateway: Weak<Gateway>,
     arrivals: Arc<Arrivals>,
+    cell: CellName,
     ended: Mutex<bool>,
 }
 
 impl LocalOutlet {
-    pub(super) fn new(gateway: &Arc<Gateway>, arrivals: &Arc<Arrivals>) -> Self {
-        Self { gateway: Arc::downgrade(gateway), arrivals: arrivals.clone(), ended: Mutex::new(false) }
+    pub(super) fn new(gateway: &Arc<Gateway>, arrivals: &Arc<Arrivals>, cell: CellName) -> Self {
+        Self { gateway: Arc::downgrade(gateway), arrivals: arrivals.clone(), cell, ended: Mutex::new(false) }
     }
 
     pub(super) fn end(&self) {
@@ -101,7 +109,7 @@ impl Outlet for LocalOutlet {
     fn push(&self, message: FromHome) {
         let ended = self.ended.lock().expect("no panic happens under this lock");
         if !*ended && let Some(gateway) = self.gateway.upgrade() {
-            self.arrivals.deliver(&gateway, message);
+            self.arrivals.deliver(&gateway, &self.cell, message);
         }
     }
 }

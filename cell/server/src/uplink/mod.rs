@@ -7,6 +7,7 @@ mod link;
 mod queue;
 mod route;
 mod serve;
+mod silence;
 mod weight;
 
 pub use link::Arrivals;

@@ -13,11 +13,12 @@ use cell_raft::runtime::spawn;
 use cell_raft::{Lifecycle, Replica, Role, Status};
 use cell_types::{CellName, PlacementKey, ReplicaName};
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::far::Visit;
 use super::link::{Arrivals, Link, LocalOutlet};
 use super::serve::SessionServer;
+use super::silence::DOWN_AFTER;
 use crate::gossip::Board;
 use crate::home::Home;
 use crate::peers::Mesh;
@@ -37,12 +38,16 @@ pub struct Uplink {
     links: Mutex<BTreeMap<CellName, Link>>,
     /// Some link is [`Link::Wanted`].
     wanted: Notify,
+    started: Instant,
 }
 
 impl Homes for Uplink {
     fn send(&self, key: PlacementKey, message: ToHome) {
         // Nobody's yet: the session asks again when that changes.
         let Some(cell) = self.board.owner(key) else { return };
+        if matches!(message, ToHome::Command { .. }) {
+            self.arrivals.silences.ask(&cell);
+        }
         // Cloned out of the lock: a home may answer at once, on this very thread.
         let local = match self.links().get_mut(&cell) {
             Some(Link::Wanted | Link::Opening) => return,
@@ -53,6 +58,14 @@ impl Homes for Uplink {
         match local {
             Some((link, outlet)) => self.home.take(link, &outlet, message),
             None => self.want(cell),
+        }
+    }
+
+    fn is_down(&self, key: PlacementKey) -> bool {
+        match self.board.owner(key) {
+            Some(cell) => self.arrivals.silences.is_down(&cell),
+            // Its cell has been down since before this process began.
+            None => self.started.elapsed() >= DOWN_AFTER,
         }
     }
 }
@@ -68,7 +81,7 @@ impl Uplink {
         arrivals: Arrivals,
     ) -> Arc<Self> {
         let (arrivals, links, wanted) = (Arc::new(arrivals), Mutex::default(), Notify::new());
-        Arc::new(Self { replica, own, board, mesh, home, server, arrivals, links, wanted })
+        Arc::new(Self { replica, own, board, mesh, home, server, arrivals, links, wanted, started: Instant::now() })
     }
 
     /// Starts to keep links for this gateway's sessions.
@@ -174,7 +187,7 @@ impl Uplink {
     async fn stay_home(&self, gateway: &Arc<Gateway>, term: u64) {
         let cell = &self.own.0;
         let link = self.server.next_link();
-        let outlet = Arc::new(LocalOutlet::new(gateway, &self.arrivals));
+        let outlet = Arc::new(LocalOutlet::new(gateway, &self.arrivals, cell.clone()));
         self.set(cell, Some(Link::Local { link, outlet: outlet.clone() }));
         self.reset(gateway, cell);
         let mut status = self.replica.status();

@@ -4,6 +4,7 @@ mod amended;
 mod asked_to_end;
 mod damaged_volume;
 mod documented_example;
+mod down_cell;
 mod foreign_volume;
 mod full_disk;
 mod half_open;

@@ -10,6 +10,7 @@ mod homes;
 mod opening;
 mod order;
 mod personal;
+mod stranded;
 mod time;
 mod watching;
 
@@ -49,6 +50,7 @@ fn environment(keyring: Keyring) -> Environment {
     Environment {
         verifier: verifier(keyring),
         entropy: Arc::new(|| 7),
+        is_down: Arc::new(|_| false),
         counters: Counters::default(),
         last_hello: Default::default(),
         admitted: Default::default(),

@@ -33,6 +33,10 @@ struct FakeHome {
 }
 
 impl Homes for FakeHome {
+    fn is_down(&self, _: PlacementKey) -> bool {
+        false
+    }
+
     fn send(&self, _: PlacementKey, message: ToHome) {
         self.heard.lock().unwrap().push(message.clone());
         let gateway = self.gateway.get().and_then(Weak::upgrade).unwrap();

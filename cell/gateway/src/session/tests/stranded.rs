@@ -1,0 +1,75 @@
+//! Commands for homes that are down leave the session's limits to the others.
+
+use std::num::NonZeroU32;
+
+use super::*;
+use crate::session::limits::{STRANDED_LOOK_MS, STRANDED_MAX};
+
+const KEPT: u32 = STRANDED_MAX as u32;
+
+fn lose_bobs_conversation(rig: &mut Rig) {
+    rig.environment.is_down = Arc::new(|key| key == with_bob().home());
+}
+
+/// Whose conversation with alice has another home than bob's.
+fn somebody_else() -> String {
+    let is_elsewhere = |name: &String| ConversationId::direct(&user("alice"), &user(name)).home() != with_bob().home();
+    (0..).map(|number| format!("u{number}")).find(is_elsewhere).unwrap()
+}
+
+fn unavailable(ids: std::ops::Range<u32>) -> Vec<String> {
+    ids.map(|id| format!("err {id} unavailable")).collect()
+}
+
+#[test]
+fn of_those_that_wait_when_their_home_goes_down_the_oldest_stay() {
+    let mut rig = Rig::live_at(0);
+    (0..40).for_each(|id| rig.text(&send(id, "bob")));
+    (40..60).for_each(|id| rig.text(&send(id, &somebody_else())));
+    rig.pass(3_000);
+    assert_eq!(rig.frames(), [""; 0], "slow is not down");
+
+    lose_bobs_conversation(&mut rig);
+    rig.pass(STRANDED_LOOK_MS);
+    assert_eq!(rig.frames(), unavailable(KEPT..40));
+    rig.home_messages();
+    rig.reset(&[with_bob().home()]);
+    assert_eq!(rig.requests(), Vec::from_iter(1..=u64::from(KEPT)));
+}
+
+#[test]
+fn further_ones_are_refused_at_once_and_take_nothing_of_the_users_rate() {
+    let mut rig = Rig::live_at(0);
+    rig.environment.user_rates = Some(crate::Rates::new(NonZeroU32::MIN));
+    lose_bobs_conversation(&mut rig);
+    rig.text(&send(0, "bob"));
+    rig.pass(STRANDED_LOOK_MS);
+    (1..100).for_each(|id| rig.text(&send(id, "bob")));
+    assert_eq!(rig.frames(), unavailable(KEPT..100));
+    assert_eq!(rig.requests().len(), STRANDED_MAX);
+
+    rig.text(&send(100, &somebody_else()));
+    assert_eq!(rig.requests(), [101]);
+}
+
+#[test]
+fn a_home_that_may_be_back_has_a_moment_to_show_it() {
+    let mut rig = Rig::live_at(0);
+    lose_bobs_conversation(&mut rig);
+    (0..40).for_each(|id| rig.text(&send(id, "bob")));
+    rig.pass(STRANDED_LOOK_MS - 1);
+    assert_eq!((rig.frames().len(), rig.requests().len()), (0, 40));
+}
+
+#[test]
+fn their_pages_leave_room_for_others() {
+    let mut rig = Rig::live_at(0);
+    rig.environment.is_down = Arc::new(|_| true);
+    (0..40).for_each(|id| rig.text(&history(id)));
+    rig.pass(3_000);
+    assert_eq!(rig.requests().len(), STRANDED_MAX);
+
+    rig.environment.is_down = Arc::new(|_| false);
+    rig.text(&history(40));
+    assert_eq!(rig.requests(), [41]);
+}

@@ -1,0 +1,91 @@
+//! Which cells are down, going by their answers. Links do not tell: a leader without a majority keeps them, and so does one that hangs.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
+
+use cell_gateway::home::FromHome;
+use cell_types::CellName;
+use tokio::time::Instant;
+
+/// A cell counts as down when it has carried out no command for so long since one came. A failover takes a second, on a busy machine two.
+pub(super) const DOWN_AFTER: Duration = Duration::from_secs(3);
+
+/// Nothing is known of a cell that was not asked for so long. Longer than clients wait before they ask again.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
+
+/// Of the cells that owe this gateway an answer.
+#[derive(Default)]
+pub(super) struct Silences(Mutex<BTreeMap<CellName, Asked>>);
+
+/// When commands came since the last answer.
+struct Asked {
+    first: Instant,
+    last: Instant,
+}
+
+impl Silences {
+    /// A command is for this cell, whether or not there is a link to it.
+    pub(super) fn ask(&self, cell: &CellName) {
+        let (now, mut cells) = (Instant::now(), self.cells());
+        match cells.get_mut(cell) {
+            Some(asked) if now - asked.last < FORGOTTEN_AFTER => asked.last = now,
+            _ => drop(cells.insert(cell.clone(), Asked { first: now, last: now })),
+        }
+    }
+
+    pub(super) fn hear(&self, cell: &CellName, message: &FromHome) {
+        if let FromHome::Answered { result, .. } = message
+            && !result.as_ref().is_err_and(|error| error.code.is_temporary())
+        {
+            self.cells().remove(cell);
+        }
+    }
+
+    pub(super) fn is_down(&self, cell: &CellName) -> bool {
+        let is_down = |asked: &Asked| asked.first.elapsed() >= DOWN_AFTER && asked.last.elapsed() < FORGOTTEN_AFTER;
+        self.cells().get(cell).is_some_and(is_down)
+    }
+
+    fn cells(&self) -> MutexGuard<'_, BTreeMap<CellName, Asked>> {
+        self.0.lock().expect("no panic happens under this lock")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_gateway::home::{HomeError, RequestId, SessionId};
+    use cell_protocol::ErrorCode;
+    use tokio::time::advance;
+
+    use super::*;
+
+    fn refusal(code: ErrorCode) -> FromHome {
+        let error = HomeError { code, retry_ms: None, message: String::new(), elsewhere: false };
+        FromHome::Answered { session: SessionId(1), request: RequestId(1), result: Err(error) }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cell_is_down_from_some_seconds_after_a_command_until_it_decides_one() {
+        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
+        for _ in 0..3 {
+            assert!(!silences.is_down(&cell));
+            silences.ask(&cell);
+            advance(DOWN_AFTER / 3).await;
+        }
+        silences.hear(&cell, &refusal(ErrorCode::Unavailable));
+        assert!(silences.is_down(&cell) && !silences.is_down(&"c2".parse().unwrap()));
+        silences.hear(&cell, &refusal(ErrorCode::NotFound));
+        assert!(!silences.is_down(&cell));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_that_was_lost_long_ago_does_not_count() {
+        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
+        silences.ask(&cell);
+        advance(FORGOTTEN_AFTER).await;
+        assert!(!silences.is_down(&cell));
+        silences.ask(&cell);
+        assert!(!silences.is_down(&cell));
+    }
+}
