@@ -157,7 +157,9 @@ async fn take_peers(
         match purpose {
             Purpose::Raft(channel) => replica.serve(from, channel, connection),
             Purpose::Sessions => sessions.serve(from, connection),
-            Purpose::Commands => drop(spawn(calls::serve(replica.clone(), log_bytes_max, from, connection))),
+            Purpose::Commands => {
+                drop(spawn(calls::serve(replica.clone(), board.clone(), log_bytes_max, from, connection)))
+            }
             Purpose::Gossip => drop(spawn(gossip::answer(board.clone(), mesh.clone(), connection))),
         }
     }

@@ -25,11 +25,21 @@ pub struct Directory {
     pieces: BTreeMap<u64, (u128, CellName, Epoch)>,
 }
 
+fn claim_of((start, (end, cell, epoch)): (&u64, &(u128, CellName, Epoch))) -> Claim {
+    let range = KeyRange::new(PlacementKey::new(*start), *end).expect("pieces are never empty");
+    Claim { range, cell: cell.clone(), epoch: *epoch }
+}
+
 impl Directory {
     /// The owner of a point, as far as this process knows.
     pub fn owner(&self, key: PlacementKey) -> Option<(&CellName, Epoch)> {
         let (_, (end, cell, epoch)) = self.pieces.range(..=key.get()).next_back()?;
         (u128::from(key.get()) < *end).then_some((cell, *epoch))
+    }
+
+    /// The whole piece that a point is in.
+    pub fn claim(&self, key: PlacementKey) -> Option<Claim> {
+        self.pieces.range(..=key.get()).next_back().map(claim_of).filter(|claim| claim.range.contains(key))
     }
 
     /// Takes an announcement in; at points where an equal or higher epoch is known it changes nothing. Returns the ranges
@@ -58,11 +68,7 @@ impl Directory {
 
     /// Every known piece in key order.
     pub fn claims(&self) -> impl Iterator<Item = Claim> + '_ {
-        self.pieces.iter().map(|(start, (end, cell, epoch))| Claim {
-            range: KeyRange::new(PlacementKey::new(*start), *end).expect("pieces are never empty"),
-            cell: cell.clone(),
-            epoch: *epoch,
-        })
+        self.pieces.iter().map(claim_of)
     }
 
     /// Makes one piece of those around and inside `range` that say the same, so that their number stays that of the ranges.

@@ -69,7 +69,11 @@ impl Line {
                 answered = ask(&mut connection, frame.clone()) => answered,
                 () = self.caller.board.replaced(&lead) => None,
             };
-            match answered.and_then(|frame| postcard::from_bytes(&frame).ok()) {
+            let (answer, owners) = answered.and_then(|frame| Answer::decode(&frame).ok()).unzip();
+            if let Some(owners) = owners.filter(|owners| !owners.is_empty()) {
+                self.caller.board.take_claims(&owners);
+            }
+            match answer {
                 Some(Answer::Told(told)) => {
                     self.connection = Some((connection, lead));
                     return Ok(told);

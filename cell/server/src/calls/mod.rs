@@ -5,10 +5,11 @@
 mod line;
 mod serve;
 
+use bytes::Bytes;
 use cell_core::Reply;
 use cell_core::record::Receipt;
 use cell_core::transfer::CopyProgress;
-use cell_types::ReplicaName;
+use cell_types::{Claim, ReplicaName};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use line::{Caller, Failed, Line};
@@ -27,13 +28,25 @@ pub(crate) enum Told {
 }
 
 /// The answer to one frame of commands.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Answer {
     Told(Vec<Told>),
     /// Nothing was done: ask this one, if it is known.
     NotLeading(Option<ReplicaName>),
     /// It may or may not have been done.
     Unknown,
+}
+
+impl Answer {
+    /// With the owners of what was asked for in the wrong place. They follow it, where an older program does not look.
+    fn encode(&self, owners: &[Claim]) -> Bytes {
+        postcard::to_stdvec(&(self, owners)).expect("answers are plain data").into()
+    }
+
+    fn decode(frame: &[u8]) -> postcard::Result<(Self, Vec<Claim>)> {
+        let (answer, rest) = postcard::take_from_bytes(frame)?;
+        Ok((answer, if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? }))
+    }
 }
 
 impl Told {
@@ -48,5 +61,22 @@ impl Told {
             Reply::Rejected(rejection) => Self::Rejected(rejection.code().to_owned(), rejection.to_string()),
             _ => return None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::{Epoch, KeyRange};
+
+    use super::*;
+
+    #[test]
+    fn programs_that_tell_of_owners_and_older_ones_understand_each_other() {
+        let answer = || Answer::Told(vec![Told::Taken(vec![Receipt::Elsewhere])]);
+        let owners = vec![Claim { range: KeyRange::ALL, cell: "c1".parse().unwrap(), epoch: Epoch::new(2) }];
+        let (newer, older) = (answer().encode(&owners), postcard::to_stdvec(&answer()).unwrap());
+        assert_eq!(Answer::decode(&newer), Ok((answer(), owners)));
+        assert_eq!(Answer::decode(&older), Ok((answer(), Vec::new())));
+        assert_eq!(postcard::from_bytes(&newer), Ok(answer()));
     }
 }

@@ -1,15 +1,17 @@
 //! The accepting side: proposes what a neighbour's leader has, and answers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use cell_core::record::Receipt;
 use cell_core::{Command, Reply};
 use cell_raft::seams::Connection;
 use cell_raft::{Replica, Role, Unavailable};
-use cell_types::ReplicaName;
+use cell_types::{Claim, ReplicaName};
 use tokio::time::{sleep, timeout};
 
 use super::{Answer, Told};
+use crate::gossip::Board;
 
 /// Rows wait for so long until the log is shorter; then their source is to ask again. Less than a caller's patience.
 const ROOM_WITHIN: Duration = Duration::from_secs(2);
@@ -19,7 +21,13 @@ const ROOM_PAUSE: Duration = Duration::from_millis(20);
 
 /// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait while the log is longer
 /// than `log_bytes_max`.
-pub(crate) async fn serve(replica: Replica, log_bytes_max: u64, from: ReplicaName, mut connection: Connection) {
+pub(crate) async fn serve(
+    replica: Replica,
+    board: Arc<Board>,
+    log_bytes_max: u64,
+    from: ReplicaName,
+    mut connection: Connection,
+) {
     while let Some(frame) = connection.incoming.recv().await {
         let commands: Vec<Command> = match postcard::from_bytes(&frame) {
             Ok(commands) => commands,
@@ -38,11 +46,24 @@ pub(crate) async fn serve(replica: Replica, log_bytes_max: u64, from: ReplicaNam
             tracing::debug!(%from, "rows of a range are not taken now: the log is too long");
             Answer::Unknown
         };
-        let frame = postcard::to_stdvec(&answer).expect("answers are plain data");
-        if connection.outgoing.send(Bytes::from(frame)).await.is_err() {
+        if connection.outgoing.send(answer.encode(&owners(&board, &frame, &answer))).await.is_err() {
             return;
         }
     }
+}
+
+/// Where those are at home for whom parcels came here in vain. Gossip would take a second to say so, and their messages as long.
+fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
+    let Answer::Told(told) = answer else { return Vec::new() };
+    let [Told::Taken(receipts)] = &told[..] else { return Vec::new() };
+    if !receipts.contains(&Receipt::Elsewhere) {
+        return Vec::new();
+    }
+    // The log has taken the commands; this is seldom, so they are read once more.
+    let commands: Vec<Command> = postcard::from_bytes(asked).expect("they have been read before");
+    let [Command::TakeParcels(take)] = &commands[..] else { return Vec::new() };
+    let in_vain = take.parcels.iter().zip(receipts).filter(|(_, receipt)| **receipt == Receipt::Elsewhere);
+    board.claims_of(in_vain.map(|(parcel, _)| parcel.to.placement()))
 }
 
 /// Whether these commands may go into the log now. The log gets shorter with each checkpoint, and a fast copy comes faster than

@@ -152,6 +152,13 @@ impl Board {
         known.directory.claims().flat_map(inside).collect()
     }
 
+    /// Who owns these keys: the whole ranges that they are in, each once.
+    pub(crate) fn claims_of(&self, keys: impl Iterator<Item = PlacementKey>) -> Vec<Claim> {
+        let known = self.known();
+        let by_start = keys.filter_map(|key| known.directory.claim(key)).map(|claim| (claim.range.start(), claim));
+        by_start.collect::<BTreeMap<_, _>>().into_values().collect()
+    }
+
     /// Takes cards in. Returns those that were news.
     pub fn take_cards(&self, cards: Vec<Card>) -> Vec<Card> {
         let (mut news, mut moved) = (Vec::new(), Vec::new());
