@@ -105,7 +105,7 @@ impl Gateway {
             environment: Environment {
                 verifier,
                 entropy,
-                is_down: Arc::new(move |key| asked.is_down(key)),
+                outage: Arc::new(move |key| asked.outage(key)),
                 counters: Counters::default(),
                 last_hello: AtomicU64::new(0),
                 admitted: Admitted::default(),

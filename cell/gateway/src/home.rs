@@ -4,8 +4,8 @@ use std::fmt;
 
 use cell_protocol::{Answer, ErrorCode, Event, PresenceView, Snapshot, WhyFresh};
 use cell_types::{
-    Audience, Body, ConversationId, Cseq, Cursor, DeviceId, Eseq, GroupHistory, HistoryEpoch, MemberRole, MessageId,
-    PlacementKey, PushRegistration, Reaction, Timestamp, Ttl, Useq, UserId,
+    Audience, Body, CellName, ConversationId, Cseq, Cursor, DeviceId, Eseq, GroupHistory, HistoryEpoch, MemberRole,
+    MessageId, PlacementKey, PushRegistration, Reaction, Timestamp, Ttl, Useq, UserId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -385,12 +385,16 @@ pub struct HomeError {
     pub elsewhere: bool,
 }
 
+/// The cell that is down; none for keys whose owner is unknown.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Outage(pub Option<CellName>);
+
 /// The way to homes: routes by placement key to the leader of the owning cell.
 pub trait Homes: Send + Sync + 'static {
     /// Hands a message over, in order per placement key; never blocks. A message that cannot be delivered is answered
     /// by a reset of the session ([`crate::Gateway::reset`]) once the home is reachable again.
     fn send(&self, key: PlacementKey, message: ToHome);
 
-    /// Whether this home has carried out no command for longer than a failover takes. Never blocks.
-    fn is_down(&self, key: PlacementKey) -> bool;
+    /// Set while this home's cell has answered no command for longer than a failover takes. Never blocks.
+    fn outage(&self, key: PlacementKey) -> Option<Outage>;
 }

@@ -20,9 +20,9 @@ pub const UNAVAILABLE_RETRY_MS: u64 = 500;
 /// What a client with too many unanswered commands should wait: a few round trips inside the cluster.
 pub const INFLIGHT_RETRY_MS: u64 = 100;
 
-/// Commands of a session that may wait for homes that are down; more are refused. A person's few outlast a restart without an error, and
+/// Commands of a session that may wait for one cell that is down; more are refused. A person's few outlast a restart without an error, and
 /// a program's many leave it places in flight, and pages, for all other homes.
-pub const STRANDED_MAX: usize = 8;
+pub const STRANDED_MAX: usize = 4;
 
 /// Between looks whether commands that wait are for homes that are down. A home that was down has so long to answer, too.
 pub const STRANDED_LOOK_MS: u64 = 250;

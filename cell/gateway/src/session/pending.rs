@@ -7,7 +7,7 @@
 //! a send names the unanswered one before it, and the replicated state takes it only after that one. Other changes can name nothing:
 //! they wait for the answers to those before them, and are waited for (ADR 0027).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use cell_protocol::{Answer, ErrorCode};
 use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
@@ -17,7 +17,7 @@ use super::limits::{
     STRANDED_MAX,
 };
 use crate::counters::CommandKind;
-use crate::home::{HomeCommand, HomeError, HomePage, RequestId};
+use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
 
 /// A command that waits for its answer.
 #[derive(Debug)]
@@ -330,20 +330,26 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// Those for homes that are down, but for the oldest [`STRANDED_MAX`]. They are looked for now and then, and at once when the newest
-    /// is one of them.
-    pub(super) fn take_stranded(&mut self, now_ms: u64, is_down: &dyn Fn(PlacementKey) -> bool) -> Vec<Pending> {
-        let is_stranded = |pending: &Pending| is_down(pending.home());
+    /// Those for cells that are down, but for the oldest [`STRANDED_MAX`] of each. They are looked for now and then, and at once when
+    /// the newest is one of them.
+    pub(super) fn take_stranded(
+        &mut self,
+        now_ms: u64,
+        outage: &dyn Fn(PlacementKey) -> Option<Outage>,
+    ) -> Vec<Pending> {
+        let is_stranded = |pending: &Pending| outage(pending.home()).is_some();
         if self.len() <= STRANDED_MAX || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
             return Vec::new();
         }
         self.look_at_ms = now_ms + STRANDED_LOOK_MS;
-        let mut stranded = self.commands.iter().filter(|pending| is_stranded(pending)).peekable();
-        // It may be back: only an answer shows that.
-        if stranded.peek().is_none_or(|oldest| now_ms + ANSWER_MS < oldest.deadline_ms + STRANDED_LOOK_MS) {
-            return Vec::new();
+        let mut by_cell: BTreeMap<Outage, Vec<&Pending>> = BTreeMap::new();
+        for (cell, pending) in self.commands.iter().filter_map(|pending| Some((outage(pending.home())?, pending))) {
+            by_cell.entry(cell).or_default().push(pending);
         }
-        let too_many: Vec<_> = stranded.skip(STRANDED_MAX).map(|pending| pending.request).collect();
+        // It may be back: only an answer shows that.
+        by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
+        let too_many = by_cell.values().flat_map(|all| all.iter().skip(STRANDED_MAX));
+        let too_many: Vec<_> = too_many.map(|pending| pending.request).collect();
         too_many.into_iter().filter_map(|request| self.take(request)).collect()
     }
 

@@ -10,7 +10,7 @@ use cell_types::{PlacementKey, Timestamp};
 use super::{Admitted, Reply};
 use crate::Verifier;
 use crate::counters::Counters;
-use crate::home::ToHome;
+use crate::home::{Outage, ToHome};
 use crate::rates::Rates;
 
 /// What all sessions of a process share.
@@ -18,8 +18,8 @@ pub struct Environment {
     pub verifier: Verifier,
     /// Random numbers, good enough for names that must not be guessed.
     pub entropy: Arc<dyn Fn() -> u64 + Send + Sync>,
-    /// See [`crate::home::Homes::is_down`].
-    pub is_down: Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>,
+    /// See [`crate::home::Homes::outage`].
+    pub outage: Arc<dyn Fn(PlacementKey) -> Option<Outage> + Send + Sync>,
     pub counters: Counters,
     /// The time of the last `hello`, in milliseconds.
     pub last_hello: AtomicU64,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_gateway::Gateway;
-use cell_gateway::home::{Homes, ToHome};
+use cell_gateway::home::{Homes, Outage, ToHome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Lifecycle, Replica, Role, Status};
 use cell_types::{CellName, PlacementKey, ReplicaName};
@@ -46,7 +46,7 @@ impl Homes for Uplink {
         // Nobody's yet: the session asks again when that changes.
         let Some(cell) = self.board.owner(key) else { return };
         if matches!(message, ToHome::Command { .. }) {
-            self.arrivals.silences.ask(&cell);
+            self.arrivals.silences.ask(&cell, key);
         }
         // Cloned out of the lock: a home may answer at once, on this very thread.
         let local = match self.links().get_mut(&cell) {
@@ -61,12 +61,14 @@ impl Homes for Uplink {
         }
     }
 
-    fn is_down(&self, key: PlacementKey) -> bool {
-        match self.board.owner(key) {
-            Some(cell) => self.arrivals.silences.is_down(&cell),
+    fn outage(&self, key: PlacementKey) -> Option<Outage> {
+        let owner = self.board.owner(key);
+        let is_down = match &owner {
+            Some(cell) => self.arrivals.silences.is_down(cell),
             // Its cell has been down since before this process began.
             None => self.started.elapsed() >= DOWN_AFTER,
-        }
+        };
+        is_down.then_some(Outage(owner))
     }
 }
 
@@ -87,7 +89,9 @@ impl Uplink {
     /// Starts to keep links for this gateway's sessions.
     pub fn start(self: &Arc<Self>, gateway: &Arc<Gateway>) {
         let (resetting, own) = (Arc::downgrade(gateway), self.own.0.clone());
+        let arrivals = self.arrivals.clone();
         self.board.listen(move |moved| {
+            arrivals.silences.excuse(moved);
             if let Some(gateway) = resetting.upgrade() {
                 let moved = moved.to_vec();
                 gateway.reset(move |key| moved.iter().any(|range| range.contains(key)));

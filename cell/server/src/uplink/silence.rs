@@ -5,10 +5,10 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_gateway::home::FromHome;
-use cell_types::CellName;
+use cell_types::{CellName, KeyRange, PlacementKey};
 use tokio::time::Instant;
 
-/// A cell counts as down when it has carried out no command for so long since one came. A failover takes a second, on a busy machine two.
+/// A cell counts as down when it has answered no command for so long since one came. A failover takes a second, on a busy machine two.
 pub(super) const DOWN_AFTER: Duration = Duration::from_secs(3);
 
 /// Nothing is known of a cell that was not asked for so long. Longer than clients wait before they ask again.
@@ -22,24 +22,31 @@ pub(super) struct Silences(Mutex<BTreeMap<CellName, Asked>>);
 struct Asked {
     first: Instant,
     last: Instant,
+    /// Of the last one.
+    key: PlacementKey,
 }
 
 impl Silences {
     /// A command is for this cell, whether or not there is a link to it.
-    pub(super) fn ask(&self, cell: &CellName) {
+    pub(super) fn ask(&self, cell: &CellName, key: PlacementKey) {
         let (now, mut cells) = (Instant::now(), self.cells());
         match cells.get_mut(cell) {
-            Some(asked) if now - asked.last < FORGOTTEN_AFTER => asked.last = now,
-            _ => drop(cells.insert(cell.clone(), Asked { first: now, last: now })),
+            Some(asked) if now - asked.last < FORGOTTEN_AFTER => (asked.last, asked.key) = (now, key),
+            _ => drop(cells.insert(cell.clone(), Asked { first: now, last: now, key })),
         }
     }
 
     pub(super) fn hear(&self, cell: &CellName, message: &FromHome) {
         if let FromHome::Answered { result, .. } = message
-            && !result.as_ref().is_err_and(|error| error.code.is_temporary())
+            && !result.as_ref().is_err_and(|error| error.elsewhere)
         {
             self.cells().remove(cell);
         }
+    }
+
+    /// What was asked of these ranges is answered by their new owners.
+    pub(super) fn excuse(&self, moved: &[KeyRange]) {
+        self.cells().retain(|_, asked| !moved.iter().any(|range| range.contains(asked.key)));
     }
 
     pub(super) fn is_down(&self, cell: &CellName) -> bool {
@@ -60,8 +67,10 @@ mod tests {
 
     use super::*;
 
-    fn refusal(code: ErrorCode) -> FromHome {
-        let error = HomeError { code, retry_ms: None, message: String::new(), elsewhere: false };
+    const KEY: PlacementKey = PlacementKey::new(7);
+
+    fn refusal(elsewhere: bool) -> FromHome {
+        let error = HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: String::new(), elsewhere };
         FromHome::Answered { session: SessionId(1), request: RequestId(1), result: Err(error) }
     }
 
@@ -70,22 +79,33 @@ mod tests {
         let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
         for _ in 0..3 {
             assert!(!silences.is_down(&cell));
-            silences.ask(&cell);
+            silences.ask(&cell, KEY);
             advance(DOWN_AFTER / 3).await;
         }
-        silences.hear(&cell, &refusal(ErrorCode::Unavailable));
+        silences.hear(&cell, &refusal(true));
         assert!(silences.is_down(&cell) && !silences.is_down(&"c2".parse().unwrap()));
-        silences.hear(&cell, &refusal(ErrorCode::NotFound));
+        silences.hear(&cell, &refusal(false));
+        assert!(!silences.is_down(&cell));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cell_owes_no_answer_for_a_range_that_has_left() {
+        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
+        silences.ask(&cell, KEY);
+        advance(DOWN_AFTER).await;
+        silences.excuse(&["64-128".parse().unwrap()]);
+        assert!(silences.is_down(&cell));
+        silences.excuse(&["0-64".parse().unwrap()]);
         assert!(!silences.is_down(&cell));
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_was_lost_long_ago_does_not_count() {
         let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
-        silences.ask(&cell);
+        silences.ask(&cell, KEY);
         advance(FORGOTTEN_AFTER).await;
         assert!(!silences.is_down(&cell));
-        silences.ask(&cell);
+        silences.ask(&cell, KEY);
         assert!(!silences.is_down(&cell));
     }
 }

@@ -50,7 +50,7 @@ fn environment(keyring: Keyring) -> Environment {
     Environment {
         verifier: verifier(keyring),
         entropy: Arc::new(|| 7),
-        is_down: Arc::new(|_| false),
+        outage: Arc::new(|_| None),
         counters: Counters::default(),
         last_hello: Default::default(),
         admitted: Default::default(),

@@ -3,12 +3,13 @@
 use std::num::NonZeroU32;
 
 use super::*;
+use crate::home::Outage;
 use crate::session::limits::{STRANDED_LOOK_MS, STRANDED_MAX};
 
 const KEPT: u32 = STRANDED_MAX as u32;
 
 fn lose_bobs_conversation(rig: &mut Rig) {
-    rig.environment.is_down = Arc::new(|key| key == with_bob().home());
+    rig.environment.outage = Arc::new(|key| (key == with_bob().home()).then_some(Outage(None)));
 }
 
 /// Whose conversation with alice has another home than bob's.
@@ -62,14 +63,25 @@ fn a_home_that_may_be_back_has_a_moment_to_show_it() {
 }
 
 #[test]
+fn a_cell_that_stays_down_does_not_keep_another_from_showing_that_it_is_back() {
+    let mut rig = Rig::live_at(0);
+    rig.environment.outage = Arc::new(|key| Some(Outage((key == with_bob().home()).then(|| "c1".parse().unwrap()))));
+    (0..KEPT).for_each(|id| rig.text(&send(id, "bob")));
+    rig.pass(3_000);
+    rig.home_messages();
+    (KEPT..KEPT + 20).for_each(|id| rig.text(&send(id, &somebody_else())));
+    assert_eq!((rig.frames().len(), rig.requests().len()), (0, 20));
+}
+
+#[test]
 fn their_pages_leave_room_for_others() {
     let mut rig = Rig::live_at(0);
-    rig.environment.is_down = Arc::new(|_| true);
+    rig.environment.outage = Arc::new(|_| Some(Outage(None)));
     (0..40).for_each(|id| rig.text(&history(id)));
     rig.pass(3_000);
     assert_eq!(rig.requests().len(), STRANDED_MAX);
 
-    rig.environment.is_down = Arc::new(|_| false);
+    rig.environment.outage = Arc::new(|_| None);
     rig.text(&history(40));
     assert_eq!(rig.requests(), [41]);
 }

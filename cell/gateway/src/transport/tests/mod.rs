@@ -33,8 +33,8 @@ struct FakeHome {
 }
 
 impl Homes for FakeHome {
-    fn is_down(&self, _: PlacementKey) -> bool {
-        false
+    fn outage(&self, _: PlacementKey) -> Option<crate::home::Outage> {
+        None
     }
 
     fn send(&self, _: PlacementKey, message: ToHome) {
