@@ -109,3 +109,35 @@ fn answer(replies: Vec<Result<Reply, Unavailable>>) -> Answer {
     }
     Answer::Told(told)
 }
+
+#[cfg(test)]
+mod tests {
+    use cell_core::record::{Parcel, ParcelKind, TakeParcels};
+    use cell_core::view::Lineage;
+    use cell_types::{ConversationId, Cseq, Epoch, KeyRange, UserId};
+
+    use super::*;
+
+    #[test]
+    fn the_owners_of_those_who_have_gone_are_named_once_and_no_others() {
+        let users: Vec<UserId> = ["alice", "bob", "bob"].map(|name| name.parse().unwrap()).into();
+        let claim = |user: &UserId| {
+            let (key, cell) = (user.placement(), "c1".parse().unwrap());
+            Claim { range: KeyRange::new(key, u128::from(key.get()) + 9).unwrap(), cell, epoch: Epoch::new(2) }
+        };
+        let board = Board::default();
+        board.take_claims(&users.iter().map(claim).collect::<Vec<_>>());
+        let parcel = |to: &UserId| Parcel {
+            conversation: ConversationId::direct(to, to),
+            lineage: Lineage::FIRST,
+            to: to.clone(),
+            what: ParcelKind::Read { of: to.clone(), upto: Cseq::new(1) },
+        };
+        let take = TakeParcels { contents: Vec::new(), parcels: users.iter().map(parcel).collect() };
+        let asked = postcard::to_stdvec(&vec![Command::TakeParcels(take)]).unwrap();
+        let named = |receipts| owners(&board, &asked, &Answer::Told(vec![Told::Taken(receipts)]));
+
+        assert_eq!(named(vec![Receipt::Upto(1), Receipt::Elsewhere, Receipt::Elsewhere]), [claim(&users[1])]);
+        assert_eq!(named(vec![Receipt::Upto(1); 3]), []);
+    }
+}
