@@ -149,10 +149,12 @@ impl Gateway {
         if let FromHome::TellTyping { from, conversation, to, .. } = message {
             return self.tell_typing(from, conversation, to);
         }
-        let mailbox = self.shared.sessions().get(&message.session()).cloned();
-        if let Some(mailbox) = mailbox {
-            mailbox.push(Signal::Home(message));
-        }
+        self.shared.tell(message.session(), Signal::Home(message));
+    }
+
+    /// As [`FromHome::NotNow`], of the cell that `is_there` for some keys. For the others there is a [`Self::reset`].
+    pub fn send_away(&self, session: SessionId, is_there: impl Fn(PlacementKey) -> bool + Send + 'static) {
+        self.shared.tell(session, Signal::SentAway(Box::new(is_there)));
     }
 
     /// These are to hear that somebody is typing: each has a home. Whoever said it over HTTP may have gone. In a task of its own:
@@ -279,6 +281,13 @@ impl Shared {
         sessions.remove(&id);
         if sessions.is_empty() {
             self.became_empty.notify_waiters();
+        }
+    }
+
+    fn tell(&self, session: SessionId, signal: Signal) {
+        let mailbox = self.sessions().get(&session).cloned();
+        if let Some(mailbox) = mailbox {
+            mailbox.push(signal);
         }
     }
 

@@ -22,6 +22,8 @@ pub(crate) enum Signal {
     Home(FromHome),
     /// Homes of these keys changed.
     Reset(Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>),
+    /// The cell that is home to these keys has no subscription of this session.
+    SentAway(Box<dyn Fn(PlacementKey) -> bool + Send>),
     Drain {
         within: Duration,
         why: &'static str,

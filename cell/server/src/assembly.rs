@@ -102,7 +102,7 @@ impl Assembly {
         let sessions = SessionServer::new(home.clone(), replica.clone(), board.clone());
         spawn(take_peers(mesh.listen(), caller.clone(), log_bytes_max, sessions.clone()));
 
-        let arrivals = Arrivals::new(meters.clone(), clock.clone());
+        let arrivals = Arrivals::new(meters.clone(), clock.clone(), board.clone());
         let names = (cell.clone(), own);
         let uplink = Uplink::new(replica.clone(), names, board.clone(), mesh.clone(), home.clone(), sessions, arrivals);
         let keyring = Keyring::new();

@@ -108,6 +108,14 @@ impl Session {
         }
     }
 
+    /// The same from a cell that may be its home no more. That one lets go of a range some moments after its sessions have subscribed at
+    /// the new owner, where all would do so once more.
+    pub fn sent_away(&mut self, turn: &mut Turn<'_>, is_there: &dyn Fn(PlacementKey) -> bool) {
+        if self.peer.as_ref().is_some_and(|peer| is_there(peer.key)) {
+            self.not_now(turn);
+        }
+    }
+
     pub(super) fn opened(&mut self, turn: &mut Turn<'_>, opened: Opened) {
         if !self.awaits_opened || opened.attempt != self.attempt {
             return;

@@ -12,25 +12,31 @@ use tokio::time::Instant;
 
 use super::queue::Queue;
 use super::silence::Silences;
+use crate::gossip::Board;
 use crate::home::{LinkId, Outlet};
 use crate::ops::Meters;
 
 /// A link to another cell that no session needs any more is kept this long.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// Measures what arrives for this process's sessions.
+/// Takes note of what arrives for this process's sessions, and hands it over.
 pub struct Arrivals {
     meters: Arc<Meters>,
     clock: Arc<dyn Clock>,
+    board: Arc<Board>,
     pub(super) silences: Silences,
 }
 
 impl Arrivals {
-    pub fn new(meters: Arc<Meters>, clock: Arc<dyn Clock>) -> Self {
-        Self { meters, clock, silences: Silences::default() }
+    pub fn new(meters: Arc<Meters>, clock: Arc<dyn Clock>, board: Arc<Board>) -> Self {
+        Self { meters, clock, board, silences: Silences::default() }
     }
 
     pub(super) fn deliver(&self, gateway: &Gateway, from: &CellName, message: FromHome) {
+        if let FromHome::NotNow { session } = message {
+            let (board, cell) = (self.board.clone(), from.clone());
+            return gateway.send_away(session, move |key| board.owns(&cell, key));
+        }
         self.silences.hear(from, &message);
         self.meters.delivered(&message, self.clock.now());
         gateway.deliver(message);

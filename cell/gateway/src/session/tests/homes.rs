@@ -194,6 +194,16 @@ fn an_open_session_whose_home_gave_it_up_asks_again() {
 }
 
 #[test]
+fn a_session_that_is_sent_away_asks_again_unless_it_has_gone_already() {
+    for (home, again) in [("alice", vec![(2, sent(5, 5))]), ("bob", vec![])] {
+        let mut rig = Rig::live_at(5);
+        rig.act(|session, turn| session.sent_away(turn, &|asked| asked == key(home)));
+        rig.pass(100);
+        assert_eq!(opens(&mut rig), again);
+    }
+}
+
+#[test]
 fn a_home_that_never_opens_the_session_costs_the_client_ten_seconds() {
     let mut rig = Rig::opening();
     rig.pass(9_999);
