@@ -12,6 +12,9 @@ use super::device::Device;
 /// Unanswered messages at which a patient person stops writing.
 const PATIENT_FROM: usize = 20;
 
+/// No conversation gets so far.
+const NO_SUCH_MESSAGE: Cseq = Cseq::new(1 << 40);
+
 impl Device {
     /// Writes to somebody, sometimes more than once.
     pub(super) fn write(&mut self) {
@@ -24,12 +27,14 @@ impl Device {
         let is_for_many = self.setup.habits.gathers && self.random.random_bool(0.4);
         let group = if is_for_many { self.some_group() } else { None };
         let to = group.map_or(SendTarget::User(friend), SendTarget::Conversation);
+        let may_misquote = self.setup.habits.customs.misquotes && burst > 1 && group.is_none();
+        let mut re = (may_misquote && self.random.random_bool(0.3)).then_some(NO_SUCH_MESSAGE);
         for _ in 0..burst {
             let len = self.random.random_range(0..=self.setup.habits.body_len_max);
             let text = format!("{}{}", self.last_request, "x".repeat(len));
             let body = to_body(&text).expect("a text of this length is a body");
             let request = self.next_request();
-            self.session.handle(self.now(), Input::Send { request, to: to.clone(), body, re: None });
+            self.session.handle(self.now(), Input::Send { request, to: to.clone(), body, re: re.take() });
         }
     }
 

@@ -297,6 +297,8 @@ impl Device {
                 why: SendFailure::Refused { code: ErrorCode::NotFound, .. },
                 ..
             } => {}
+            ClientEvent::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, .. }, .. }
+                if self.setup.habits.customs.misquotes => {}
             ClientEvent::SendFailed { mid, why, .. } => {
                 let what = format!("{} gave {mid} up: {why}", self.name());
                 self.setup.checks.found("sends arrive", what);

@@ -29,6 +29,9 @@ pub struct Customs {
     /// Whether much is deleted in groups.
     #[serde(default)]
     pub regrets: bool,
+    /// Whether some answer a message that is not there: that is refused for good, with the next ones on their way behind it.
+    #[serde(default)]
+    pub misquotes: bool,
 }
 
 impl Customs {
@@ -41,6 +44,7 @@ impl Customs {
         watches: true,
         ends_with_farewell: true,
         regrets: true,
+        misquotes: true,
     };
 
     pub(super) fn draw(random: &mut SmallRng) -> Self {
@@ -57,6 +61,7 @@ impl Customs {
             watches: random.random_bool(0.5),
             ends_with_farewell: random.random_bool(0.3),
             regrets: random.random_bool(0.4),
+            misquotes: random.random_bool(0.2),
         }
     }
 
