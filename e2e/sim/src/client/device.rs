@@ -9,6 +9,7 @@ use std::time::Duration;
 use cell_client::session::{Config, Input, Now, Output, RequestId, Session};
 use cell_client::store::Saved;
 use cell_client::{ClientEvent, ErrorCode, MemberChange, SendFailure, SendTarget, StopReason};
+use cell_core::Rejection;
 use cell_protocol::{ClientMessage, Command, parse_client, split_lines, write_client};
 use cell_raft::seams::Clock;
 use cell_types::{ConversationId, ConversationKind, Cseq, DeviceId, UserId};
@@ -297,8 +298,9 @@ impl Device {
                 why: SendFailure::Refused { code: ErrorCode::NotFound, .. },
                 ..
             } => {}
-            ClientEvent::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, .. }, .. }
-                if self.setup.habits.customs.misquotes => {}
+            // Only a misquote names a message; a conversation that is not found stays a broken promise.
+            ClientEvent::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, message }, .. }
+                if self.setup.habits.customs.misquotes && message == Rejection::NoSuchMessage.to_string() => {}
             ClientEvent::SendFailed { mid, why, .. } => {
                 let what = format!("{} gave {mid} up: {why}", self.name());
                 self.setup.checks.found("sends arrive", what);
