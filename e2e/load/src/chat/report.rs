@@ -132,6 +132,7 @@ impl Report {
             longest_gap_ms: self.gaps.iter().map(|gap| gap.length_ms).max().unwrap_or(0),
             sender_gap_p99_ms: sender_gaps.p99_ms,
             sender_gap_max_ms: sender_gaps.max_ms,
+            long_waits: self.waits.at_least(self.gap_ms),
             total: self.total,
             unanswered: self.unanswered,
             errors: self.errors.clone(),
@@ -169,6 +170,8 @@ pub struct Summary {
     /// Of a hundred senders, 99 never waited longer for their next ack.
     pub sender_gap_p99_ms: f64,
     pub sender_gap_max_ms: f64,
+    /// When some sender waited as long as a gap is, though others may have been answered; of those that overlap the longest.
+    pub long_waits: Vec<Gap>,
     pub total: Counters,
     pub unanswered: u64,
     pub errors: BTreeMap<String, u64>,
