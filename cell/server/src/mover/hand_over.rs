@@ -5,6 +5,7 @@ use std::time::Duration;
 use cell_core::record::{FreezeRange, InstallRange, RefuseRange, ReleaseRange, StageRows};
 use cell_core::transfer::Outgoing;
 use cell_core::{Command, Reply};
+use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
 use tokio::time::{Instant, sleep, timeout};
@@ -24,7 +25,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 const REFUSALS_MAX: usize = 3;
 
 /// Freezes, sends the last rows, and has the target take the range.
-pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, ready: Ready) {
+pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, mut ready: Ready) {
     let began = Instant::now();
     let since = Some(began);
     let freeze = FreezeRange { attempt: outgoing.attempt };
@@ -34,13 +35,15 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
         _ => return,
     }
     let frozen = began.elapsed();
-    let Some(messages) = last_messages(tools, outgoing, term, ready) else {
+    let Some(messages) = last_messages(tools, outgoing, term, &mut ready) else {
+        free(ready);
         return conclude(tools, line, outgoing, term, since).await;
     };
     let read = began.elapsed();
     let rows: usize = messages.iter().flatten().map(rows_of).sum();
     let bytes: u64 = messages.iter().flatten().map(Command::weight).sum();
     let installed = timeout(HAND_OVER_MAX, bring(line, messages)).await;
+    free(ready);
     let [freeze_ms, read_ms, target_ms] = [frozen, read - frozen, began.elapsed() - read].map(|part| part.as_millis());
     tracing::info!(range = %outgoing.range, freeze_ms, read_ms, target_ms, rows, bytes, "the parts of a hand-over");
     if installed.is_err() {
@@ -66,6 +69,12 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
     }
 }
 
+/// The digest knows every row that has changed lately: freeing them may take longer than a hand-over, so nobody waits for it. But it
+/// must not stay while the target is waited for, because it keeps the state file from using pages again.
+fn free(ready: Ready) {
+    spawn(run_blocking(move || drop(ready)));
+}
+
 fn rows_of(command: &Command) -> usize {
     if let Command::StageRows(stage) = command { stage.rows.len() } else { 0 }
 }
@@ -80,8 +89,8 @@ async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>
 }
 
 /// What is still missing at the target, and at the end the order to take the range; mostly in one message.
-fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: Ready) -> Option<Vec<Vec<Command>>> {
-    let Ready { progress, mut digest, load } = ready;
+fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Ready) -> Option<Vec<Vec<Command>>> {
+    let Ready { ref progress, ref mut digest, load } = *ready;
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
     let found = tools.caller.replica.query(|state| {
         let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
@@ -95,7 +104,7 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: Ready) ->
     let source = tools.caller.mesh.belonging().cell.clone();
     let stage =
         |(rows, progress)| Command::StageRows(StageRows { source: source.clone(), attempt, term, rows, progress });
-    let messages = messages(rows, &progress, as_of).into_iter();
+    let messages = messages(rows, progress, as_of).into_iter();
     let mut messages: Vec<Vec<_>> = messages.map(|parts| parts.into_iter().map(stage).collect()).collect();
     let source = source.clone();
     let install = InstallRange { source, attempt, range, epoch, term, digest: digest.digest(), log_time, load };
