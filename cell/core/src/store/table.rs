@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::codec::{self, Row};
@@ -19,6 +20,8 @@ pub(crate) struct Table<K, V> {
     long: LongRows<K, V>,
     /// Rows that may have changed since they were asked for, while somebody follows them.
     touched: Option<Vec<K>>,
+    /// Keys without a row, where [`Self::remove_all`] has been: it need not pass them again, which takes as long as removing them did.
+    cleared: Option<RangeInclusive<K>>,
 }
 
 pub(crate) type Generation<K, V> = BTreeMap<K, Slot<V>>;
@@ -83,7 +86,7 @@ impl<V: Row> Slot<V> {
 impl<K: RowKey, V: Row + Clone> Table<K, V> {
     pub(crate) fn new(disk: Arc<Disk>) -> Self {
         let touched = K::IS_INDEXED.then(Vec::new);
-        Self { active: BTreeMap::new(), base: Arc::default(), disk, long: LongRows::new(), touched }
+        Self { active: BTreeMap::new(), base: Arc::default(), disk, long: LongRows::new(), touched, cleared: None }
     }
 
     /// Begins or ends to note which rows change. What was noted stays: this may come in the middle of an entry.
@@ -104,6 +107,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// The row is about to change, or something about it has that it does not say itself.
     pub(crate) fn touch(&mut self, key: K) {
         self.long.forget(&key);
+        self.cleared.take_if(|cleared| cleared.contains(&key));
         if let Some(touched) = self.touched.as_mut().filter(|touched| touched.last() != Some(&key)) {
             touched.push(key);
         }
@@ -213,12 +217,16 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// Removes rows of an entity, as many as `rows_left` allows. False if some are left.
     pub(crate) fn remove_all(&mut self, entity: Entity, rows_left: &mut u32) -> Result<bool, Error> {
         let Some((first, last)) = K::bounds(entity) else { return Ok(true) };
-        let found = self.merged(first, last)?.take(*rows_left as usize + 1).map(|row| row.map(|(key, _)| key));
+        let from =
+            self.cleared.take().filter(|cleared| *cleared.start() == first).map_or(first, |cleared| *cleared.end());
+        let found = self.merged(from, last)?.take(*rows_left as usize + 1).map(|row| row.map(|(key, _)| key));
         let keys = found.collect::<Result<Vec<_>, _>>()?;
         for key in keys.iter().take(*rows_left as usize) {
             self.remove(key);
         }
         let is_done = keys.len() <= *rows_left as usize;
+        let upto = if is_done { Some(&last) } else { keys[..*rows_left as usize].last() };
+        self.cleared = upto.map(|upto| first..=*upto).or((from != first).then_some(first..=from));
         *rows_left = rows_left.saturating_sub(u32::try_from(keys.len()).unwrap_or(u32::MAX));
         Ok(is_done)
     }
@@ -330,7 +338,7 @@ mod tests {
 
         #[test]
         fn a_table_reads_like_a_map_wherever_its_rows_are(
-            steps in proptest::collection::vec((0..7_u8, 0..12_u8, 1..40_usize), 1..80),
+            steps in proptest::collection::vec((0..8_u8, 0..12_u8, 1..40_usize), 1..80),
         ) {
             let (mut tested, mut model) = (Tested::new(), BTreeMap::new());
             for (step, n, value) in steps {
@@ -352,6 +360,12 @@ mod tests {
                     5 => {
                         tested.table.put_bytes(key(n).to_bytes().as_slice(), Some(&encoded(n, value))).unwrap().unwrap();
                         model.insert(n, value);
+                    }
+                    6 => {
+                        let (rows_max, rows) = (value % 4, model.len());
+                        let is_done = tested.table.remove_all(key(0).entity(), &mut (rows_max as u32)).unwrap();
+                        prop_assert_eq!(is_done, rows <= rows_max);
+                        model = model.into_iter().skip(rows_max).collect();
                     }
                     _ => tested.end(),
                 }
