@@ -103,6 +103,11 @@ impl Command {
         }
     }
 
+    /// It brings or removes many rows of a range, which takes longer than a crowd's messages.
+    pub fn is_bulk(&self) -> bool {
+        matches!(self, Self::StageRows(_) | Self::ForgetRows(_))
+    }
+
     /// The users of a range are not served until it is applied, or the later it is, the longer they will not be.
     pub fn is_urgent(&self) -> bool {
         matches!(self, Self::StageRows(_) | Self::FreezeRange(_) | Self::InstallRange(_))

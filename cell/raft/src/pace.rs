@@ -49,6 +49,14 @@ impl Pace {
         self.queueing = (self.queueing * (SMOOTHING - 1) + queueing) / SMOOTHING;
     }
 
+    /// The same of an entry that has rows of a range in it, or came behind such a one. That takes long on a quiet machine too, so it
+    /// can only show that entries queue less than was thought.
+    pub(crate) fn note_bulk(&mut self, took: Duration) {
+        let before = self.queueing;
+        self.note(took);
+        self.queueing = self.queueing.min(before);
+    }
+
     /// From the beginning of an entry with so many commands to that of the next.
     pub(crate) fn interval(&self, commands: usize) -> Duration {
         let max = if commands >= CROWD { CROWD_INTERVAL_MAX } else { INTERVAL_MAX };
@@ -85,6 +93,16 @@ mod tests {
         assert_eq!(quiet.interval(CROWD), Duration::ZERO);
         assert_eq!(busy.interval(CROWD), busy.interval(1));
         assert_eq!([CROWD - 1, CROWD].map(|commands| full.interval(commands)), [INTERVAL_MAX, CROWD_INTERVAL_MAX]);
+    }
+
+    #[test]
+    fn rows_of_a_range_begin_no_wait_and_may_end_one() {
+        let after_bulk = |mut pace: Pace, ms| {
+            (0..40).for_each(|_| pace.note_bulk(Duration::from_millis(ms)));
+            pace.interval(1)
+        };
+        assert_eq!(after_bulk(pace(&[(10, 1)]), 9), Duration::ZERO);
+        assert_eq!([9, 1].map(|ms| after_bulk(pace(&[(10, 1), (30, 9)]), ms)), [INTERVAL_MAX, Duration::ZERO]);
     }
 
     #[test]

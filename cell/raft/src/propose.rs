@@ -118,6 +118,8 @@ struct Entry {
     record: Record,
     askers: Vec<(Asker, OwnedSemaphorePermit)>,
     first_try: Instant,
+    /// Some command [`Command::is_bulk`].
+    is_bulk: bool,
 }
 
 /// Runs until it is dropped; `stamp` is the log time stamp for an entry made now.
@@ -127,6 +129,7 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
     let mut pending = VecDeque::new();
     let mut is_urgent = false;
     let (mut pace, mut next_at) = (Pace::new(), Instant::now());
+    let mut bulk_ended = Instant::now();
     let mut in_flight = FuturesOrdered::new();
     // Entries that openraft refused for want of a lease, in order; they go before everything else.
     let mut refused: VecDeque<Entry> = VecDeque::new();
@@ -145,9 +148,13 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
             biased;
             Some((entry, written)) = in_flight.next(), if !in_flight.is_empty() => {
                 let took = entry.first_try.elapsed();
+                let met_bulk = entry.is_bulk || entry.first_try < bulk_ended;
+                if entry.is_bulk {
+                    bulk_ended = Instant::now();
+                }
                 let is_accepted = settle(entry, written, &mut refused);
                 if is_accepted {
-                    pace.note(took);
+                    if met_bulk { pace.note_bulk(took) } else { pace.note(took) }
                     refused.drain(..).for_each(|entry| answer_all(entry, &Unavailable::NotLeader { leader: None }));
                 }
             }
@@ -190,7 +197,8 @@ fn pack(pending: &mut VecDeque<Proposal>, stamp: Timestamp) -> Entry {
         commands.push(command);
         askers.push((asker, room));
     }
-    Entry { record: Record::proposed(Batch { stamp, commands }), askers, first_try: Instant::now() }
+    let is_bulk = commands.iter().any(Command::is_bulk);
+    Entry { record: Record::proposed(Batch { stamp, commands }), askers, first_try: Instant::now(), is_bulk }
 }
 
 /// Hands the entry to openraft now, in order; the future is its outcome.
