@@ -184,6 +184,11 @@ impl State {
         self.tables.changes.iter().find(|changes| changes.attempt == attempt)?.after(after)
     }
 
+    /// How many rows [`crate::record::ForgetRows`] has removed since this state was opened.
+    pub fn rows_forgotten(&self) -> u64 {
+        self.tables.rows_forgotten
+    }
+
     /// Rows as they are now.
     pub fn rows(&self, keys: &[Bytes]) -> Result<Vec<StagedRow>, Error> {
         let row = |key: &Bytes| Ok((key.clone(), self.tables.row_bytes(key)?.map(Bytes::from)));

@@ -33,6 +33,8 @@ pub(crate) struct Tables {
     pub(crate) end_index: EndIndex,
     /// One for each move out of this cell.
     pub(crate) changes: Vec<Changes>,
+    /// Rows of ranges that went, removed since the state was opened.
+    pub(crate) rows_forgotten: u64,
     /// What commands decided that no reply and no effect shows; goes into the digest with each entry.
     pub(crate) decisions: Vec<u64>,
     pub(crate) users: Table<UserKey, User>,
@@ -95,6 +97,7 @@ macro_rules! each_table {
             push_users: _,
             end_index: _,
             changes: _,
+            rows_forgotten: _,
             decisions: _,
             disk: _,
         } = $tables;
@@ -120,6 +123,7 @@ impl Tables {
             push_users: Index::open(&disk)?,
             end_index: EndIndex::open(&disk)?,
             changes,
+            rows_forgotten: 0,
             decisions: Vec::new(),
             users: Table::new(Arc::clone(&disk)),
             mailboxes: Table::new(Arc::clone(&disk)),

@@ -9,6 +9,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Attempt, CellName, Claim, Directory, Epoch, KeyRange, PlacementKey};
 use serde::{Deserialize, Serialize};
 
+use crate::store::Entity;
 use crate::store::codec::postcard_row;
 
 pub use changes::ChangedRows;
@@ -69,6 +70,13 @@ pub struct Leftover {
     pub epoch: Epoch,
     /// Entities up to this one are gone.
     pub after: Vec<u8>,
+}
+
+impl Leftover {
+    /// A key that no row has, behind all whose user or conversation is removed; empty before the first.
+    pub fn removed_upto(&self) -> Vec<u8> {
+        Entity::of_key(&self.after).map_or_else(Vec::new, |entity| entity.end().as_slice().to_vec())
+    }
 }
 
 /// Replicated, and the cell's own: it never moves.

@@ -41,6 +41,7 @@ pub(super) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
         }
     };
     tables.decisions.push(rows_left.into());
+    tables.rows_forgotten += u64::from(forget.rows_max.min(ROWS_MAX) - rows_left);
     left.after = last.as_bytes().to_vec();
     match place {
         Some(place) if is_done => {

@@ -87,8 +87,11 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
         // Beyond what was copied once there is nothing yet.
         let is_copied = incoming.progress.is_swept || key[..] <= incoming.progress.after[..];
         let before = if is_copied { tables.row_bytes(key)? } else { None };
-        if let Some(before) = &before {
-            incoming.digest.remove(key, before);
+        match &before {
+            Some(before) => incoming.digest.remove(key, before),
+            // It came and went between two rounds, as two rows of each message do: the next checkpoint need not look for it.
+            None if sent.is_none() && is_copied && moves_with(incoming.range, key) => continue,
+            None => {}
         }
         // A patch that does not fit is no row, as little as one without bytes.
         let before = before.unwrap_or_default();

@@ -46,6 +46,18 @@ impl RangeReader {
         Ok((rows, is_end))
     }
 
+    /// Reads so many bytes of the range's rows after a key (empty: from its beginning), or a little more: how many rows they are, and
+    /// the key of the last one. `None`: the range ends before. Blocks.
+    pub fn pass(&self, range: KeyRange, after: &[u8], bytes_min: usize) -> Result<Option<(u64, Vec<u8>)>, Error> {
+        let (mut rows, mut bytes, mut passed) = (0, 0, None);
+        self.scan(range, after, |key, value| {
+            (rows, bytes) = (rows + 1, bytes + key.len() + value.len());
+            passed = (bytes >= bytes_min).then(|| (rows, key.to_vec()));
+            passed.is_none()
+        })?;
+        Ok(passed)
+    }
+
     /// Of all rows of the range. Blocks: about a second for a gigabyte.
     pub fn digest(&self, range: KeyRange) -> Result<RangeDigest, Error> {
         let mut digest = RangeDigest::default();

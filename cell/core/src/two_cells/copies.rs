@@ -74,3 +74,32 @@ fn nothing_is_left_of_a_copy_that_was_given_up_whichever_rows_had_come() {
         assert!(two.cells[1].dump().iter().all(|(key, _)| key[0] != 1), "row {place} is left");
     }
 }
+
+#[test]
+fn a_row_that_came_and_went_at_the_source_leaves_the_target_nothing_to_write() {
+    let mut copying = Copying::new();
+    copying.stage(copying.rows[1..].to_vec());
+    copying.two.cells[1].checkpoint();
+    let changed = [0, 1].map(|place| {
+        copying.stage(vec![(copying.rows[place].0.clone(), None)]);
+        copying.two.cells[1].state.stats().rows_changed
+    });
+    assert_eq!(changed, [0, 1]);
+}
+
+#[test]
+fn rows_are_counted_as_they_are_passed_and_as_they_are_removed() {
+    let Copying { mut two, offer: OfferRange { attempt, range, .. }, rows, .. } = Copying::new();
+    let (reader, len) = (two.cells[0].state.range_reader(), rows[1].0.len() + rows[1].1.as_ref().unwrap().len());
+    let passed = [len, len + 1, usize::MAX].map(|bytes| reader.pass(range, &rows[0].0, bytes).unwrap());
+    assert_eq!(passed, [Some((1, rows[1].0.to_vec())), Some((2, rows[2].0.to_vec())), None]);
+    two.cells[0].apply(FreezeRange { attempt });
+    two.cells[0].apply(ReleaseRange { attempt });
+    let epoch = two.cells[0].state.transfers().leftovers[0].epoch;
+    let first = rows.iter().filter(|(key, _)| key[..25] == rows[0].0[..25]).count();
+    two.cells[0].apply(ForgetRows { range, epoch, rows_max: first as u32 });
+    let upto = two.cells[0].state.transfers().leftovers[0].removed_upto();
+    assert_eq!(reader.pass(range, &upto, 1).unwrap(), Some((1, rows[first].0.to_vec())));
+    two.forget_all(0);
+    assert_eq!(two.cells[0].state.rows_forgotten(), rows.len() as u64);
+}

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_core::Command;
 use cell_core::record::{ForgetRows, RefuseRange};
 use cell_core::transfer::{CopyProgress, Incoming};
+use cell_core::{Command, State};
 use cell_raft::runtime::spawn;
 use cell_types::{Attempt, CellName, Claim};
 use tokio::sync::watch;
@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::MoveRate;
 use super::drive::Tools;
+use super::read_ahead::ReadAhead;
 
 /// Rows of one entry at most while the log is quick, which take up to a millisecond, and the pause after it: others' commands wait
 /// behind it.
@@ -22,8 +23,12 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The same where each entry takes long anyway: the cell's next move waits for the end.
 const ROWS_PER_SLOW_ENTRY_MAX: u64 = 500;
 
-/// About what a row has: rows are removed as fast as they may be copied.
+/// About what a row has: rows are removed as fast as they may be copied. Blocks of history are ten times as large, and go by their bytes.
 const ROW_BYTES: u64 = 200;
+const ENTRY_BYTES_MAX: usize = 512 << 10;
+
+/// Between a follower's looks at how far the removal is.
+const FOLLOWER_PAUSE: Duration = Duration::from_millis(25);
 
 /// Between looks when there is nothing to remove.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,22 +39,12 @@ const STALE_AFTER: Duration = Duration::from_secs(90);
 /// Runs until the process ends.
 pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
     spawn(async move {
-        let mut took = Duration::ZERO;
         let mut seen: BTreeMap<(CellName, Attempt), (CopyProgress, Instant)> = BTreeMap::new();
         loop {
+            remove_rows(&tools).await;
             let leads = tools.term().is_some();
             let transfers = tools.caller.replica.read(|state| state.transfers().clone()).filter(|_| leads);
             let transfers = transfers.unwrap_or_default();
-            if let Some(left) = transfers.leftovers.first() {
-                let (rows_max, began) = (rows_per_entry(tools.rate, took), Instant::now());
-                let forget = ForgetRows { range: left.range, epoch: left.epoch, rows_max };
-                if let Err(error) = tools.caller.replica.propose(Command::ForgetRows(forget)).await {
-                    tracing::debug!(%error, "rows of a range that went were not removed now");
-                }
-                took = began.elapsed();
-                sleep(PAUSE).await;
-                continue;
-            }
             seen.retain(|(source, attempt), _| {
                 transfers.incoming.iter().any(|incoming| incoming.source == *source && incoming.attempt == *attempt)
             });
@@ -75,6 +70,38 @@ pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
     });
 }
 
+/// Until none are left. Followers only read them ahead.
+async fn remove_rows(tools: &Tools) {
+    let replica = &tools.caller.replica;
+    let next = |state: &State| {
+        let left = state.transfers().leftovers.first()?;
+        Some((left.clone(), state.rows_forgotten(), state.range_reader()))
+    };
+    let (mut took, mut known) = (Duration::ZERO, None::<ReadAhead>);
+    while let Some((left, forgotten, reader)) = replica.read(next).flatten() {
+        let ahead = known.take().filter(|ahead| ahead.is_for(&left, forgotten));
+        let ahead = ahead.unwrap_or_else(|| ReadAhead::new(&left, forgotten));
+        let ahead = known.insert(ahead.keep_ahead(reader, &left, forgotten).await);
+        if tools.term().is_none() {
+            sleep(FOLLOWER_PAUSE).await;
+            continue;
+        }
+        let by_size = ahead.rows(bytes_per_entry(tools.rate, took)).and_then(|rows| rows.try_into().ok());
+        let rows_max = rows_per_entry(tools.rate, took).min(by_size.unwrap_or(u32::MAX));
+        let (forget, began) = (ForgetRows { range: left.range, epoch: left.epoch, rows_max }, Instant::now());
+        if let Err(error) = replica.propose(Command::ForgetRows(forget)).await {
+            tracing::debug!(%error, "rows of a range that went were not removed now");
+        }
+        took = began.elapsed();
+        sleep(PAUSE).await;
+    }
+}
+
+/// How many bytes of rows an entry removes at most if the last one took so long.
+fn bytes_per_entry(rate: MoveRate, took: Duration) -> usize {
+    ((rate.bytes_per_s() as f64 * (took + PAUSE).as_secs_f64()) as usize).min(ENTRY_BYTES_MAX)
+}
+
 /// How many rows an entry removes if the last one took so long.
 fn rows_per_entry(rate: MoveRate, took: Duration) -> u32 {
     let bytes = u128::from(rate.bytes_per_s()) * PAUSE.as_millis() / 1_000;
@@ -90,6 +117,12 @@ mod tests {
     fn rows_go_as_fast_as_they_are_copied_and_never_too_fast() {
         let rows = |rate| rows_per_entry(MoveRate::Fixed(rate), Duration::ZERO);
         assert_eq!([0, 20_000, 10_000_000, u64::MAX].map(rows), [1, 1, 100, 100]);
+    }
+
+    #[test]
+    fn large_rows_go_at_the_rate_of_a_copy() {
+        let bytes = |ms| bytes_per_entry(MoveRate::Considerate, Duration::from_millis(ms));
+        assert_eq!([0, 15, 5_000].map(bytes), [100_000, 250_000, ENTRY_BYTES_MAX]);
     }
 
     #[test]

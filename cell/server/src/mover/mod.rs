@@ -8,6 +8,7 @@ mod leftovers;
 mod moment;
 mod progress;
 mod rate;
+mod read_ahead;
 
 pub(crate) use drive::start;
 pub use progress::Progress;

@@ -1,0 +1,121 @@
+//! Reading the rows of a range that went shortly before they are removed, on every replica and off its reactor.
+//!
+//! `apply` reads each row that it removes, and its process serves nobody meanwhile. A follower has never read the range's history, so
+//! each row would keep its clients waiting for the disk. The leader also learns here how large the rows are.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use cell_core::transfer::{Leftover, RangeReader};
+use cell_raft::runtime::run_blocking;
+use cell_types::{Epoch, KeyRange};
+
+/// Of one read.
+const STEP_BYTES: usize = 64 << 10;
+
+/// What is read and not removed yet: more than two entries remove, and far less than redb's cache holds.
+const STEPS_AHEAD: usize = 32;
+
+/// How far one leftover was read. Rows are removed in about the order of their keys, so counting them tells how far ahead that is.
+pub(super) struct ReadAhead {
+    of: (KeyRange, Epoch),
+    /// The last key that was read.
+    after: Vec<u8>,
+    is_at_end: bool,
+    /// [`cell_core::State::rows_forgotten`] at the last look, and when each step that was read will have been removed.
+    forgotten: u64,
+    step_ends: VecDeque<u64>,
+}
+
+impl ReadAhead {
+    pub(super) fn new(left: &Leftover, forgotten: u64) -> Self {
+        Self {
+            of: (left.range, left.epoch),
+            after: Vec::new(),
+            is_at_end: false,
+            forgotten,
+            step_ends: VecDeque::new(),
+        }
+    }
+
+    /// Whether it can go on with this. The count begins anew when a snapshot is installed.
+    pub(super) fn is_for(&self, left: &Leftover, forgotten: u64) -> bool {
+        self.of == (left.range, left.epoch) && self.forgotten <= forgotten
+    }
+
+    /// Reads as much as was removed since the last call.
+    pub(super) async fn keep_ahead(mut self, reader: RangeReader, left: &Leftover, forgotten: u64) -> Self {
+        self.note_removed(left.removed_upto(), forgotten);
+        if !self.wants_more() {
+            return self;
+        }
+        let range = left.range;
+        let step = move |after: &[u8]| {
+            // redb may panic on a damaged page. `apply` will meet the same damage.
+            let Ok(Ok(passed)) = catch_unwind(AssertUnwindSafe(|| reader.pass(range, after, STEP_BYTES))) else {
+                tracing::error!(%range, "rows that are to be removed could not be read");
+                return None;
+            };
+            passed
+        };
+        run_blocking(move || self.read_on(step)).await
+    }
+
+    /// How many rows are next within about so many bytes, at least one. `None`: all that is left is less, or in memory only.
+    pub(super) fn rows(&self, bytes: usize) -> Option<u64> {
+        self.step_ends.get(bytes.div_ceil(STEP_BYTES).clamp(1, STEPS_AHEAD) - 1).map(|end| end - self.forgotten)
+    }
+
+    fn wants_more(&self) -> bool {
+        !self.is_at_end && self.step_ends.len() < STEPS_AHEAD
+    }
+
+    fn note_removed(&mut self, upto: Vec<u8>, forgotten: u64) {
+        self.forgotten = forgotten;
+        self.step_ends.retain(|end| *end > forgotten);
+        if self.after < upto {
+            self.after = upto;
+            self.step_ends.clear();
+        }
+    }
+
+    /// `step` is as [`RangeReader::pass`].
+    fn read_on(mut self, step: impl Fn(&[u8]) -> Option<(u64, Vec<u8>)>) -> Self {
+        while self.wants_more() {
+            let Some((rows, last)) = step(&self.after) else { return Self { is_at_end: true, ..self } };
+            self.after = last;
+            self.step_ends.push_back(self.step_ends.back().unwrap_or(&self.forgotten) + rows);
+        }
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn left() -> Leftover {
+        Leftover { range: KeyRange::ALL, epoch: Epoch::new(1), after: Vec::new() }
+    }
+
+    /// In a range of a hundred steps of ten rows, whose last keys are their numbers.
+    fn go_on(mut ahead: ReadAhead, after: u8, forgotten: u64) -> ReadAhead {
+        ahead.note_removed(vec![after], forgotten);
+        ahead.read_on(|after| (after[0] < 100).then(|| (10, vec![after[0] + 1])))
+    }
+
+    #[test]
+    fn reading_keeps_its_lead_also_within_one_large_conversation() {
+        let ahead = go_on(ReadAhead::new(&left(), 500), 0, 500);
+        assert_eq!((ahead.after[0], ahead.rows(0), ahead.rows(2 * STEP_BYTES + 1)), (32, Some(10), Some(30)));
+        let ahead = go_on(ahead, 0, 525);
+        assert_eq!((ahead.after[0], ahead.rows(1)), (34, Some(5)));
+    }
+
+    #[test]
+    fn who_was_overtaken_goes_on_where_the_removal_is() {
+        let ahead = go_on(go_on(ReadAhead::new(&left(), 0), 0, 0), 98, 5);
+        assert_eq!([2, 3].map(|steps| ahead.rows(steps * STEP_BYTES)), [Some(20), None]);
+        assert_eq!([5, 4].map(|forgotten| ahead.is_for(&left(), forgotten)), [true, false]);
+    }
+}
