@@ -100,7 +100,7 @@ impl Assembly {
             home.push_by(Pushes::start(replica.clone(), carrier, meters.clone()));
         }
         let sessions = SessionServer::new(home.clone(), replica.clone(), board.clone());
-        spawn(take_peers(mesh.listen(), caller.clone(), log_bytes_max, sessions.clone()));
+        spawn(take_peers(mesh.listen(), caller.clone(), log_bytes_max, sessions.clone(), home.clone()));
 
         let arrivals = Arrivals::new(meters.clone(), clock.clone(), board.clone());
         let names = (cell.clone(), own);
@@ -151,6 +151,7 @@ async fn take_peers(
     caller: Caller,
     log_bytes_max: u64,
     sessions: Arc<SessionServer>,
+    home: Arc<Home>,
 ) {
     let Caller { replica, board, mesh } = caller;
     while let Some(Accepted { from, purpose, connection }) = accepted.recv().await {
@@ -158,7 +159,9 @@ async fn take_peers(
             Purpose::Raft(channel) => replica.serve(from, channel, connection),
             Purpose::Sessions => sessions.serve(from, connection),
             Purpose::Commands => {
-                drop(spawn(calls::serve(replica.clone(), board.clone(), log_bytes_max, from, connection)))
+                let home = home.clone();
+                let is_idle = move || home.is_idle();
+                drop(spawn(calls::serve(replica.clone(), board.clone(), log_bytes_max, is_idle, from, connection)))
             }
             Purpose::Gossip => drop(spawn(gossip::answer(board.clone(), mesh.clone(), connection))),
         }

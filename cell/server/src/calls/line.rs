@@ -10,7 +10,7 @@ use cell_raft::seams::Connection;
 use cell_types::{CellName, ReplicaName};
 use tokio::time::timeout;
 
-use super::{Answer, Told};
+use super::{Answer, Postscript, Told};
 use crate::gossip::{Board, Lead};
 use crate::peers::{Mesh, Purpose};
 
@@ -46,11 +46,12 @@ pub(crate) struct Line {
     connection: Option<(Connection, Lead)>,
     hint: Option<ReplicaName>,
     attempt: usize,
+    is_idle: bool,
 }
 
 impl Caller {
     pub(crate) fn line(&self, cell: CellName) -> Line {
-        Line { caller: self.clone(), cell, connection: None, hint: None, attempt: 0 }
+        Line { caller: self.clone(), cell, connection: None, hint: None, attempt: 0, is_idle: false }
     }
 }
 
@@ -69,8 +70,10 @@ impl Line {
                 answered = ask(&mut connection, frame.clone()) => answered,
                 () = self.caller.board.replaced(&lead) => None,
             };
-            let (answer, owners) = answered.and_then(|frame| Answer::decode(&frame).ok()).unzip();
-            if let Some(owners) = owners.filter(|owners| !owners.is_empty()) {
+            let (answer, postscript) = answered.and_then(|frame| Answer::decode(&frame).ok()).unzip();
+            let Postscript { owners, is_idle } = postscript.unwrap_or_default();
+            self.is_idle = is_idle;
+            if !owners.is_empty() {
                 self.caller.board.take_claims(&owners);
             }
             match answer {
@@ -93,6 +96,11 @@ impl Line {
             }
         }
         Err(Failed::Unreachable)
+    }
+
+    /// Whether the last call brought rows of a range, and the cell said that nobody gets messages there.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.is_idle
     }
 
     async fn call_home(&self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {

@@ -10,6 +10,7 @@ use cell_core::Reply;
 use cell_core::record::Receipt;
 use cell_core::transfer::CopyProgress;
 use cell_types::{Claim, ReplicaName};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use line::{Caller, Failed, Line};
@@ -37,16 +38,30 @@ enum Answer {
     Unknown,
 }
 
+/// What follows an answer, where older programs do not look. They leave out its last fields, or all.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+struct Postscript {
+    /// Of what was asked for in the wrong place.
+    owners: Vec<Claim>,
+    /// To rows of a range: nobody gets messages in this cell, so nobody waits behind them.
+    is_idle: bool,
+}
+
 impl Answer {
-    /// With the owners of what was asked for in the wrong place. They follow it, where an older program does not look.
-    fn encode(&self, owners: &[Claim]) -> Bytes {
-        postcard::to_stdvec(&(self, owners)).expect("answers are plain data").into()
+    fn encode(&self, postscript: &Postscript) -> Bytes {
+        postcard::to_stdvec(&(self, postscript)).expect("answers are plain data").into()
     }
 
-    fn decode(frame: &[u8]) -> postcard::Result<(Self, Vec<Claim>)> {
+    fn decode(frame: &[u8]) -> postcard::Result<(Self, Postscript)> {
         let (answer, rest) = postcard::take_from_bytes(frame)?;
-        Ok((answer, if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? }))
+        let (owners, rest) = take_if_there(rest)?;
+        let (is_idle, _) = take_if_there(rest)?;
+        Ok((answer, Postscript { owners, is_idle }))
     }
+}
+
+fn take_if_there<T: DeserializeOwned + Default>(bytes: &[u8]) -> postcard::Result<(T, &[u8])> {
+    if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
 }
 
 impl Told {
@@ -71,12 +86,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn programs_that_tell_of_owners_and_older_ones_understand_each_other() {
+    fn newer_programs_and_older_ones_understand_each_other() {
         let answer = || Answer::Told(vec![Told::Taken(vec![Receipt::Elsewhere])]);
         let owners = vec![Claim { range: KeyRange::ALL, cell: "c1".parse().unwrap(), epoch: Epoch::new(2) }];
-        let (newer, older) = (answer().encode(&owners), postcard::to_stdvec(&answer()).unwrap());
-        assert_eq!(Answer::decode(&newer), Ok((answer(), owners)));
-        assert_eq!(Answer::decode(&older), Ok((answer(), Vec::new())));
+        let all = Postscript { owners: owners.clone(), is_idle: true };
+        let (newer, older) = (answer().encode(&all), postcard::to_stdvec(&(answer(), &owners)).unwrap());
+        let oldest = postcard::to_stdvec(&answer()).unwrap();
+        assert_eq!(Answer::decode(&newer), Ok((answer(), all.clone())));
+        assert_eq!(Answer::decode(&older), Ok((answer(), Postscript { is_idle: false, ..all })));
+        assert_eq!(Answer::decode(&oldest), Ok((answer(), Postscript::default())));
+        assert_eq!(postcard::from_bytes(&newer), Ok((answer(), owners)));
         assert_eq!(postcard::from_bytes(&newer), Ok(answer()));
     }
 }

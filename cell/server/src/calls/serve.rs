@@ -10,7 +10,7 @@ use cell_raft::{Replica, Role, Unavailable};
 use cell_types::{Claim, ReplicaName};
 use tokio::time::{sleep, timeout};
 
-use super::{Answer, Told};
+use super::{Answer, Postscript, Told};
 use crate::gossip::Board;
 
 /// Rows wait for so long until the log is shorter; then their source is to ask again. Less than a caller's patience.
@@ -20,11 +20,12 @@ const ROOM_WITHIN: Duration = Duration::from_secs(2);
 const ROOM_PAUSE: Duration = Duration::from_millis(20);
 
 /// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait while the log is longer
-/// than `log_bytes_max`.
+/// than `log_bytes_max`, and their source is told whether this cell `is_idle`.
 pub(crate) async fn serve(
     replica: Replica,
     board: Arc<Board>,
     log_bytes_max: u64,
+    is_idle: impl Fn() -> bool,
     from: ReplicaName,
     mut connection: Connection,
 ) {
@@ -40,13 +41,16 @@ pub(crate) async fn serve(
             tracing::error!(%from, "another cell sent a command that is not its business");
             return;
         }
-        let answer = if has_room(&replica, log_bytes_max, &commands).await {
+        // Nothing else waits for room: at a hand-over, people do.
+        let are_rows = commands.iter().all(|command| matches!(command, Command::StageRows(_)));
+        let answer = if !are_rows || has_room(&replica, log_bytes_max).await {
             answer(replica.propose_many(commands).await)
         } else {
             tracing::debug!(%from, "rows of a range are not taken now: the log is too long");
             Answer::Unknown
         };
-        if connection.outgoing.send(answer.encode(&owners(&board, &frame, &answer))).await.is_err() {
+        let postscript = Postscript { owners: owners(&board, &frame, &answer), is_idle: are_rows && is_idle() };
+        if connection.outgoing.send(answer.encode(&postscript)).await.is_err() {
             return;
         }
     }
@@ -66,12 +70,8 @@ fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
     board.claims_of(in_vain.map(|(parcel, _)| parcel.to.placement()))
 }
 
-/// Whether these commands may go into the log now. The log gets shorter with each checkpoint, and a fast copy comes faster than
-/// those. Nothing else waits: at a hand-over, people do.
-async fn has_room(replica: &Replica, log_bytes_max: u64, commands: &[Command]) -> bool {
-    if !commands.iter().all(|command| matches!(command, Command::StageRows(_))) {
-        return true;
-    }
+/// Whether rows of a range may go into the log now. The log gets shorter with each checkpoint, and a fast copy comes faster than those.
+async fn has_room(replica: &Replica, log_bytes_max: u64) -> bool {
     let status = replica.status();
     let is_full = || {
         let status = status.borrow();

@@ -157,6 +157,11 @@ impl Home {
         self.loads.lately(range)
     }
 
+    /// Its mailboxes have got less than one entry a second lately.
+    pub fn is_idle(&self) -> bool {
+        self.entries_per_s(KeyRange::ALL) == 0
+    }
+
     /// It has taken over only just now: [`Self::loads`] are not to be trusted yet.
     pub fn is_measuring(&self) -> bool {
         self.loads.is_measuring()

@@ -16,14 +16,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::drive::Tools;
 use super::moment::{Aim, Rounds};
+use super::rate::CHUNK_BYTES;
 use crate::calls::{Line, Told};
 
-/// Bytes of one log entry at the target, which others' commands wait behind.
-const CHUNK_BYTES: usize = 256 << 10;
-
-/// Chunks that are sent at once: as many as keep the rate with so many messages per second, because each waits for the disk.
-const MESSAGES_PER_S: u64 = 20;
-/// A chunk may end with a row of 1 MiB, and a frame between processes has 8.
+/// Chunks that are sent at once. One may end with a row of 1 MiB, and a frame between processes has 8.
 const CHUNKS_MAX: usize = 4;
 
 /// Rows that changed are looked up under the lock, so many at a time; and as many more for each millisecond that this process was
@@ -167,7 +163,7 @@ impl<'a> Copy<'a> {
         }
         let period = catch_up_period(CATCH_UP_PERIOD);
         let mut catch_up_at = Instant::now() + period;
-        let mut batch = read(tools, outgoing, self.progress.clone(), self.chunks_at_once()).await?;
+        let mut batch = read(tools, outgoing, self.progress.clone(), self.step_bytes(line)).await?;
         loop {
             self.still_on()?;
             let (chunks, is_last) = batch;
@@ -186,7 +182,7 @@ impl<'a> Copy<'a> {
                 return self.stage(line, staged).await;
             }
             if Instant::now() < catch_up_at {
-                let next = read(tools, outgoing, progress, self.chunks_at_once());
+                let next = read(tools, outgoing, progress, self.step_bytes(line));
                 let (sent, next) = tokio::join!(self.stage(line, staged), next);
                 sent?;
                 batch = next?;
@@ -198,7 +194,7 @@ impl<'a> Copy<'a> {
             self.catch_up(line).await?;
             // The sweep keeps half of the time at least.
             catch_up_at = Instant::now() + period.max(began.elapsed());
-            batch = read(tools, outgoing, self.progress.clone(), self.chunks_at_once()).await?;
+            batch = read(tools, outgoing, self.progress.clone(), self.step_bytes(line)).await?;
         }
     }
 
@@ -310,7 +306,9 @@ impl<'a> Copy<'a> {
     /// Rows for one message, which the target's own users wait behind. Their keys are not left afterwards.
     async fn look_up(&self, left: &mut Keys<'_>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes, mut at_once) = (Vec::new(), 0, ROWS_PER_LOOK);
-        while bytes < CHUNK_BYTES * self.chunks_at_once() && left.peek().is_some() {
+        while bytes < CHUNK_BYTES * chunks_of(self.tools.rate.step_bytes(self.took, self.entries_per_s(), true))
+            && left.peek().is_some()
+        {
             let keys: Vec<_> = left.take(at_once).collect();
             let found = self.tools.caller.replica.query(|state| state.rows(&keys)).ok_or(Stop::Ended)?;
             bytes += found.iter().map(weigh).sum::<usize>();
@@ -374,10 +372,9 @@ impl<'a> Copy<'a> {
         }
     }
 
-    fn chunks_at_once(&self) -> usize {
-        let rate = self.tools.rate;
-        let bytes = (rate.bytes_per_s() / MESSAGES_PER_S).max(rate.arrears(self.took, self.entries_per_s()));
-        (bytes / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
+    fn step_bytes(&self, line: &Line) -> u64 {
+        let is_felt = !(line.is_idle() && self.tools.home.is_idle());
+        self.tools.rate.step_bytes(self.took, self.entries_per_s(), is_felt)
     }
 
     fn entries_per_s(&self) -> u64 {
@@ -394,6 +391,10 @@ impl<'a> Copy<'a> {
 /// Thousandths of a mailbox entry per second.
 fn load(tools: &Tools, outgoing: &Outgoing) -> u64 {
     tools.home.loads(&[(outgoing.range, outgoing.epoch)]).iter().map(|load| load.millimessages_per_s).sum()
+}
+
+fn chunks_of(step_bytes: u64) -> usize {
+    (step_bytes / CHUNK_BYTES as u64).clamp(1, CHUNKS_MAX as u64) as usize
 }
 
 fn rows_per_look(busy: Duration) -> usize {
@@ -445,13 +446,12 @@ async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
 }
 
 /// What comes next in a sweep that is so far.
-async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, chunks_max: usize) -> Result<Batch, Stop> {
+async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, step_bytes: u64) -> Result<Batch, Stop> {
     let reader = fresh_reader(tools, progress.as_of).await?;
-    // At a very low rate a whole chunk would be the work of seconds, in which nothing else is sent.
-    let (range, bytes_max) = (outgoing.range, (tools.rate.bytes_per_s() / 4).min(CHUNK_BYTES as u64) as usize);
+    let (range, bytes_max) = (outgoing.range, step_bytes.min(CHUNK_BYTES as u64) as usize);
     let read = run_blocking(move || {
         let (mut after, mut chunks) = (progress.after, Vec::new());
-        for _ in 0..chunks_max {
+        for _ in 0..chunks_of(step_bytes) {
             let (rows, is_last) = reader.rows(range, &after, bytes_max)?;
             after = rows.last().map_or(after, |(key, _)| key.to_vec());
             chunks.push(rows);

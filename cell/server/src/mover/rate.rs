@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// Bytes of one log entry at the target, which others' commands wait behind.
+pub(super) const CHUNK_BYTES: usize = 256 << 10;
+
 /// Bytes per second that a considerate copy takes at most.
 const CONSIDERATE: u64 = 10_000_000;
 
@@ -16,6 +19,15 @@ const ENTRY_BYTES: u64 = 500;
 
 /// A copy is so many times as fast as its range grows: each round of changes then takes that part of the time of the one before.
 const LEAD: u64 = 5;
+
+/// Steps in a second with which a fixed rate is kept, because each waits for the disk. At a very low rate there are four: a whole
+/// chunk would be the work of seconds, in which nothing else is sent.
+const FIXED_STEPS_PER_S: u64 = 20;
+const FIXED_STEPS_PER_S_MIN: u64 = 4;
+
+/// The same for the least rate of a considerate copy. A step of a quiet range then has 62 kB, which others in both cells hardly
+/// feel (ADR 0033).
+const CONSIDERATE_STEPS_PER_S: u64 = 32;
 
 /// How fast a range may be copied.
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +54,19 @@ impl MoveRate {
             Self::Considerate => at(CONSIDERATE).max(took * PARTS).min(at(least(entries_per_s))),
             Self::Fixed(_) => at(self.bytes_per_s()),
         }
+    }
+
+    /// Bytes of the next step if the last one took so long; it `is_felt` if people chat in either cell. Only for the rate's sake are
+    /// they more than one chunk.
+    pub(super) fn step_bytes(self, took: Duration, entries_per_s: u64, is_felt: bool) -> u64 {
+        let (usual, needed) = match self {
+            Self::Considerate => {
+                let usual = if is_felt { least(entries_per_s) / CONSIDERATE_STEPS_PER_S } else { u64::MAX };
+                (usual, self.arrears(took, entries_per_s))
+            }
+            Self::Fixed(rate) => (rate / FIXED_STEPS_PER_S_MIN, rate / FIXED_STEPS_PER_S),
+        };
+        usual.min(CHUNK_BYTES as u64).max(needed)
     }
 
     /// Bytes that a step has to make up for if the last one took so long: steps of one size fall below the least rate where the
@@ -79,6 +104,16 @@ mod tests {
         assert_eq!(intervals(MoveRate::Considerate, 2_000), [20, 40, 40]);
         assert_eq!(intervals(MoveRate::Considerate, 20_000), [4, 4, 4]);
         assert_eq!(intervals(MoveRate::Fixed(10_000_000), 20_000), [20, 20, 20]);
+    }
+
+    #[test]
+    fn steps_are_small_unless_nobody_feels_them_or_the_rate_needs_more() {
+        let considerate =
+            |(ms, entries, is_felt)| MoveRate::Considerate.step_bytes(Duration::from_millis(ms), entries, is_felt);
+        let steps = [(4, 0, true), (4, 0, false), (4, 4_000, true), (250, 0, true)];
+        assert_eq!(steps.map(considerate), [62_500, 256 << 10, 256 << 10, 500_000]);
+        let fixed = |rate| MoveRate::Fixed(rate).step_bytes(Duration::ZERO, 0, true);
+        assert_eq!([4_000, 2_000_000, 20_000_000].map(fixed), [1_000, 256 << 10, 1_000_000]);
     }
 
     #[test]
