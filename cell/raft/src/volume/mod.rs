@@ -12,8 +12,8 @@ mod recover;
 mod store;
 
 pub(crate) use aside::{mark, remove_set_aside, set_aside};
-pub use database::open_database;
-pub(crate) use database::{guarded, storage_error};
+pub(crate) use database::storage_error;
+pub use database::{guarded, open_database};
 pub(crate) use open::{Opened, core_error, open};
 pub(crate) use store::{KnownBoot, Store};
 

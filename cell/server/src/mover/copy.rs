@@ -306,9 +306,9 @@ impl<'a> Copy<'a> {
     /// Rows for one message, which the target's own users wait behind. Their keys are not left afterwards.
     async fn look_up(&self, left: &mut Keys<'_>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes, mut at_once) = (Vec::new(), 0, ROWS_PER_LOOK);
-        while bytes < CHUNK_BYTES * chunks_of(self.tools.rate.step_bytes(self.took, self.entries_per_s(), true))
-            && left.peek().is_some()
-        {
+        // Whole chunks, whoever feels them: only the sweep takes smaller steps.
+        let bytes_max = CHUNK_BYTES * chunks_of(self.tools.rate.step_bytes(self.took, self.entries_per_s(), false));
+        while bytes < bytes_max && left.peek().is_some() {
             let keys: Vec<_> = left.take(at_once).collect();
             let found = self.tools.caller.replica.query(|state| state.rows(&keys)).ok_or(Stop::Ended)?;
             bytes += found.iter().map(weigh).sum::<usize>();

@@ -4,9 +4,10 @@
 //! each row would keep its clients waiting for the disk. The leader also learns here how large the rows are.
 
 use std::collections::VecDeque;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::io;
 
 use cell_core::transfer::{Leftover, RangeReader};
+use cell_raft::guarded;
 use cell_raft::runtime::run_blocking;
 use cell_types::{Epoch, KeyRange};
 
@@ -51,12 +52,11 @@ impl ReadAhead {
         }
         let range = left.range;
         let step = move |after: &[u8]| {
-            // redb may panic on a damaged page. `apply` will meet the same damage.
-            let Ok(Ok(passed)) = catch_unwind(AssertUnwindSafe(|| reader.pass(range, after, STEP_BYTES))) else {
-                tracing::error!(%range, "rows that are to be removed could not be read");
-                return None;
-            };
+            let passed = guarded(|| reader.pass(range, after, STEP_BYTES).map_err(io::Error::other));
+            // `apply` will meet the same damage.
             passed
+                .inspect_err(|error| tracing::error!(%error, %range, "rows that are to be removed could not be read"))
+                .ok()?
         };
         run_blocking(move || self.read_on(step)).await
     }
