@@ -5,6 +5,7 @@ mod activate;
 mod amend;
 mod arrange;
 mod block;
+mod budget;
 mod change_members;
 mod change_setting;
 mod compare_digest;

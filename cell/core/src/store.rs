@@ -9,6 +9,7 @@ pub(crate) mod key;
 mod long_rows;
 pub(crate) mod merge;
 pub(crate) mod sizes;
+mod slot;
 pub(crate) mod table;
 
 pub(crate) use blocks::Blocks;

@@ -2,6 +2,7 @@
 
 use cell_types::KeyRange;
 
+use super::budget::Budget;
 use super::sweep_conversation::sweep_conversation;
 use super::sweep_user::sweep_user;
 use crate::record::Sweep;
@@ -14,18 +15,6 @@ const ENTITIES_MAX: u32 = 256;
 
 /// Rows removed or read for removal per command, at about five microseconds each.
 const ROWS_MAX: u32 = 1_000;
-
-/// Rows that may still be touched.
-pub(super) struct Budget(u32);
-
-impl Budget {
-    /// False if there is none left.
-    pub(super) fn spend(&mut self) -> bool {
-        let is_left = self.0 > 0;
-        self.0 = self.0.saturating_sub(1);
-        is_left
-    }
-}
 
 /// An entity with more to do than the budget allows is looked at again by the next sweep.
 pub(super) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, sweep: &Sweep) -> Result<Reply, Error> {

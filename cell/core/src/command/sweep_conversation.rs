@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
-use super::sweep::Budget;
+use super::budget::Budget;
 use super::sweep_old::sweep_old;
 use crate::row::{Conversation, MessageBlockKey};
 use crate::tables::{Tables, expect_row};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cell_types::{ConversationId, ConversationKind, Eseq};
 
-use super::sweep::Budget;
+use super::budget::Budget;
 use crate::Error;
 use crate::row::{Conversation, EventBlockKey, Floor, MessageBlockKey};
 use crate::tables::{Tables, expect_row};

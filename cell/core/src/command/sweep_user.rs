@@ -6,8 +6,8 @@ use std::time::Duration;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Eseq, Timestamp, Useq, UserKey};
 
+use super::budget::Budget;
 use super::receipts::settle;
-use super::sweep::Budget;
 use super::withdrawn::{end_body, scrub};
 use crate::row::{MailboxBlockKey, MemberKey, User};
 use crate::tables::{Tables, expect_row};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::codec::Row;
 use super::disk::StoredRow;
 use super::key::RowKey;
-use super::table::{Slot, Value};
+use super::slot::{Slot, Value};
 use crate::Error;
 
 /// Where the uppermost source has a row. One that nobody reads is not decoded.

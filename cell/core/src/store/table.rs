@@ -9,6 +9,7 @@ use super::codec::{self, Row};
 use super::key::RowKey;
 use super::long_rows::LongRows;
 use super::merge::{Found, Merged};
+use super::slot::{Slot, Value};
 use super::{Disk, Entity};
 use crate::Error;
 
@@ -31,56 +32,6 @@ pub(crate) struct Freeze<K, V> {
     pub(crate) frozen: Arc<Generation<K, V>>,
     /// The generation that was a cache until now.
     pub(crate) old: Arc<Generation<K, V>>,
-}
-
-/// A row in memory; deleted if it has no value.
-pub(crate) struct Slot<V> {
-    pub(crate) value: Option<Value<V>>,
-    /// Nothing below has this key, so deleting the row leaves nothing to write.
-    is_fresh: bool,
-}
-
-/// How a row is kept in memory.
-pub(crate) enum Value<V> {
-    Decoded(Arc<V>),
-    /// As it came from another cell, until it is changed: most such rows are only written, and need less memory so.
-    Encoded(Box<[u8]>),
-}
-
-impl<V: Row> Value<V> {
-    pub(crate) fn read(&self, key: &impl RowKey) -> Result<Arc<V>, Error> {
-        match self {
-            Self::Decoded(row) => Ok(Arc::clone(row)),
-            Self::Encoded(bytes) => codec::decode(key.to_bytes().as_slice(), bytes).map(Arc::new),
-        }
-    }
-
-    /// Replaces what is in `out` by the row's bytes.
-    pub(crate) fn encode(&self, key: &[u8], out: &mut Vec<u8>) {
-        match self {
-            Self::Decoded(row) => codec::encode(key, &**row, out),
-            Self::Encoded(bytes) => (**bytes).clone_into(out),
-        }
-    }
-
-    fn change(&mut self, key: &impl RowKey) -> Result<&mut V, Error>
-    where
-        V: Clone,
-    {
-        match self {
-            Self::Decoded(row) => Ok(Arc::make_mut(row)),
-            Self::Encoded(_) => {
-                *self = Self::Decoded(self.read(key)?);
-                self.change(key)
-            }
-        }
-    }
-}
-
-impl<V: Row> Slot<V> {
-    fn read(&self, key: &impl RowKey) -> Result<Option<Arc<V>>, Error> {
-        self.value.as_ref().map(|value| value.read(key)).transpose()
-    }
 }
 
 impl<K: RowKey, V: Row + Clone> Table<K, V> {

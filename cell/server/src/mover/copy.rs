@@ -14,9 +14,9 @@ use cell_types::small_world::catch_up_period;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::drive::Tools;
 use super::moment::{Aim, Rounds};
 use super::rate::CHUNK_BYTES;
+use super::tools::Tools;
 use crate::calls::{Line, Told};
 
 /// Chunks that are sent at once. One may end with a row of 1 MiB, and a frame between processes has 8.

@@ -4,47 +4,19 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cell_core::Command;
-use cell_core::record::TakeBack;
 use cell_core::transfer::Outgoing;
-use cell_raft::Role;
 use cell_raft::runtime::spawn;
 use cell_types::Attempt;
 use tokio::time::timeout;
 
 use super::copy::{Copied, Copy};
+use super::tools::Tools;
 use super::{MoveRate, Progress, hand_over, leftovers};
 use crate::calls::Caller;
 use crate::home::Home;
 
 /// A snapshot brings moves whose effects this process has not seen: so they are looked at anyway.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// What drives moves needs of this process.
-#[derive(Clone)]
-pub(super) struct Tools {
-    pub(super) caller: Caller,
-    pub(super) home: Arc<Home>,
-    pub(super) progress: Arc<Progress>,
-    pub(super) rate: MoveRate,
-}
-
-impl Tools {
-    /// The Raft term in which this replica leads now.
-    pub(super) fn term(&self) -> Option<u64> {
-        let status = self.caller.replica.status();
-        let status = status.borrow();
-        (status.role == Role::Leader).then_some(status.term)
-    }
-
-    /// The move as the replicated state has it; `None` once it has ended.
-    pub(super) fn outgoing(&self, attempt: Attempt) -> Option<Outgoing> {
-        let find = |state: &cell_core::State| {
-            state.transfers().outgoing.iter().find(|outgoing| outgoing.attempt == attempt).cloned()
-        };
-        self.caller.replica.read(find)?
-    }
-}
 
 /// Runs until the process ends.
 pub(crate) fn start(caller: Caller, home: Arc<Home>, progress: Arc<Progress>, rate: MoveRate) {
@@ -100,14 +72,8 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
         Copied::Ended => {}
         Copied::GivenUp(why) => {
             tracing::warn!(%range, %to, why, "a move is given up; the range stays");
-            take_back(tools, attempt, false).await;
+            tools.take_back(attempt, false).await;
             hand_over::refuse(&mut line, tools, &outgoing).await;
         }
-    }
-}
-
-pub(super) async fn take_back(tools: &Tools, attempt: Attempt, is_refused: bool) {
-    if let Err(error) = tools.caller.replica.propose(Command::TakeBack(TakeBack { attempt, is_refused })).await {
-        tracing::debug!(%error, "a range was not taken back now");
     }
 }

@@ -11,7 +11,7 @@ use cell_types::planted::{Planted, is_planted};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::copy::{Ready, messages};
-use super::drive::{Tools, take_back};
+use super::tools::Tools;
 use crate::calls::{Failed, Line, Told};
 
 /// A range that is not handed over in this time stays, and is tried again later.
@@ -62,7 +62,7 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
                 tracing::error!(range = %outgoing.range, to = %outgoing.to, %why, "the copy of a range is not what it should be; the range stays");
             }
             if is_planted(Planted::TwoOwnersAfterAbort) {
-                return take_back(tools, outgoing.attempt, true).await;
+                return tools.take_back(outgoing.attempt, true).await;
             }
             conclude(tools, line, outgoing, term, since).await;
         }
@@ -121,13 +121,13 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
     while tools.term() == Some(term) && tools.outgoing(outgoing.attempt).is_some() {
         // A later epoch can only have come of the target's answer, which others may have heard sooner.
         match tools.caller.board.successor(&own) {
-            Some(cell) if cell == own.cell => return take_back(tools, outgoing.attempt, true).await,
+            Some(cell) if cell == own.cell => return tools.take_back(outgoing.attempt, true).await,
             Some(_) => return release(tools, outgoing, since).await,
             None => {}
         }
         match line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop()) {
             Ok(Some(Told::Installed)) => return release(tools, outgoing, since).await,
-            Ok(Some(Told::Refused)) => return take_back(tools, outgoing.attempt, true).await,
+            Ok(Some(Told::Refused)) => return tools.take_back(outgoing.attempt, true).await,
             other => {
                 tracing::debug!(?other, range = %outgoing.range, "the target does not say whether it has the range")
             }

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::MoveRate;
-use super::drive::Tools;
 use super::read_ahead::ReadAhead;
+use super::tools::Tools;
 
 /// Rows of one entry at most while the log is quick, which take up to a millisecond, and the pause after it: others' commands wait
 /// behind it.

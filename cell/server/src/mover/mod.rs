@@ -9,6 +9,7 @@ mod moment;
 mod progress;
 mod rate;
 mod read_ahead;
+mod tools;
 
 pub(crate) use drive::start;
 pub use progress::Progress;

@@ -1,0 +1,57 @@
+//! A row while it is in memory.
+
+use std::sync::Arc;
+
+use super::codec::{self, Row};
+use super::key::RowKey;
+use crate::Error;
+
+/// A row in memory; deleted if it has no value.
+pub(crate) struct Slot<V> {
+    pub(crate) value: Option<Value<V>>,
+    /// Nothing below has this key, so deleting the row leaves nothing to write.
+    pub(super) is_fresh: bool,
+}
+
+/// How a row is kept in memory.
+pub(crate) enum Value<V> {
+    Decoded(Arc<V>),
+    /// As it came from another cell, until it is changed: most such rows are only written, and need less memory so.
+    Encoded(Box<[u8]>),
+}
+
+impl<V: Row> Value<V> {
+    pub(crate) fn read(&self, key: &impl RowKey) -> Result<Arc<V>, Error> {
+        match self {
+            Self::Decoded(row) => Ok(Arc::clone(row)),
+            Self::Encoded(bytes) => codec::decode(key.to_bytes().as_slice(), bytes).map(Arc::new),
+        }
+    }
+
+    /// Replaces what is in `out` by the row's bytes.
+    pub(crate) fn encode(&self, key: &[u8], out: &mut Vec<u8>) {
+        match self {
+            Self::Decoded(row) => codec::encode(key, &**row, out),
+            Self::Encoded(bytes) => (**bytes).clone_into(out),
+        }
+    }
+
+    pub(super) fn change(&mut self, key: &impl RowKey) -> Result<&mut V, Error>
+    where
+        V: Clone,
+    {
+        match self {
+            Self::Decoded(row) => Ok(Arc::make_mut(row)),
+            Self::Encoded(_) => {
+                *self = Self::Decoded(self.read(key)?);
+                self.change(key)
+            }
+        }
+    }
+}
+
+impl<V: Row> Slot<V> {
+    pub(super) fn read(&self, key: &impl RowKey) -> Result<Option<Arc<V>>, Error> {
+        self.value.as_ref().map(|value| value.read(key)).transpose()
+    }
+}

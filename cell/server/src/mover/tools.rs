@@ -1,0 +1,45 @@
+//! What every part of a move needs of this process.
+
+use std::sync::Arc;
+
+use cell_core::Command;
+use cell_core::record::TakeBack;
+use cell_core::transfer::Outgoing;
+use cell_raft::Role;
+use cell_types::Attempt;
+
+use super::{MoveRate, Progress};
+use crate::calls::Caller;
+use crate::home::Home;
+
+#[derive(Clone)]
+pub(super) struct Tools {
+    pub(super) caller: Caller,
+    pub(super) home: Arc<Home>,
+    pub(super) progress: Arc<Progress>,
+    pub(super) rate: MoveRate,
+}
+
+impl Tools {
+    /// The Raft term in which this replica leads now.
+    pub(super) fn term(&self) -> Option<u64> {
+        let status = self.caller.replica.status();
+        let status = status.borrow();
+        (status.role == Role::Leader).then_some(status.term)
+    }
+
+    /// The move as the replicated state has it; `None` once it has ended.
+    pub(super) fn outgoing(&self, attempt: Attempt) -> Option<Outgoing> {
+        let find = |state: &cell_core::State| {
+            state.transfers().outgoing.iter().find(|outgoing| outgoing.attempt == attempt).cloned()
+        };
+        self.caller.replica.read(find)?
+    }
+
+    /// The range stays; if it is frozen, only if it `is_refused` by its target. Whoever leads next sees it if this comes to nothing.
+    pub(super) async fn take_back(&self, attempt: Attempt, is_refused: bool) {
+        if let Err(error) = self.caller.replica.propose(Command::TakeBack(TakeBack { attempt, is_refused })).await {
+            tracing::debug!(%error, "a range was not taken back now");
+        }
+    }
+}
