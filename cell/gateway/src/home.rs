@@ -385,7 +385,7 @@ pub struct HomeError {
     pub elsewhere: bool,
 }
 
-/// The cell that is down; none for keys whose owner is unknown.
+/// The cell that is down; none for keys whose owner is unknown, or does not serve them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Outage(pub Option<CellName>);
 

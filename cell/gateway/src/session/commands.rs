@@ -7,7 +7,7 @@ use cell_protocol::{Answer, Command, ConversationRef, ErrorCode, ErrorFrame, Pag
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, DeviceId, Useq};
 
-use super::limits::{ANSWER_MS, HOME_RETRY_MS, INFLIGHT_RETRY_MS, PAGE_BACKLOG_MAX, UNAVAILABLE_RETRY_MS};
+use super::limits::{ANSWER_MS, INFLIGHT_RETRY_MS, PAGE_BACKLOG_MAX, UNAVAILABLE_RETRY_MS};
 use super::{Session, Turn};
 use crate::counters::CommandKind;
 use crate::home::{
@@ -70,7 +70,7 @@ impl Session {
 
     pub(super) fn answered(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, HomeError>) {
         if result.as_ref().is_err_and(|error| error.elsewhere) {
-            return self.pending.refuse(request, turn.ms() + HOME_RETRY_MS);
+            return self.pending.turn_away(request, turn.ms());
         }
         let is_early = result.as_ref().is_err_and(|error| error.code == ErrorCode::OutOfOrder);
         if is_early && !is_planted(Planted::EarlySendRefused) && self.pending.refuse_as_early(request, turn.ms()) {

@@ -27,6 +27,9 @@ pub const STRANDED_MAX: usize = 4;
 /// Between looks whether commands that wait are for homes that are down. A home that was down has so long to answer, too.
 pub const STRANDED_LOOK_MS: u64 = 250;
 
+/// A key whose commands are turned away for so long counts as if its cell were down. A hand-over is given up after a second.
+pub const TURNED_AWAY_MS: u64 = 3_000;
+
 /// How soon a home that refused is asked again, unless a reset says sooner.
 pub const HOME_RETRY_MS: u64 = 100;
 

@@ -14,7 +14,7 @@ use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
 use super::limits::{
     ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_LOOK_MS,
-    STRANDED_MAX,
+    STRANDED_MAX, TURNED_AWAY_MS,
 };
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
@@ -34,6 +34,8 @@ pub(super) struct Pending {
     times_early: u8,
     /// Of a `set` whose conversation the user's home does not know: that one's home is asked whether it is on its way.
     is_in_doubt: bool,
+    /// No home has taken it within [`TURNED_AWAY_MS`], though one answers: its range is frozen for a target that does not.
+    is_homeless: bool,
     /// Of a page that was sent, until it is overdue.
     overdue_at_ms: Option<u64>,
     state: State,
@@ -82,6 +84,11 @@ impl Pending {
     /// Where it goes next.
     pub(super) fn home(&self) -> PlacementKey {
         self.doubted().map_or(self.key, ConversationId::home)
+    }
+
+    /// Since it came.
+    fn has_waited(&self, ms: u64, now_ms: u64) -> bool {
+        self.deadline_ms + ms <= now_ms + ANSWER_MS
     }
 
     fn doubted(&self) -> Option<ConversationId> {
@@ -183,6 +190,7 @@ impl PendingCommands {
             message,
             times_early,
             is_in_doubt,
+            is_homeless: false,
             overdue_at_ms: None,
             state,
         });
@@ -263,8 +271,15 @@ impl PendingCommands {
         Some(pending)
     }
 
+    /// It was asked at a place that is not its home now.
+    pub(super) fn turn_away(&mut self, request: RequestId, now_ms: u64) {
+        let Some(at) = self.position(request) else { return };
+        self.commands[at].is_homeless = self.commands[at].has_waited(TURNED_AWAY_MS, now_ms);
+        self.refuse(request, now_ms + HOME_RETRY_MS);
+    }
+
     /// Its home refused it without doing anything.
-    pub(super) fn refuse(&mut self, request: RequestId, again_at_ms: u64) {
+    fn refuse(&mut self, request: RequestId, again_at_ms: u64) {
         let Some(at) = self.position(request) else { return };
         let pending = &mut self.commands[at];
         if pending.state == State::Sent {
@@ -311,7 +326,7 @@ impl PendingCommands {
             if pending.state == State::Sent {
                 self.unsent += 1;
             }
-            pending.state = State::Waiting;
+            (pending.state, pending.is_homeless) = (State::Waiting, false);
         }
     }
 
@@ -330,13 +345,16 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// Those for cells that are down, but for the oldest [`STRANDED_MAX`] of each. They are looked for now and then, and at once when
-    /// the newest is one of them.
+    /// Those for cells that are down, but for the oldest [`STRANDED_MAX`] of each; keys that nobody serves count as one more cell. They
+    /// are looked for now and then, and at once when the newest is one of them.
     pub(super) fn take_stranded(
         &mut self,
         now_ms: u64,
         outage: &dyn Fn(PlacementKey) -> Option<Outage>,
     ) -> Vec<Pending> {
+        let oldest = || self.commands.iter().take_while(|pending| pending.has_waited(TURNED_AWAY_MS, now_ms));
+        let is_homeless = |key| oldest().any(|pending| pending.is_homeless && pending.home() == key);
+        let outage = |key| outage(key).or_else(|| is_homeless(key).then_some(Outage(None)));
         let is_stranded = |pending: &Pending| outage(pending.home()).is_some();
         if self.len() <= STRANDED_MAX || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
             return Vec::new();
@@ -347,7 +365,7 @@ impl PendingCommands {
             by_cell.entry(cell).or_default().push(pending);
         }
         // It may be back: only an answer shows that.
-        by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
+        by_cell.retain(|_, all| all[0].has_waited(STRANDED_LOOK_MS, now_ms));
         let too_many = by_cell.values().flat_map(|all| all.iter().skip(STRANDED_MAX));
         let too_many: Vec<_> = too_many.map(|pending| pending.request).collect();
         too_many.into_iter().filter_map(|request| self.take(request)).collect()

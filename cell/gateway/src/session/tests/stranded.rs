@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use super::*;
 use crate::home::Outage;
-use crate::session::limits::{STRANDED_LOOK_MS, STRANDED_MAX};
+use crate::session::limits::{HOME_RETRY_MS, STRANDED_LOOK_MS, STRANDED_MAX, TURNED_AWAY_MS};
 
 const KEPT: u32 = STRANDED_MAX as u32;
 
@@ -84,4 +84,28 @@ fn their_pages_leave_room_for_others() {
     rig.environment.outage = Arc::new(|_| None);
     rig.text(&history(40));
     assert_eq!(rig.requests(), [41]);
+}
+
+/// As the source does whose range is frozen.
+fn turn_all_away(rig: &mut Rig, for_ms: u64) {
+    for _ in 0..for_ms.div_ceil(HOME_RETRY_MS) {
+        rig.requests().into_iter().for_each(|request| rig.home(failed(request, ErrorCode::Unavailable, true)));
+        rig.pass(HOME_RETRY_MS);
+    }
+}
+
+#[test]
+fn a_range_that_stays_frozen_counts_as_down_until_it_has_an_owner() {
+    let mut rig = Rig::live_at(0);
+    (0..40).for_each(|id| rig.text(&send(id, "bob")));
+    turn_all_away(&mut rig, TURNED_AWAY_MS);
+    assert_eq!(rig.frames(), [""; 0], "a slow hand-over is no error");
+    turn_all_away(&mut rig, STRANDED_LOOK_MS);
+    rig.text(&send(40, "bob"));
+    rig.text(&send(41, &somebody_else()));
+    assert_eq!(rig.frames(), unavailable(KEPT..41));
+
+    rig.reset(&[with_bob().home()]);
+    (42..60).for_each(|id| rig.text(&send(id, "bob")));
+    assert_eq!(rig.frames(), [""; 0]);
 }
