@@ -1,6 +1,6 @@
 //! Telling the members of a big group how far it has got: a part of them in each entry, so that none takes long.
 
-use cell_types::ConversationId;
+use cell_types::{ConversationId, Eseq};
 
 use super::fan_out::{Happened, give_head, head, introduction, lacks_room, note_outbox};
 use crate::record::TellHead;
@@ -22,6 +22,14 @@ pub(crate) fn commands_per_turn(tables: &Tables, id: ConversationId) -> Result<u
     };
     let rest = untold(&group, &due).len().saturating_sub(MEMBERS_MAX);
     Ok(if (1..=REST_MAX).contains(&rest) { 2 } else { 1 })
+}
+
+/// The newest event, if the group's next turn is the first of a round.
+pub(crate) fn round_begins_with(tables: &Tables, id: ConversationId) -> Result<Option<Eseq>, Error> {
+    if tables.heads_due.get(&HeadsDueKey(id))?.is_none_or(|due| due.next != HeadsDue::NEW.next) {
+        return Ok(None);
+    }
+    Ok(tables.conversations.get(&id)?.map(|conversation| conversation.eseq))
 }
 
 /// Goes on where the last entry ended. As long as the row is there, some are not told yet.
@@ -80,6 +88,7 @@ mod tests {
             let (mut cell, mut turns) = (TestCell::new(), Vec::new());
             let conversation = cell.group_of(members);
             while cell.state.due_len() > 0 {
+                assert_eq!(cell.state.heads_begin_with(conversation).unwrap().is_some(), turns.is_empty());
                 let commands = cell.state.heads_per_turn(conversation).unwrap();
                 cell.try_apply(vec![TellHead { conversation }.into(); commands]).unwrap();
                 turns.push(commands);

@@ -6,7 +6,7 @@ use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
 use super::events::Events;
 use super::{MESSAGE_OVERHEAD, entry_bytes};
-use crate::command::{WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction};
+use crate::command::{WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, round_begins_with};
 use crate::record::Decided;
 use crate::row::{
     Change, ChangeKey, Conversation, DeliveredMarkKey, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
@@ -103,6 +103,11 @@ impl State {
     /// How many [`crate::record::TellHead`] a big group is to get at once now: one or two.
     pub fn heads_per_turn(&self, group: ConversationId) -> Result<usize, Error> {
         commands_per_turn(&self.tables, group)
+    }
+
+    /// The newest event of a big group, if its next [`crate::record::TellHead`] begins a round through all members.
+    pub fn heads_begin_with(&self, group: ConversationId) -> Result<Option<Eseq>, Error> {
+        round_begins_with(&self.tables, group)
     }
 
     /// The placement key of the user that it is for; `None` as for [`Self::due`]. Mostly without reading a row.

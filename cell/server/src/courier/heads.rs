@@ -1,21 +1,21 @@
 //! Members of big groups are told how far it has got: together, and not too often.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cell_core::Command;
 use cell_core::record::TellHead;
-use cell_types::ConversationId;
+use cell_types::{ConversationId, Eseq};
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::Courier;
 
 /// The first message after a pause is told at once, later ones together; a part of the members each time.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// While there is no room to note who else is to be told.
+/// The same for a round that has no news, and is only for members of whom there was no room to note that they are to be told.
 const PERIOD_FULL: Duration = Duration::from_secs(2);
 
 /// Groups with members who do not know yet how far it has got.
@@ -36,17 +36,49 @@ impl Heads {
     }
 }
 
+/// While the backlog is full, a group's rounds do not end by themselves. Only those without news are slowed: a cell that is down must not
+/// delay the members in all others.
+#[derive(Default)]
+struct Repeats(BTreeMap<ConversationId, Round>);
+
+struct Round {
+    of: Eseq,
+    again_at: Instant,
+}
+
+impl Repeats {
+    /// Whether a group has its turn now, with which a round up to some event `begins`, or one goes on.
+    fn admit(&mut self, group: ConversationId, begins: Option<Eseq>, now: Instant) -> bool {
+        match (begins, self.0.get_mut(&group)) {
+            (Some(of), Some(last)) if last.of == of && now < last.again_at => return false,
+            (Some(of), _) => drop(self.0.insert(group, Round { of, again_at: now + PERIOD_FULL })),
+            (None, Some(round)) => round.again_at += PERIOD_FULL,
+            (None, None) => {}
+        }
+        true
+    }
+}
+
 impl Courier {
     /// Runs until the process ends. A group comes up again with every entry that leaves some of its members to be told.
     pub(super) async fn tell_heads(self: Arc<Self>) {
+        let (replica, mut repeats) = (&self.caller.replica, Repeats::default());
         loop {
             self.heads.has_some.notified().await;
+            let (is_full, now) = (replica.read(cell_core::State::is_backlog_full).unwrap_or_default(), Instant::now());
+            repeats.0.retain(|_, round| is_full && now < round.again_at);
             for conversation in self.heads.take() {
-                let commands = self.caller.replica.query(|state| state.heads_per_turn(conversation));
+                if is_full {
+                    let begins = replica.query(|state| state.heads_begin_with(conversation)).flatten();
+                    if !repeats.admit(conversation, begins, now) {
+                        self.heads.note(conversation);
+                        continue;
+                    }
+                }
+                let commands = replica.query(|state| state.heads_per_turn(conversation));
                 (0..commands.unwrap_or_default()).for_each(|_| self.tell_head(conversation));
             }
-            let is_full = self.caller.replica.read(cell_core::State::is_backlog_full).unwrap_or_default();
-            sleep(if is_full { PERIOD_FULL } else { PERIOD }).await;
+            sleep(PERIOD).await;
         }
     }
 
@@ -58,5 +90,23 @@ impl Courier {
                 courier.heads.note(conversation);
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::MessageId;
+
+    use super::*;
+
+    #[test]
+    fn only_a_round_without_news_waits_and_for_longer_the_more_turns_it_has() {
+        let (mut repeats, start) = (Repeats::default(), Instant::now());
+        let group = ConversationId::group(&"alice".parse().unwrap(), MessageId::from_u128(1));
+        let mut admit = |(ms, begins): (_, Option<u64>)| {
+            repeats.admit(group, begins.map(Eseq::new), start + Duration::from_millis(ms))
+        };
+        assert_eq!([(0, Some(7)), (100, Some(7)), (200, Some(8))].map(&mut admit), [true, false, true]);
+        assert_eq!([(300, None), (4_100, Some(8)), (4_200, Some(8))].map(&mut admit), [true, false, true]);
     }
 }
