@@ -20,7 +20,7 @@ fn cells_side_by_side_keep_their_promises() {
 
 #[test]
 fn ranges_move_between_cells_while_people_chat() {
-    let moves = Some(Moves { wishes_ms: 500, rate_kib: 20_000 });
+    let moves = Some(Moves { wishes_ms: 500, rate_kib: None });
     let plan = Plan::calm(1, Sizes { cells: 2, replicas: 1, moves, ..Sizes::usual() });
     let outcome = world::run(&plan, &Telling::Silent);
     assert_eq!(outcome.findings, []);

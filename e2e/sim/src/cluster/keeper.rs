@@ -107,7 +107,7 @@ impl Cluster {
     /// In words, if it goes on for too long, or if something else came of it than what was wished.
     pub async fn comes_to_rest(&self) -> Result<(), String> {
         let Some(keeper) = &self.keeper else { return Ok(()) };
-        let copies = self.cells[0].sizes.moves.map_or(0, |moves| COPIED_KIB_MAX / moves.rate_kib);
+        let copies = self.cells[0].sizes.moves.and_then(|moves| moves.rate_kib).map_or(0, |rate| COPIED_KIB_MAX / rate);
         let within = DONE_WITHIN + Duration::from_secs(copies);
         let rests = timeout(within, async {
             while !keeper.rests() {

@@ -177,7 +177,10 @@ impl Replica {
         let before = || before.into_iter().flatten().map(Slot::name).collect();
         let neighbours = Neighbours {
             seeds: self.inner().neighbours.clone().unwrap_or_else(before),
-            move_rate: MoveRate::Fixed(self.sizes.moves.map_or(u64::MAX, |moves| moves.rate_kib << 10)),
+            move_rate: match self.sizes.moves {
+                Some(moves) => moves.rate_kib.map_or(MoveRate::Considerate, |rate| MoveRate::Fixed(rate << 10)),
+                None => MoveRate::Fixed(u64::MAX),
+            },
         };
         let mut limits = Limits::default();
         limits.gateway.user_rate = self.sizes.rates.and_then(|rates| rates.user);

@@ -68,8 +68,8 @@ pub struct Sizes {
 pub struct Moves {
     /// Mean time between two wishes.
     pub wishes_ms: u64,
-    /// How fast a range is copied: KiB a second.
-    pub rate_kib: u64,
+    /// How fast a range is copied: KiB a second. None: as fast as a cell does it that was told no rate.
+    pub rate_kib: Option<u64>,
 }
 
 impl Moves {
@@ -77,7 +77,10 @@ impl Moves {
     pub(super) fn draw(random: &mut SmallRng, body_len_max: usize) -> Self {
         let is_slow = random.random_bool(0.5) && body_len_max <= 2_000;
         let rate_kib = if is_slow { random.random_range(20..=500) } else { 20_000 };
-        Self { wishes_ms: random.random_range(200..=4_000), rate_kib }
+        let wishes_ms: u64 = random.random_range(200..=4_000);
+        // Half of the quick ones, without a draw that would change every other world.
+        let is_fixed = is_slow || wishes_ms.is_multiple_of(2);
+        Self { wishes_ms, rate_kib: is_fixed.then_some(rate_kib) }
     }
 }
 
