@@ -139,6 +139,9 @@ async fn serve(options: Options) -> anyhow::Result<()> {
         asked = signals::asked_to_end() => {
             tracing::info!(signal = asked?, "asked to end");
             accepting.abort();
+            if replica.read(|state| state.transfers().is_retired) == Some(true) {
+                spawn(end_modestly(assembly.gateway.clone()));
+            }
             assembly.stop().await;
             tracing::info!("ended");
             Ok(())
@@ -148,6 +151,15 @@ async fn serve(options: Options) -> anyhow::Result<()> {
             // Never retried: whoever started this process starts it again, from what is durable.
             anyhow::bail!(why)
         }
+    }
+}
+
+/// All replicas of a retired cell write their last checkpoints and give their memory back at once, perhaps beside other cells. Nobody
+/// waits for that once their clients have gone (ADR 0034).
+async fn end_modestly(gateway: Arc<cell_gateway::Gateway>) {
+    gateway.emptied().await;
+    if let Err(error) = process::lower_priority() {
+        tracing::warn!(%error, "this process keeps its priority while it ends");
     }
 }
 

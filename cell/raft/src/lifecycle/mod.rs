@@ -120,7 +120,11 @@ async fn run_once(
         };
     });
     let faults = Faults::new();
-    let limits = Limits { checkpoint_bytes: inner.options.checkpoint_bytes, tail_bytes: inner.options.log_tail_bytes };
+    let limits = Limits {
+        checkpoint_bytes: inner.options.checkpoint_bytes,
+        tail_bytes: inner.options.log_tail_bytes,
+        ordinal: inner.options.replica.ordinal().unwrap_or(0),
+    };
     let machine = Machine::new(state, inner.sink.clone(), faults.clone(), inner.seams.volume.clone(), limits);
     let node = tokio::select! {
         _ = stop.wait_for(|stop| *stop) => return End::Stopped,

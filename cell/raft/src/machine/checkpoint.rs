@@ -33,6 +33,11 @@ const EARLY_PARTS: u64 = 8;
 /// And so many bytes of commands for each row: its rows are mostly new and full then. Others would be written again and again.
 const EARLY_ROW_BYTES: u64 = 512;
 
+/// Each of up to five replicas lets a sixth more gather for an early checkpoint than the one before it. Else all would write at the same entry, and no
+/// majority would be undisturbed (ADR 0034).
+const STAGGER_PARTS: u32 = 6;
+const STAGGER_STEPS: u32 = 5;
+
 /// Checkpoints that fall due sooner after each other are written as fast as possible. Of any time beyond it, half is for leisure.
 const HASTY_PERIOD: Duration = Duration::from_secs(2);
 
@@ -44,6 +49,8 @@ const TELL_AGAIN: Duration = Duration::from_secs(1);
 pub(crate) struct Limits {
     pub(crate) checkpoint_bytes: u64,
     pub(crate) tail_bytes: u64,
+    /// Of this replica in its cell.
+    pub(crate) ordinal: u32,
 }
 
 impl Limits {
@@ -53,12 +60,15 @@ impl Limits {
 
     /// How long after the oldest of these changes, which are in so many rows, their checkpoint begins.
     fn age_max(self, changed @ (_, bytes): (u64, u64), rows: u64) -> Duration {
+        let parts = STAGGER_PARTS + self.ordinal % STAGGER_STEPS;
+        let early_bytes = self.checkpoint_bytes / EARLY_PARTS * u64::from(parts) / u64::from(STAGGER_PARTS);
         if self.is_due(changed) {
             Duration::ZERO
-        } else if bytes >= (self.checkpoint_bytes / EARLY_PARTS).max(rows * EARLY_ROW_BYTES) {
-            AGE_EARLY
+        } else if bytes >= early_bytes.max(rows * EARLY_ROW_BYTES) {
+            AGE_EARLY * parts / STAGGER_PARTS
         } else {
-            AGE_MAX
+            // It stays a bound.
+            AGE_MAX * STAGGER_PARTS / parts
         }
     }
 }
@@ -253,8 +263,15 @@ mod tests {
 
     #[test]
     fn a_checkpoint_is_early_if_it_is_worth_a_commit_and_its_rows_are_full() {
-        let limits = Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0 };
+        let limits = Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0, ordinal: 0 };
         let age_max = |mib: u64, rows| limits.age_max((14_000, mib << 20), rows).as_secs();
         assert_eq!([age_max(3, 1), age_max(4, 5_000), age_max(4, 25_000), age_max(32, 99_000)], [30, 2, 30, 0]);
+    }
+
+    #[test]
+    fn the_replicas_of_a_cell_write_at_different_times_unless_it_is_due() {
+        let limits = [0, 1, 2].map(|ordinal| Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0, ordinal });
+        let ages = |mib: u64| limits.map(|limits| limits.age_max((1, mib << 20), 1).as_millis() / 100);
+        assert_eq!([1, 5, 6, 32].map(ages), [[300, 257, 225], [20, 23, 225], [20, 23, 26], [0; 3]]);
     }
 }

@@ -3,7 +3,14 @@
 use std::io;
 use std::path::Path;
 
-use rustix::process::{Resource, Rlimit, Signal, getppid, getrlimit, set_parent_process_death_signal, setrlimit};
+use rustix::io::Errno;
+use rustix::process::{
+    Pid, Resource, Rlimit, Signal, getppid, getpriority_process, getrlimit, set_parent_process_death_signal,
+    setpriority_process, setrlimit,
+};
+
+/// A thread then gets a third of what another one gets of a busy core (`sched(7)`): three replicas count as one, and none starves.
+const NICER_BY: i32 = 5;
 
 /// Asks for SIGKILL when the parent ends. Call from the main thread, before others start: the kernel ties the request
 /// to the thread that makes it. Errors if the parent is gone already.
@@ -22,6 +29,20 @@ pub fn raise_open_files() -> io::Result<u64> {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum })?;
     Ok(limit.maximum.unwrap_or(u64::MAX))
+}
+
+/// Lets other processes go first from now on; there is no way back. Linux keeps a priority for each thread, and new ones inherit it.
+pub fn lower_priority() -> io::Result<()> {
+    let nice = getpriority_process(None)? + NICER_BY;
+    for thread in std::fs::read_dir("/proc/self/task")? {
+        let id = thread?.file_name().to_string_lossy().parse().map_err(io::Error::other)?;
+        match setpriority_process(Pid::from_raw(id), nice) {
+            // It may have ended meanwhile.
+            Ok(()) | Err(Errno::SRCH) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
 }
 
 /// Reads a secret that another process wrote; white space around it does not count.
