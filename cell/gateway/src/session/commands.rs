@@ -72,6 +72,7 @@ impl Session {
         if result.as_ref().is_err_and(|error| error.elsewhere) {
             return self.pending.turn_away(request, turn.ms());
         }
+        self.pending.note_served(request);
         let is_early = result.as_ref().is_err_and(|error| error.code == ErrorCode::OutOfOrder);
         if is_early && !is_planted(Planted::EarlySendRefused) && self.pending.refuse_as_early(request, turn.ms()) {
             return self.dispatch(turn);

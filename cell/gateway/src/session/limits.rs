@@ -30,6 +30,12 @@ pub const STRANDED_LOOK_MS: u64 = 250;
 /// A key whose commands are turned away for so long counts as if its cell were down. A hand-over is given up after a second.
 pub const TURNED_AWAY_MS: u64 = 3_000;
 
+/// It counts so until this long after the last of them: then its commands try again.
+pub const TURNED_AWAY_KEPT_MS: u64 = 30_000;
+
+/// Such keys that a session remembers.
+pub const HOMELESS_KEYS_MAX: usize = 256;
+
 /// How soon a home that refused is asked again, unless a reset says sooner.
 pub const HOME_RETRY_MS: u64 = 100;
 

@@ -6,6 +6,7 @@
 mod admitted;
 mod commands;
 mod hello;
+mod homeless;
 pub mod limits;
 mod manner;
 mod pending;

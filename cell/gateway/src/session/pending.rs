@@ -12,9 +12,10 @@ use std::collections::{BTreeMap, VecDeque};
 use cell_protocol::{Answer, ErrorCode};
 use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
+use super::homeless::Homeless;
 use super::limits::{
     ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_LOOK_MS,
-    STRANDED_MAX, TURNED_AWAY_MS,
+    STRANDED_MAX,
 };
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
@@ -34,8 +35,6 @@ pub(super) struct Pending {
     times_early: u8,
     /// Of a `set` whose conversation the user's home does not know: that one's home is asked whether it is on its way.
     is_in_doubt: bool,
-    /// No home has taken it within [`TURNED_AWAY_MS`], though one answers: its range is frozen for a target that does not.
-    is_homeless: bool,
     /// Of a page that was sent, until it is overdue.
     overdue_at_ms: Option<u64>,
     state: State,
@@ -84,11 +83,6 @@ impl Pending {
     /// Where it goes next.
     pub(super) fn home(&self) -> PlacementKey {
         self.doubted().map_or(self.key, ConversationId::home)
-    }
-
-    /// Since it came.
-    fn has_waited(&self, ms: u64, now_ms: u64) -> bool {
-        self.deadline_ms + ms <= now_ms + ANSWER_MS
     }
 
     fn doubted(&self) -> Option<ConversationId> {
@@ -164,6 +158,7 @@ pub(super) struct PendingCommands {
     unsent: usize,
     /// Of the next [`Self::take_stranded`], while there are more than may be stranded.
     look_at_ms: u64,
+    homeless: Homeless,
 }
 
 impl PendingCommands {
@@ -190,7 +185,6 @@ impl PendingCommands {
             message,
             times_early,
             is_in_doubt,
-            is_homeless: false,
             overdue_at_ms: None,
             state,
         });
@@ -274,8 +268,15 @@ impl PendingCommands {
     /// It was asked at a place that is not its home now.
     pub(super) fn turn_away(&mut self, request: RequestId, now_ms: u64) {
         let Some(at) = self.position(request) else { return };
-        self.commands[at].is_homeless = self.commands[at].has_waited(TURNED_AWAY_MS, now_ms);
+        self.homeless.note_turned_away(self.commands[at].home(), now_ms);
         self.refuse(request, now_ms + HOME_RETRY_MS);
+    }
+
+    /// It was asked at its home, whatever that says.
+    pub(super) fn note_served(&mut self, request: RequestId) {
+        if let Some(at) = self.position(request) {
+            self.homeless.note_served(self.commands[at].home());
+        }
     }
 
     /// Its home refused it without doing anything.
@@ -326,8 +327,9 @@ impl PendingCommands {
             if pending.state == State::Sent {
                 self.unsent += 1;
             }
-            (pending.state, pending.is_homeless) = (State::Waiting, false);
+            pending.state = State::Waiting;
         }
+        self.homeless.forget(affected);
     }
 
     /// A page that its home was not asked for yet.
@@ -352,9 +354,7 @@ impl PendingCommands {
         now_ms: u64,
         outage: &dyn Fn(PlacementKey) -> Option<Outage>,
     ) -> Vec<Pending> {
-        let oldest = || self.commands.iter().take_while(|pending| pending.has_waited(TURNED_AWAY_MS, now_ms));
-        let is_homeless = |key| oldest().any(|pending| pending.is_homeless && pending.home() == key);
-        let outage = |key| outage(key).or_else(|| is_homeless(key).then_some(Outage(None)));
+        let outage = |key| outage(key).or_else(|| self.homeless.contains(key, now_ms).then_some(Outage(None)));
         let is_stranded = |pending: &Pending| outage(pending.home()).is_some();
         if self.len() <= STRANDED_MAX || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
             return Vec::new();
@@ -365,7 +365,7 @@ impl PendingCommands {
             by_cell.entry(cell).or_default().push(pending);
         }
         // It may be back: only an answer shows that.
-        by_cell.retain(|_, all| all[0].has_waited(STRANDED_LOOK_MS, now_ms));
+        by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
         let too_many = by_cell.values().flat_map(|all| all.iter().skip(STRANDED_MAX));
         let too_many: Vec<_> = too_many.map(|pending| pending.request).collect();
         too_many.into_iter().filter_map(|request| self.take(request)).collect()

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use super::*;
 use crate::home::Outage;
-use crate::session::limits::{HOME_RETRY_MS, STRANDED_LOOK_MS, STRANDED_MAX, TURNED_AWAY_MS};
+use crate::session::limits::{ANSWER_MS, HOME_RETRY_MS, STRANDED_LOOK_MS, STRANDED_MAX, TURNED_AWAY_MS};
 
 const KEPT: u32 = STRANDED_MAX as u32;
 
@@ -107,5 +107,33 @@ fn a_range_that_stays_frozen_counts_as_down_until_it_has_an_owner() {
 
     rig.reset(&[with_bob().home()]);
     (42..60).for_each(|id| rig.text(&send(id, "bob")));
+    assert_eq!(rig.frames(), [""; 0]);
+}
+
+#[test]
+fn it_is_not_learnt_anew_for_a_conversation_whose_commands_have_all_gone() {
+    let mut rig = Rig::live_at(0);
+    (0..KEPT).for_each(|id| rig.text(&send(id, "bob")));
+    rig.text(&send(KEPT, &somebody_else()));
+    turn_all_away(&mut rig, ANSWER_MS);
+    assert_eq!(rig.frames().len(), STRANDED_MAX + 1);
+    rig.home_messages();
+
+    (10..30).for_each(|id| rig.text(&send(id, &somebody_else())));
+    rig.pass(STRANDED_LOOK_MS);
+    assert_eq!(rig.frames(), unavailable(10 + KEPT..30));
+
+    let first = rig.requests()[0];
+    rig.home(done(first));
+    (30..50).for_each(|id| rig.text(&send(id, "bob")));
+    assert_eq!(rig.frames(), ["ok 10"], "one answer shows that the range is back");
+}
+
+#[test]
+fn a_short_freeze_is_no_error_for_commands_that_have_waited_for_long() {
+    let mut rig = Rig::live_at(0);
+    (0..40).for_each(|id| rig.text(&send(id, "bob")));
+    rig.pass(TURNED_AWAY_MS);
+    turn_all_away(&mut rig, 1_000);
     assert_eq!(rig.frames(), [""; 0]);
 }
