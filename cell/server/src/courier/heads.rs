@@ -18,6 +18,9 @@ const PERIOD: Duration = Duration::from_millis(100);
 /// The same for a round that has no news, and is only for members of whom there was no room to note that they are to be told.
 const PERIOD_FULL: Duration = Duration::from_secs(2);
 
+/// As for the ten turns of the largest group: a turn that an overloaded cell refuses counts again and again.
+const REPEAT_WITHIN: Duration = Duration::from_secs(20);
+
 /// Groups with members who do not know yet how far it has got.
 #[derive(Default)]
 pub(super) struct Heads {
@@ -52,7 +55,7 @@ impl Repeats {
         match (begins, self.0.get_mut(&group)) {
             (Some(of), Some(last)) if last.of == of && now < last.again_at => return false,
             (Some(of), _) => drop(self.0.insert(group, Round { of, again_at: now + PERIOD_FULL })),
-            (None, Some(round)) => round.again_at += PERIOD_FULL,
+            (None, Some(round)) => round.again_at = (round.again_at + PERIOD_FULL).min(now + REPEAT_WITHIN),
             (None, None) => {}
         }
         true
