@@ -126,6 +126,7 @@ fn it_is_not_learnt_anew_for_a_conversation_whose_commands_have_all_gone() {
     let first = rig.requests()[0];
     rig.home(done(first));
     (30..50).for_each(|id| rig.text(&send(id, "bob")));
+    rig.pass(STRANDED_LOOK_MS);
     assert_eq!(rig.frames(), ["ok 10"], "one answer shows that the range is back");
 }
 
