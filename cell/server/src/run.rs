@@ -139,7 +139,7 @@ async fn serve(options: Options) -> anyhow::Result<()> {
         asked = signals::asked_to_end() => {
             tracing::info!(signal = asked?, "asked to end");
             accepting.abort();
-            if replica.read(|state| state.transfers().is_retired) == Some(true) {
+            if crate::stop::is_retired(&replica) {
                 spawn(end_modestly(assembly.gateway.clone()));
             }
             assembly.stop().await;

@@ -51,9 +51,14 @@ pub(crate) async fn gracefully(health: &ReplicaHealth, gateway: &Arc<Gateway>, r
     }
 }
 
+/// Whether its cell has ended for good.
+pub(crate) fn is_retired(replica: &Replica) -> bool {
+    replica.read(|state| state.transfers().is_retired) == Some(true)
+}
+
 async fn hand_over(replica: &Replica) {
     // Nobody needs a leader there, and the others end at the same moment: the last one would wait for them in vain.
-    if replica.read(|state| state.transfers().is_retired) == Some(true) {
+    if is_retired(replica) {
         return;
     }
     match timeout(HAND_OVER_MAX, replica.hand_over(None)).await {
