@@ -181,6 +181,11 @@ impl Session {
         !self.feed.is_empty()
     }
 
+    /// Big groups that have told of messages which are not here yet. One that refused them is asked again after up to 30 s.
+    pub fn groups_behind(&self) -> usize {
+        self.pulls.behind()
+    }
+
     /// False while the application is so far behind that nothing more should be read from the connection.
     pub fn wants_text(&self) -> bool {
         !self.feed.is_full()

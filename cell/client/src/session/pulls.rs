@@ -91,6 +91,11 @@ impl Pulls {
         self.shown.get(&group).copied().unwrap_or_default()
     }
 
+    /// Groups of which something is missing.
+    pub(super) fn behind(&self) -> usize {
+        self.behind.len()
+    }
+
     /// Nobody wants messages any more.
     pub(super) fn clear(&mut self) {
         *self = Self::default();

@@ -31,8 +31,8 @@ const SNAPSHOT_WITHIN: Duration = Duration::from_secs(12);
 pub(super) struct ReceiptsAreTrue {
     acked: BTreeMap<UserId, Useq>,
     asked: BTreeMap<UserId, Duration>,
-    /// The cursor that a device came with last, and when, until it is answered.
-    came: BTreeMap<UserId, (Useq, Duration)>,
+    /// The cursor that each connection came with, and when, until it is answered: its `hello` may reach the home after a later one.
+    came: BTreeMap<UserId, BTreeMap<u64, (Useq, Duration)>>,
     /// How far each mailbox is trimmed.
     floors: BTreeMap<UserId, Useq>,
     /// When each message first went out.
@@ -52,9 +52,11 @@ impl ReceiptsAreTrue {
     /// Whether a cursor is too old is seen when it comes, or when the mailbox is trimmed before it is answered.
     fn compare(&mut self, user: &UserId, now: Duration) {
         let floor = self.floors.get(user).copied().unwrap_or_default();
-        if let Some((_, came)) = self.came.get(user).filter(|(at, came)| *at < floor && now <= *came + SNAPSHOT_WITHIN)
-        {
-            self.asked.insert(user.clone(), *came);
+        let Some(hellos) = self.came.get_mut(user) else { return };
+        hellos.retain(|_, (_, came)| now <= *came + SNAPSHOT_WITHIN);
+        if let Some(came) = hellos.values().filter(|(at, _)| *at < floor).map(|(_, came)| *came).max() {
+            let asked = self.asked.entry(user.clone()).or_default();
+            *asked = came.max(*asked);
         }
     }
 }
@@ -68,10 +70,10 @@ impl Check for ReceiptsAreTrue {
         match seen {
             Seen::Hello { resume: Some(resume) } => {
                 self.acks(&who.user, resume.useq);
-                self.came.insert(who.user.clone(), (resume.useq, now));
+                self.came.entry(who.user.clone()).or_default().insert(who.connection, (resume.useq, now));
                 self.compare(&who.user, now);
             }
-            Seen::Welcome(_) => drop(self.came.remove(&who.user)),
+            Seen::Welcome(_) => drop(self.came.get_mut(&who.user).map(|hellos| hellos.remove(&who.connection))),
             Seen::Hello { resume: None } => drop(self.asked.insert(who.user.clone(), now)),
             Seen::Snapshot(snapshot) => self.acks(&who.user, snapshot.at),
             Seen::Acked(upto) => self.acks(&who.user, upto),

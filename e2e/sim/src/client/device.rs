@@ -217,7 +217,9 @@ impl Device {
         loop {
             let outputs = self.session.take_outputs(self.now());
             if outputs.is_empty() {
-                return;
+                // Not by what is saved: a device that keeps no cursor saves nothing of groups.
+                let owed = self.session.groups_behind();
+                return self.tell(|state| state.owed = owed);
             }
             outputs.into_iter().for_each(|output| self.perform(output));
         }
@@ -228,8 +230,7 @@ impl Device {
             Output::Persist { records, .. } => {
                 records.iter().for_each(|record| self.saved.apply(record));
                 let unanswered = self.saved.sends.len();
-                let owed = self.saved.owed.len();
-                self.tell(|state| (state.unanswered, state.owed) = (unanswered, owed));
+                self.tell(|state| state.unanswered = unanswered);
             }
             Output::FetchToken => {
                 let token = (self.setup.token)(&self.setup.user);

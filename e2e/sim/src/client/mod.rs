@@ -30,7 +30,7 @@ pub struct State {
     pub is_live: bool,
     /// Messages without an answer.
     pub unanswered: usize,
-    /// Big groups that have refused it their messages for now: it asks again after up to 30 s.
+    /// Big groups whose messages it lacks. If they refused them for now, it asks again after up to 30 s.
     pub owed: usize,
     /// Another connection of the same device took over for good.
     pub is_gone: bool,
