@@ -48,7 +48,7 @@ mod tell_head;
 mod withdrawn;
 
 pub(crate) use change_members::shown as shown_change;
-pub(crate) use fan_out::{blank_for, introduced_after, introduction};
+pub(crate) use fan_out::{blank_for, introduced_after, introduction, introduction_now};
 pub(crate) use personal::tell as tell_decided;
 pub(crate) use sweep::next_entity;
 pub(crate) use tell_head::{commands_per_turn, round_begins_with};

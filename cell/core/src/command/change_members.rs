@@ -39,8 +39,8 @@ pub(super) fn change_members(
     let asked = postcard::to_stdvec(&(change.change, &change.users)).expect("writing to memory cannot fail");
     let asked = xxh3_64(&asked);
     let known = |part| change.mid.and_then(|mid| group.change(part_of(mid, part)));
-    // A repeat of what was done is answered alike, whatever has changed since.
-    if let Some(before) = known(change.part) {
+    // A repeat of what was done is answered alike, whatever has changed since. A part is done if a later one is.
+    if let Some(before) = known(change.part).or_else(|| (change.part + 1..change.parts()).find_map(known)) {
         return Ok(if before == asked { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) });
     }
     let asker = change.by.key();
@@ -55,7 +55,9 @@ pub(super) fn change_members(
     }
     drop(group);
     if let Some(mid) = change.mid {
-        expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.remember(part_of(mid, change.part), asked);
+        let before = (change.part > 1).then(|| part_of(mid, change.part - 1));
+        let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
+        group.remember(part_of(mid, change.part), asked, before);
     }
     for user in change.of_part() {
         apply(tables, effects, id, change, user)?;
@@ -335,6 +337,24 @@ mod tests {
     }
 
     #[test]
+    fn a_repeat_is_known_after_255_later_changes_of_many_parts() {
+        let mut cell = TestCell::new();
+        let id = group(&mut cell);
+        let all: Vec<_> = (0..64).map(|n| format!("u{n}")).collect();
+        let all: Vec<_> = all.iter().map(String::as_str).collect();
+        let apply = |cell: &mut TestCell, change, mid| {
+            let first = ChangeMembers { mid: Some(MessageId::from_u128(mid)), ..members("alice", id, change, &all) };
+            for part in std::iter::successors(Some(first), |part| part.clone().next_part()) {
+                assert_eq!(cell.apply(part), Reply::Done);
+            }
+        };
+        apply(&mut cell, MemberChange::Add, 1_000);
+        (1..=255).for_each(|mid| apply(&mut cell, MemberChange::Remove, 1_000 + mid));
+        apply(&mut cell, MemberChange::Add, 1_000);
+        assert_eq!(cell.state.members(&user("alice"), id, None).unwrap().unwrap().items.len(), 2);
+    }
+
+    #[test]
     fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
         let mut cell = TestCell::new();
         let id = group(&mut cell);
@@ -364,15 +384,44 @@ mod tests {
         assert_eq!(count(&cell), 1 + 40);
     }
 
-    #[test]
-    fn members_of_a_big_group_are_told_how_far_it_is() {
-        let mut cell = TestCell::new();
+    /// Of alice, bob and 300 others.
+    fn town(cell: &mut TestCell) -> ConversationId {
         let users: Vec<_> = (0..300).map(|n| user(&format!("u{n}"))).chain([user("bob")]).collect();
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
         let make = MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users };
         let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
-        tell(&mut cell, id);
+        tell(cell, id);
         cell.take_effects();
+        id
+    }
+
+    #[test]
+    fn who_has_just_left_a_big_group_is_not_counted() {
+        let mut cell = TestCell::new();
+        let id = town(&mut cell);
+        change(&mut cell, id, "alice", MemberChange::Remove, "u7");
+        tell(&mut cell, id);
+        let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
+        assert_eq!(page.conversations[0].with, With::Group { name: "town".to_owned(), members: 301 });
+    }
+
+    #[test]
+    fn pages_name_who_stays_once_whoever_comes_between_them() {
+        let mut cell = TestCell::new();
+        let id = town(&mut cell);
+        let first = cell.state.members(&user("alice"), id, None).unwrap().unwrap();
+        for n in 0..10 {
+            assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, &format!("new{n}")), Reply::Done);
+        }
+        let rest = cell.state.members(&user("alice"), id, first.next).unwrap().unwrap();
+        let named = first.items.iter().chain(&rest.items).filter(|(user, _)| !user.as_str().starts_with("new"));
+        assert_eq!((named.clone().count(), named.map(|(user, _)| user).collect::<BTreeSet<_>>().len()), (302, 302));
+    }
+
+    #[test]
+    fn members_of_a_big_group_are_told_how_far_it_is() {
+        let mut cell = TestCell::new();
+        let id = town(&mut cell);
         say(&mut cell, id, "alice", "one");
         say(&mut cell, id, "bob", "two");
         assert_eq!(heard(&mut cell), ["a big group grew", "alice 3: alice read 1", "bob 3: bob read 2"]);

@@ -209,7 +209,13 @@ pub(crate) fn introduction(conversation: ConversationId, group: &Group, eseq: Es
     MailboxKind::Group { conversation, name, members, head: Cseq::ZERO, ttl }
 }
 
-/// The same for somebody who came after this message.
+/// A big group as it is now, which comes with every head: who left by its newest event is not counted any more.
+pub(crate) fn introduction_now(conversation: ConversationId, group: &Group, ttl: Option<Ttl>) -> MailboxKind {
+    let (name, members) = (group.name.clone(), u32::try_from(group.present().count()).unwrap_or(u32::MAX));
+    MailboxKind::Group { conversation, name, members, head: Cseq::ZERO, ttl }
+}
+
+/// An introduction for somebody who came after this message.
 pub(crate) fn introduced_after(mut introduction: MailboxKind, since: Cseq) -> MailboxKind {
     if let MailboxKind::Group { head, .. } = &mut introduction {
         *head = since.max(*head);

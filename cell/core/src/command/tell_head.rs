@@ -2,7 +2,7 @@
 
 use cell_types::{ConversationId, Eseq};
 
-use super::fan_out::{Happened, give_head, head, introduction, lacks_room, note_outbox};
+use super::fan_out::{Happened, give_head, head, introduction_now, lacks_room, note_outbox};
 use crate::record::TellHead;
 use crate::row::{Group, GroupKey, GroupMember, HeadsDue, HeadsDueKey};
 use crate::tables::{Tables, expect_row};
@@ -44,7 +44,7 @@ pub(super) fn tell_head(tables: &mut Tables, effects: &mut Vec<Effect>, tell: &T
     let (eseq, lineage) = (conversation.eseq, conversation.lineage);
     let entry = &head(tables, id, eseq)?;
     let happened = Happened { conversation: id, lineage, eseq, entry };
-    let introduction = &introduction(id, &group, eseq, conversation.ttl);
+    let introduction = &introduction_now(id, &group, conversation.ttl);
     let mut told = if due.next == HeadsDue::NEW.next { eseq } else { due.told };
     let untold = untold(&group, &due);
     let (part, rest) = untold.split_at(MEMBERS_MAX.min(untold.len()));

@@ -6,7 +6,9 @@ use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
 use super::events::Events;
 use super::{MESSAGE_OVERHEAD, entry_bytes};
-use crate::command::{WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, round_begins_with};
+use crate::command::{
+    WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, introduction_now, round_begins_with,
+};
 use crate::record::Decided;
 use crate::row::{
     Change, ChangeKey, Conversation, DeliveredMarkKey, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
@@ -196,10 +198,7 @@ impl State {
             Some(group) => {
                 let member = expect_row(group.known(key.member), "member")?;
                 let introduction = if group.is_big {
-                    known
-                        .introduction
-                        .get_or_insert_with(|| introduction(id, group, conversation.eseq, conversation.ttl))
-                        .clone()
+                    known.introduction.get_or_insert_with(|| introduction_now(id, group, conversation.ttl)).clone()
                 } else {
                     let first = member.next_event(row.taken, conversation.eseq).unwrap_or(conversation.eseq);
                     introduction(id, group, first, conversation.ttl)

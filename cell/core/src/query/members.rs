@@ -88,16 +88,18 @@ impl State {
     }
 }
 
-/// Places are those of the row, so that a page goes on where the last one ended, whoever left meanwhile.
+/// Places are the members' placement keys, so that a page goes on where the last one ended, whoever came or left meanwhile. Members with
+/// the same one are on one page.
 fn page<T>(group: &Group, after: Option<u64>, show: impl Fn(&crate::row::GroupMember) -> Option<T>) -> Page<T> {
-    let from = after.map_or(0, |after| usize::try_from(after).unwrap_or(usize::MAX).saturating_add(1));
+    let from = group.members.partition_point(|member| Some(member.key.placement.get()) <= after);
     let (mut items, mut last) = (Vec::new(), None);
-    for (place, member) in group.members.iter().enumerate().skip(from) {
-        if items.len() == PAGE_LEN {
+    for member in &group.members[from..] {
+        let place = Some(member.key.placement.get());
+        if items.len() >= PAGE_LEN && place != last {
             return Page { items, next: last };
         }
         items.extend(Some(member).filter(|member| member.is_in()).and_then(&show));
-        last = Some(place as u64);
+        last = place;
     }
     Page { items, next: None }
 }

@@ -39,6 +39,11 @@ impl ChangeMembers {
         self.users.chunks(PART_LEN).nth(self.part as usize).unwrap_or_default()
     }
 
+    /// How many parts the whole change has.
+    pub(crate) fn parts(&self) -> u32 {
+        u32::try_from(self.users.len().div_ceil(PART_LEN)).unwrap_or(u32::MAX)
+    }
+
     /// What is to follow when this part is done.
     pub fn next_part(self) -> Option<Self> {
         let next = Self { part: self.part + 1, ..self };

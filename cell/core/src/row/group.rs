@@ -9,8 +9,9 @@ use crate::store::codec::{Row, postcard_row, read_postcard, write_postcard};
 use crate::store::key::{conversation_key, member_key};
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// Changes that are remembered by their `mid`, so that a repeat does nothing.
-const CHANGES_KEPT: usize = 64;
+/// Parts of changes that are remembered by their `mid`, so that a repeat does nothing: the first and the newest of each, so those of
+/// 256 commands at least.
+const CHANGES_KEPT: usize = 512;
 
 /// One row per group, beside that of its conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +96,9 @@ impl Group {
         self.changes.iter().find(|(known, _)| *known == mid).map(|(_, asked)| *asked)
     }
 
-    pub(crate) fn remember(&mut self, mid: MessageId, asked: u64) {
+    /// In the place of another one, if that is named.
+    pub(crate) fn remember(&mut self, mid: MessageId, asked: u64, instead_of: Option<MessageId>) {
+        self.changes.retain(|(known, _)| Some(*known) != instead_of);
         if self.changes.len() == CHANGES_KEPT {
             self.changes.remove(0);
         }
