@@ -184,6 +184,11 @@ impl State {
         self.tables.changes.iter().find(|changes| changes.attempt == attempt)?.after(after)
     }
 
+    /// Whether more rows have changed during this move than are followed. A restart, too, can leave [`Self::changed_rows`] without answer.
+    pub fn changes_overflowed(&self, attempt: Attempt) -> bool {
+        self.tables.changes.iter().any(|changes| changes.attempt == attempt && changes.has_overflowed)
+    }
+
     /// How many rows [`crate::record::ForgetRows`] has removed since this state was opened.
     pub fn rows_forgotten(&self) -> u64 {
         self.tables.rows_forgotten

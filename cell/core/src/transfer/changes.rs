@@ -24,6 +24,8 @@ pub(crate) struct Changes {
     range: KeyRange,
     /// Everything that changed after this entry is known.
     since: u64,
+    /// More had changed than is followed, so that all was forgotten.
+    pub(crate) has_overflowed: bool,
     /// The oldest first.
     sealed: Vec<Arc<Generation>>,
     open: Generation,
@@ -48,7 +50,8 @@ pub struct ChangedRows {
 
 impl Changes {
     pub(crate) fn new(attempt: Attempt, range: KeyRange, since: u64) -> Self {
-        Self { attempt, range, since, sealed: Vec::new(), open: Generation::default(), forgotten: Vec::new() }
+        let (sealed, open, forgotten) = Default::default();
+        Self { attempt, range, since, has_overflowed: false, sealed, open, forgotten }
     }
 
     pub(crate) fn note(&mut self, key: KeyBytes, index: u64) {
@@ -56,6 +59,7 @@ impl Changes {
             return;
         }
         if self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len() >= ROWS_MAX {
+            self.has_overflowed = true;
             self.forget(index);
         }
         self.forgotten.pop_if(|rows| rows.nth(FREED_AT_ONCE - 1).is_none());

@@ -14,7 +14,7 @@ use cell_types::small_world::catch_up_period;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::moment::{Aim, Rounds};
+use super::moment::{Aim, LONG_ROUND, Rounds};
 use super::rate::CHUNK_BYTES;
 use super::tools::Tools;
 use crate::calls::{Line, Told};
@@ -114,6 +114,8 @@ impl<'a> Copy<'a> {
     async fn copy(&mut self, line: &mut Line) -> Result<Ready, Stop> {
         self.offer(line).await?;
         self.sweep(line).await?;
+        // Also if an earlier leader has swept.
+        self.tools.progress.set(self.outgoing.attempt, 1_000);
         self.follow_changes(line, None).await?;
         let digest = self.digest(line).await?;
         // A quiet range has nothing more to send, and frozen it would wait for a target that has gone meanwhile.
@@ -284,10 +286,12 @@ impl<'a> Copy<'a> {
                     self.stage(line, message).await?;
                 }
             }
-            if rounds.end_with(count, round_began.elapsed(), began.elapsed()) {
+            let took = round_began.elapsed();
+            if rounds.end_with(count, took, began.elapsed()) {
                 break;
             }
-            last_count = Some(count);
+            // However few rows a long round had, many may have changed during it.
+            last_count = (took < LONG_ROUND).then_some(count);
         }
         Ok(digest)
     }
@@ -325,12 +329,16 @@ impl<'a> Copy<'a> {
         let Self { outgoing, progress, .. } = self;
         let changed = self.tools.caller.replica.read(|state| {
             let applied = state.applied().0.map_or(0, |at| at.index);
-            Some((state.changed_rows(outgoing.attempt, progress.as_of)?, applied))
+            let changed = state.changed_rows(outgoing.attempt, progress.as_of);
+            changed.map(|changed| (changed, applied)).ok_or_else(|| state.changes_overflowed(outgoing.attempt))
         });
-        changed.ok_or(Stop::Ended)?.ok_or_else(|| {
+        changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| {
+            if !has_overflowed {
+                return Stop::GivenUp("what has changed is not known after a restart");
+            }
             // Half of it takes half as long, and changes half as fast.
             self.tools.progress.take_too_long(outgoing.range);
-            Stop::GivenUp("what has changed is not known after a restart, or is too much")
+            Stop::GivenUp("too much has changed")
         })
     }
 

@@ -25,6 +25,13 @@ const GOOD_MOMENT_WITHIN: Duration = Duration::from_secs(5);
 /// The quicker ones are one in so many.
 const QUICKER: usize = 4;
 
+/// What changes during a longer round is too much to be looked up while people wait, if that can be helped.
+pub(super) const LONG_ROUND: Duration = Duration::from_millis(250);
+
+/// Patience ends with none of so many long rounds that took twice or half as long as the one before: those are a stall, and making
+/// up for it.
+const REPRIEVES: u32 = 8;
+
 /// What rounds are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Aim {
@@ -42,11 +49,13 @@ pub(super) struct Rounds {
     smallest: usize,
     /// What each took, the quickest first.
     times: Vec<Duration>,
+    last_took: Duration,
+    reprieves: u32,
 }
 
 impl Rounds {
     pub(super) fn new(aim: Aim) -> Self {
-        Self { aim, last: usize::MAX, smallest: usize::MAX, times: Vec::new() }
+        Self { aim, last: usize::MAX, smallest: usize::MAX, times: Vec::new(), last_took: Duration::ZERO, reprieves: 0 }
     }
 
     /// Whether no more follow this one, which had so many rows, took so long, and ended so long after the first began.
@@ -69,7 +78,14 @@ impl Rounds {
         if rows > 0 {
             self.smallest = self.smallest.min(rows);
         }
-        is_good || (has_learnt && elapsed > patience)
+        let before = std::mem::replace(&mut self.last_took, took);
+        is_good || (has_learnt && elapsed > patience && !self.reprieve(took, before))
+    }
+
+    fn reprieve(&mut self, took: Duration, before: Duration) -> bool {
+        let is_passing = took > LONG_ROUND && (took > 2 * before || 2 * took < before);
+        self.reprieves += u32::from(is_passing);
+        is_passing && self.reprieves <= REPRIEVES
     }
 }
 
@@ -100,6 +116,13 @@ mod tests {
     #[test]
     fn a_busy_range_waits_for_a_round_that_is_small_and_calm() {
         assert_eq!(end(Aim::Freeze, &[(10, 300, 20), (2, 300, 60), (2, 900, 20), (5, 350, 20)]), Some(380));
+    }
+
+    #[test]
+    fn what_piled_up_during_a_long_stall_goes_before_the_freeze() {
+        let stall = [(20, 400, 60), (1, 400, 20_000), (1, 90_000, 2_000), (1, 9_000, 300), (5, 1_500, 80)];
+        assert_eq!(end(Aim::Freeze, &stall), Some(23_580));
+        assert!(end(Aim::Freeze, &[(1, 900, 300), (1, 900, 900)].repeat(20)).is_some(), "rounds that stay uneven");
     }
 
     #[test]

@@ -78,7 +78,10 @@ impl Progress {
             range: outgoing.range,
             to: outgoing.to.clone(),
             phase: if outgoing.is_frozen { MovePhase::HandingOver } else { MovePhase::Copying },
-            permille: known.under_way.get(&outgoing.attempt).map_or(0, |copied| copied.permille),
+            permille: match known.under_way.get(&outgoing.attempt) {
+                _ if outgoing.is_frozen => 1_000,
+                copied => copied.map_or(0, |copied| copied.permille),
+            },
         };
         let cleaning = transfers.leftovers.iter().filter_map(|left| {
             let owner = |claim: &&Claim| claim.range.contains(left.range.start());
