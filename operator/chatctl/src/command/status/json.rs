@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use cell_types::{CellName, ClusterId, KeyRange, MovePhase, MoveStatus, ReplicaName, Role};
-use operator_plan::asked::{Owned, owned};
+use cell_types::{CellName, ClusterId, KeyRange, MoveStatus, ReplicaName, Role};
+use operator_plan::asked::{Owned, WantedMove, owned};
 use operator_plan::{Condition, ObservedCell};
 use operator_show::amount::WHOLE;
 use serde::Serialize;
@@ -57,7 +57,8 @@ struct MoveForm {
     range: EndsForm,
     from: CellName,
     to: CellName,
-    phase: MovePhase,
+    /// A [`cell_types::MovePhase`], or `Waiting`.
+    phase: String,
     /// 0 to 1.
     progress: f64,
 }
@@ -76,12 +77,15 @@ impl Report {
     pub(super) fn of(view: &View) -> Self {
         // While a range is handed over two cells may name it: the later owner counts.
         let owned = owned(&view.observed);
+        let under_way = view.moves().map(|(from, under_way)| MoveForm::of(from, under_way));
+        let wanted = view.cluster.moves.wanted().iter();
+        let waiting = wanted.flat_map(|wanted| owned.iter().filter_map(|owned| MoveForm::waiting(wanted, owned)));
         Self {
             cluster: Some(view.cluster.cluster.to_string()),
             ready: view.health.is_ready(),
             conditions: view.health.conditions.iter().map(condition).collect(),
             cells: view.observed.cells.iter().map(|(name, cell)| CellForm::of(view, &owned, name, cell)).collect(),
-            moves: view.moves().map(|(from, under_way)| MoveForm::of(from, under_way)).collect(),
+            moves: under_way.chain(waiting).collect(),
         }
     }
 
@@ -150,9 +154,17 @@ impl MoveForm {
             range: (*range).into(),
             from: from.clone(),
             to: to.clone(),
-            phase: *phase,
+            phase: phase.to_string(),
             progress: f64::from(*permille) / f64::from(WHOLE),
         }
+    }
+
+    /// The part of a range that somebody has asked to move, if its cell has not begun with that.
+    fn waiting(wanted: &WantedMove, owned: &Owned<'_>) -> Option<Self> {
+        let range = owned.range.intersection(wanted.range).filter(|_| *owned.cell != wanted.to)?;
+        let has_begun = owned.status.moves.iter().any(|begun| begun.to == wanted.to && begun.range == owned.range);
+        let (from, to, phase) = (owned.cell.clone(), wanted.to.clone(), "Waiting".to_owned());
+        (!has_begun).then(|| Self { range: range.into(), from, to, phase, progress: 0.0 })
     }
 }
 
@@ -160,6 +172,7 @@ impl MoveForm {
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
+    use cell_types::MovePhase;
     use operator_plan::{Desired, assess};
 
     use super::*;
@@ -215,6 +228,19 @@ mod tests {
             serde_json::to_string(&Report::of(&view).moves).unwrap(),
             r#"[{"range":{"start":"0000000000000000","end":"8000000000000000"},"from":"c0","to":"c1","phase":"Copying","progress":0.4}]"#
         );
+    }
+
+    #[test]
+    fn a_move_that_was_asked_for_is_listed_once_until_it_has_arrived() {
+        let (mut view, half) = (view(), "0-8000000000000000");
+        view.cluster.moves.add(WantedMove { range: half.parse().unwrap(), to: "c1".parse().unwrap() }).unwrap();
+        let phases = |view: &View| Report::of(view).moves.into_iter().map(|listed| listed.phase).collect::<Vec<_>>();
+        assert_eq!(phases(&view), ["Waiting"]);
+        view.observed = observed(&[("c0", &[half, "8000000000000000-10000000000000000"])]);
+        status(&mut view.observed, "c0").moves = vec![under_way(half, "c1", MovePhase::Copying, 400)];
+        assert_eq!(phases(&view), ["Copying"]);
+        view.observed = observed(&[("c0", &["8000000000000000-10000000000000000"]), ("c1", &[half])]);
+        assert_eq!(phases(&view), [""; 0]);
     }
 
     #[test]
