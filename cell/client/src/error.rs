@@ -1,5 +1,6 @@
 //! What the client's operations can fail with.
 
+use cell_protocol::limits::GROUP_USERS_MAX;
 use cell_protocol::{ErrorCode, ErrorFrame};
 
 use crate::event::StopReason;
@@ -16,6 +17,9 @@ pub enum Error {
     /// The body is no JSON that the protocol takes (size, depth).
     #[error("the body cannot be sent: {why}")]
     Body { why: String },
+    /// In one change of a group.
+    #[error("{count} users are more than the {GROUP_USERS_MAX} that can be named at once; name them in parts")]
+    TooManyUsers { count: usize },
     /// See [`crate::session::OUTBOX_LEN_MAX`].
     #[error("the outbox is full")]
     OutboxFull,

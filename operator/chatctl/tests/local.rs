@@ -222,6 +222,20 @@ async fn a_cell_comes_takes_half_of_the_users_and_goes_while_they_chat() {
 }
 
 #[tokio::test]
+async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_members_are_shown() {
+    let folder = Folder::new();
+    let _up = folder.up(ONE_REPLICA).await;
+    let mut alice = Person::joins(&folder, "alice", "carol").await;
+    let mut bob = Person::joins(&folder, "bob", "alice").await;
+    let names = |count| (0..count).map(|n| format!("u{n}")).collect::<Vec<_>>().join(" ");
+    alice.types(&format!("/make team bob {}\nsecret\n/members", names(210))).await;
+    bob.hears("[team] alice: secret").await;
+    alice.hears("— 212 members —").await;
+    alice.types(&format!("/invite {}", names(300))).await;
+    alice.hears("! 300 users are more than the 256 that can be named at once; name them in parts").await;
+}
+
+#[tokio::test]
 async fn a_range_moves_to_the_cell_that_a_person_names() {
     let folder = Folder::new();
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use super::{Answered, lines};
 
 const HISTORY_LEN: u64 = 20;
+const LIST_PAGE_LEN: u64 = 100;
 
 /// How often a change is asked for before the person is told that it failed; longer than an election takes.
 const ATTEMPTS: u32 = 5;
@@ -25,12 +26,30 @@ pub(super) async fn history(client: Client, conversation: ConversationId) -> Ans
 }
 
 pub(super) async fn list(client: Client) -> Answered {
-    Answered::List(client.conversations(None, None).await.map(|page| page.conversations))
+    let page = async |cursor| {
+        client.conversations(cursor, Some(LIST_PAGE_LEN)).await.map(|page| (page.conversations, page.next))
+    };
+    Answered::List(all_pages(page).await)
 }
 
 pub(super) async fn members(client: Client, group: ConversationId) -> Answered {
-    let page = client.members(group, None).await;
-    Answered::Lines(page.map(|page| lines::members_lines(&page.members, page.next.is_some())))
+    let page = async |cursor| client.members(group, cursor).await.map(|page| (page.members, page.next));
+    Answered::Lines(all_pages(page).await.map(|members| lines::members_lines(&members)))
+}
+
+/// `page` gives what comes after a cursor, and the next one.
+async fn all_pages<T>(
+    page: impl AsyncFn(Option<String>) -> Result<(Vec<T>, Option<String>), Error>,
+) -> Result<Vec<T>, Error> {
+    let (mut all, mut cursor) = (Vec::new(), None);
+    loop {
+        let (items, next) = insist(async || page(cursor.clone()).await).await?;
+        all.extend(items);
+        if next.is_none() {
+            return Ok(all);
+        }
+        cursor = next;
+    }
 }
 
 pub(super) async fn make(client: Client, name: String, users: Vec<UserId>) -> Answered {

@@ -49,8 +49,8 @@ fn role_name(role: MemberRole) -> &'static str {
     }
 }
 
-pub(super) fn members_lines(members: &[MemberView], has_more: bool) -> Vec<String> {
-    let mut lines = vec![format!("— {}{} members —", members.len(), if has_more { " of more" } else { "" })];
+pub(super) fn members_lines(members: &[MemberView]) -> Vec<String> {
+    let mut lines = vec![format!("— {} members —", members.len())];
     lines.extend(members.iter().map(|member| match member.role {
         MemberRole::Member => member.user.to_string(),
         role => format!("{} ({})", member.user, role_name(role)),
@@ -153,8 +153,7 @@ mod tests {
     fn members_are_shown_with_what_sets_them_apart() {
         let member = |user: &str, role| MemberView { user: user.parse().unwrap(), role };
         let members = [member("alice", MemberRole::Owner), member("bob", MemberRole::Member)];
-        assert_eq!(members_lines(&members, false), ["— 2 members —", "alice (owner)", "bob"]);
-        assert_eq!(members_lines(&members, true)[0], "— 2 of more members —");
+        assert_eq!(members_lines(&members), ["— 2 members —", "alice (owner)", "bob"]);
     }
 
     #[test]

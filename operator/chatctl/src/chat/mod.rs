@@ -8,8 +8,8 @@ mod lines;
 mod screen;
 mod talk;
 
-use std::collections::BTreeMap;
-use std::future::Future;
+use std::collections::{BTreeMap, VecDeque};
+use std::future::{Future, ready};
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -49,19 +49,35 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
     let mut terminate = signal(SignalKind::terminate())?;
     let mut screen = Screen::open()?;
     let mut input = Input::open(screen.is_terminal());
-    let mut shell = Shell { client, talk: Talk::new(me, to), asked: FuturesUnordered::new(), reads: Reads::default() };
+    let mut shell = Shell {
+        client,
+        talk: Talk::new(me, to),
+        asked: FuturesUnordered::new(),
+        reads: Reads::default(),
+        is_making: false,
+    };
+    let mut lines = VecDeque::<String>::new();
     let greeting = shell.talk.greeting();
     shell.perform(greeting, &mut screen).await;
     let mut finish: Option<Instant> = None;
     let ended = loop {
         screen.prompt(&shell.talk.prompt(), input.typed())?;
-        if finish.is_some() && shell.asked.is_empty() {
+        if finish.is_some() && shell.asked.is_empty() && lines.is_empty() {
             break Ok(());
         }
+        // A terminal's Ctrl-C comes as input.
+        let reads_on = lines.is_empty() || (shell.is_making && screen.is_terminal());
         let wants = tokio::select! {
-            typed = input.next(), if finish.is_none() => match typed? {
+            () = ready(()), if !lines.is_empty() && !shell.is_making => {
+                lines.pop_front().map_or_else(Vec::new, |line| shell.talk.typed(&line))
+            }
+            typed = input.next(), if finish.is_none() && reads_on => match typed? {
                 Typed::Editing => Vec::new(),
-                Typed::Line(line) => shell.talk.typed(&line),
+                Typed::Line(line) => {
+                    lines.push_back(line);
+                    let says_so = shell.is_making && lines.len() == 1 && screen.is_terminal();
+                    says_so.then(|| Do::Print("what you type waits until the group is made".to_owned())).into_iter().collect()
+                }
                 Typed::Leave => vec![Do::Leave],
                 Typed::End => {
                     finish = Some(Instant::now() + FINISH_MAX);
@@ -85,6 +101,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
             Next::Stopped(why) => break Err(why),
         }
     };
+    lines.iter().for_each(|line| eprintln!("chatctl: not sent: {line}"));
     screen.close()?;
     shell.client.close().await;
     if let Err(why) = ended {
@@ -104,6 +121,8 @@ struct Shell {
     talk: Talk,
     asked: FuturesUnordered<Asked>,
     reads: Reads,
+    /// A group, which the next lines are meant for: piped or pasted, they come before it is there.
+    is_making: bool,
 }
 
 /// What the person has seen and the cluster was not told yet: one request at a time, each for the latest.
@@ -130,7 +149,10 @@ impl Shell {
                 }
                 Do::ShowHistory { conversation } => self.ask(|client| asks::history(client, conversation)),
                 Do::ShowList => self.ask(asks::list),
-                Do::MakeGroup { name, users } => self.ask(|client| asks::make(client, name, users)),
+                Do::MakeGroup { name, users } => {
+                    self.is_making = true;
+                    self.ask(|client| asks::make(client, name, users));
+                }
                 Do::AddMembers { group, users } => self.ask(|client| asks::add(client, group, users)),
                 Do::RemoveMembers { group, users } => self.ask(|client| asks::remove(client, group, users)),
                 Do::LeaveGroup { group } => self.ask(|client| asks::leave(client, group)),
@@ -165,17 +187,18 @@ impl Shell {
     }
 
     fn take(&mut self, answered: Answered) -> Vec<Do> {
+        self.is_making &= !matches!(answered, Answered::Made(..));
         match answered {
             Answered::Sent(mid, Ok(sent)) => self.talk.sent(mid, sent),
             Answered::Sent(mid, Err(error)) => self.talk.not_sent(mid, &error.to_string()),
             Answered::Lines(Ok(lines)) => lines.into_iter().map(Do::Print).collect(),
             Answered::List(Ok(conversations)) => self.talk.listed(&conversations),
             Answered::Made(name, Ok(group)) => self.talk.made(group, name),
+            Answered::Made(_, Err(error)) => self.talk.not_made(&error.to_string()),
             Answered::Left(group, Ok(())) => self.talk.left(group),
             Answered::Changed(Ok(())) => Vec::new(),
             Answered::Lines(Err(error))
             | Answered::List(Err(error))
-            | Answered::Made(_, Err(error))
             | Answered::Left(_, Err(error))
             | Answered::Changed(Err(error)) => vec![Do::Print(format!("! {error}"))],
             Answered::Read(result) => {

@@ -44,7 +44,8 @@ async fn once(args: &Data) -> anyhow::Result<ExitCode> {
 async fn live(args: &Data) -> anyhow::Result<ExitCode> {
     let keys = Keys::open()?;
     let mut leaves = std::pin::pin!(asked_to_leave(&keys));
-    print!("{CLEAR}");
+    // Only with the first picture: a refusal must stay on the screen.
+    let mut begin = CLEAR;
     loop {
         let Some(view) = super::look(args).await? else {
             super::say_that_nothing_runs(args);
@@ -53,7 +54,8 @@ async fn live(args: &Data) -> anyhow::Result<ExitCode> {
         let columns = width();
         let text: String = lines(&view).iter().map(|line| format!("{}{ERASE_REST}\n", fit(line, columns))).collect();
         let mut out = io::stdout();
-        write!(out, "{HOME}{text}{ERASE_BELOW}")?;
+        write!(out, "{begin}{text}{ERASE_BELOW}")?;
+        begin = HOME;
         out.flush()?;
         tokio::select! {
             left = &mut leaves => return left.map(|()| ExitCode::SUCCESS).map_err(Into::into),

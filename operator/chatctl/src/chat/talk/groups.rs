@@ -68,6 +68,12 @@ impl Talk {
         self.turn_to(SendTarget::Conversation(group))
     }
 
+    /// The same if it failed: what was meant for the group must not go to whom one wrote before.
+    pub(in crate::chat) fn not_made(&mut self, why: &str) -> Vec<Do> {
+        self.peer = None;
+        vec![print(format!("! {why}"))]
+    }
+
     /// The answer to [`Do::LeaveGroup`], or another device's leaving.
     pub(in crate::chat) fn left(&mut self, group: ConversationId) -> Vec<Do> {
         let label = self.groups.label(group);

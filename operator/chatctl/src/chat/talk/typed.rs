@@ -32,6 +32,10 @@ impl Talk {
             command if command.starts_with('/') => Err(format!("unknown command {command}: /help shows them all")),
             _ => self.say(line),
         };
+        if wants.is_err() && matches!(word, "/make" | "/group") {
+            // The next lines were meant for that group.
+            self.peer = None;
+        }
         wants.unwrap_or_else(|why| vec![print(format!("! {why}"))])
     }
 

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use operator_show::terminal::CLEAR;
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::EXIT_NOTHING_RUNS;
 use crate::cli::{Output, StatusArgs};
@@ -24,16 +25,15 @@ pub(crate) fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 
 async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let clears = args.output == Output::Table && std::io::stdout().is_terminal();
+    // One for all rounds, so that Ctrl-C during a look is kept.
+    let mut interrupt = signal(SignalKind::interrupt())?;
     loop {
         if clears {
             print!("{CLEAR}");
         }
         once(args).await?;
         tokio::select! {
-            interrupted = tokio::signal::ctrl_c() => {
-                interrupted?;
-                return Ok(ExitCode::SUCCESS);
-            }
+            _ = interrupt.recv() => return Ok(ExitCode::SUCCESS),
             () = tokio::time::sleep(WATCH_PERIOD) => {}
         }
     }
