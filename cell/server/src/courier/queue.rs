@@ -7,6 +7,13 @@ use cell_core::DueKey;
 /// Names that are worth a command of their own while another one is on its way: each costs both cells an entry.
 const WORTH_A_COMMAND: usize = 64;
 
+/// Names that a cell would not take go their own way, at their own pace, so that nothing waits behind them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lane {
+    Fresh,
+    Refused,
+}
+
 /// What waits, and what is on its way.
 #[derive(Default)]
 pub(super) struct Queue {
@@ -14,9 +21,11 @@ pub(super) struct Queue {
     is_waiting: HashSet<DueKey>,
     /// Sent and not answered: one at a time, because the next part begins where this one ends.
     on_its_way: HashSet<DueKey>,
+    /// Those of them that wait for another attempt.
+    refused: VecDeque<DueKey>,
     /// Came up again meanwhile.
     again: HashSet<DueKey>,
-    /// Commands on their way.
+    /// Commands of [`Lane::Fresh`] on their way.
     commands: usize,
 }
 
@@ -46,6 +55,21 @@ impl Queue {
             self.on_its_way.insert(key.clone());
         }
         keys
+    }
+
+    /// The cell has answered, and cannot take this name now. One that is refused for the first time is likely to be taken soon.
+    pub(super) fn refuse(&mut self, key: DueKey, came_by: Lane) {
+        match came_by {
+            // All was forgotten meanwhile.
+            _ if !self.on_its_way.contains(&key) => {}
+            Lane::Fresh => self.refused.push_front(key),
+            Lane::Refused => self.refused.push_back(key),
+        }
+    }
+
+    /// Takes names for another attempt, each until [`Self::back`] or [`Self::refuse`].
+    pub(super) fn take_refused(&mut self, count_max: usize) -> Vec<DueKey> {
+        self.refused.drain(..count_max.min(self.refused.len())).collect()
     }
 
     /// A command is not on its way any more.
@@ -92,6 +116,25 @@ mod tests {
         assert_eq!(queue.take(9), [key("a")]);
         queue.back(key("a"), false);
         assert_eq!(queue.len(), 0);
+    }
+
+    #[test]
+    fn nothing_waits_behind_refused_names_which_still_count() {
+        let mut queue = Queue::default();
+        for name in ["a", "b"] {
+            queue.push(key(name));
+            assert_eq!(queue.take(9), [key(name)]);
+            queue.refuse(key(name), Lane::Fresh);
+            queue.ends();
+        }
+        ["a", "c"].into_iter().for_each(|name| queue.push(key(name)));
+        assert_eq!((queue.len(), queue.take(9)), (3, vec![key("c")]));
+        assert_eq!(queue.take_refused(1), [key("b")]);
+        queue.refuse(key("b"), Lane::Refused);
+        assert_eq!(queue.take_refused(9), [key("a"), key("b")]);
+        queue.clear();
+        queue.refuse(key("a"), Lane::Refused);
+        assert_eq!(queue.take_refused(9), [], "who leads no more tries no more");
     }
 
     #[test]

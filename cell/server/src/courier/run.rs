@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use super::heads::Heads;
 use super::pack::Pack;
-use super::queue::Queue;
+use super::queue::{Lane, Queue};
 use crate::calls::{Caller, Line, Told};
 
 /// Names in one command, at some microseconds each in `apply`.
@@ -37,7 +37,7 @@ const PARCEL_BYTES_MAX: usize = 64 << 10;
 /// At work for one cell at a time: while one waits for an answer, the next one packs.
 const CARRIERS: usize = 3;
 
-/// Between attempts while a cell cannot take anything; doubled up to the larger one.
+/// Between attempts while a cell cannot take anything; growing up to the larger one.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -61,6 +61,7 @@ pub(crate) struct Courier {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Brought {
     Some,
+    /// It has answered all the same.
     Nothing,
     NoAnswer,
 }
@@ -69,11 +70,18 @@ enum Brought {
 struct Target {
     queue: Mutex<Queue>,
     has_more: Notify,
+    has_refused: Notify,
 }
 
 impl Target {
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().expect("no panic happens under this lock")
+    }
+
+    fn call_a_carrier(&self) {
+        if self.queue().may_go() {
+            self.has_more.notify_one();
+        }
     }
 }
 
@@ -187,23 +195,19 @@ impl Courier {
             for _ in 0..CARRIERS {
                 spawn(self.clone().carry(cell.clone(), target.clone()));
             }
+            spawn(self.clone().carry_refused(cell.clone(), target.clone()));
             target
         });
-        let may_go = {
-            let mut queue = target.queue();
-            queue.push(key);
-            queue.may_go()
-        };
-        if may_go {
-            target.has_more.notify_one();
-        }
+        target.queue().push(key);
+        target.call_a_carrier();
     }
 
     async fn carry(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.caller.line(cell.clone());
         let (mut pause, mut parcels_max) = (PAUSE_MIN, PARCELS_MAX);
         loop {
-            let Some(pack) = self.pack(&cell, &target, parcels_max) else {
+            let keys = target.queue().take(parcels_max);
+            if keys.is_empty() {
                 let is_idle = timeout(IDLE_MAX, target.has_more.notified()).await.is_err();
                 let mut targets = self.targets();
                 let is_current = targets.get(&cell).is_some_and(|current| Arc::ptr_eq(current, &target));
@@ -214,38 +218,85 @@ impl Courier {
                     return;
                 }
                 continue;
-            };
-            // More may be there than fits one command.
-            if target.queue().may_go() {
-                target.has_more.notify_one();
             }
-            let (keys, take) = pack.into_parts();
-            if keys.is_empty() {
-                target.queue().ends();
-                yield_now().await;
-                continue;
-            }
-            let brought = self.bring(&mut line, &keys, take).await;
-            parcels_max = if brought == Brought::NoAnswer { PARCELS_TO_PROBE } else { PARCELS_MAX };
-            keys.iter().for_each(|key| target.queue().back(key.clone(), false));
-            self.queue_due(&keys);
+            let brought = self.attempt(&mut line, (&cell, &target), keys, Lane::Fresh).await;
             target.queue().ends();
-            if brought == Brought::Some {
-                pause = PAUSE_MIN;
-            } else {
-                sleep(pause).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+            match brought {
+                None => yield_now().await,
+                Some(Brought::Some | Brought::Nothing) => (pause, parcels_max) = (PAUSE_MIN, PARCELS_MAX),
+                Some(Brought::NoAnswer) => {
+                    sleep(pause).await;
+                    (pause, parcels_max) = ((pause * 2).min(PAUSE_MAX), PARCELS_TO_PROBE);
+                }
             }
         }
     }
 
-    /// What the next command carries, if one may go; nothing if all of it was settled meanwhile. What is for users who have moved is left
-    /// out: [`Self::look_again`] queues it for their new cell.
-    fn pack(&self, cell: &CellName, target: &Target, parcels_max: usize) -> Option<Pack> {
-        let keys = target.queue().take(parcels_max);
+    /// Brings again what a cell that answers could not take. That can last as long as a third cell is down: a range stays frozen for
+    /// it, or a mark waits for its conversation. Ends after the other carriers.
+    async fn carry_refused(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
+        let mut line = self.caller.line(cell.clone());
+        while self.is_current(&cell, &target) {
+            if timeout(IDLE_MAX, target.has_refused.notified()).await.is_err() {
+                continue;
+            }
+            let mut pause = PAUSE_MIN;
+            loop {
+                sleep(pause).await;
+                let keys = target.queue().take_refused(PARCELS_MAX);
+                if keys.is_empty() {
+                    break;
+                }
+                pause = match self.attempt(&mut line, (&cell, &target), keys, Lane::Refused).await {
+                    None | Some(Brought::Some) => PAUSE_MIN,
+                    // Slowly: most refusals are those of a hand-over, and the next attempt tells of its end.
+                    Some(Brought::Nothing | Brought::NoAnswer) => (pause + pause / 4).min(PAUSE_MAX),
+                };
+                target.call_a_carrier();
+            }
+        }
+    }
+
+    fn is_current(&self, cell: &CellName, target: &Arc<Target>) -> bool {
+        self.targets().get(cell).is_some_and(|current| Arc::ptr_eq(current, target))
+    }
+
+    /// One command for these names, after which each is in its lane again if more of it is due. `None`: nothing was due any more.
+    async fn attempt(
+        self: &Arc<Self>,
+        line: &mut Line,
+        (cell, target): (&CellName, &Target),
+        keys: Vec<DueKey>,
+        lane: Lane,
+    ) -> Option<Brought> {
+        let (keys, take) = self.pack(cell, target, keys, lane).into_parts();
+        // More may be there than fits one command.
+        target.call_a_carrier();
         if keys.is_empty() {
             return None;
         }
+        let (brought, refused, back) = match self.bring(line, &keys, take).await {
+            None => (Brought::NoAnswer, Vec::new(), keys),
+            Some(receipts) => {
+                // A mark of a conversation that the mailbox does not know yet has to wait for that.
+                let mut receipts = receipts.into_iter();
+                let is_refused = |_: &DueKey| !matches!(receipts.next(), Some(Receipt::Upto(1..)));
+                let (refused, taken): (Vec<_>, Vec<_>) = keys.into_iter().partition(is_refused);
+                (if taken.is_empty() { Brought::Nothing } else { Brought::Some }, refused, taken)
+            }
+        };
+        if !refused.is_empty() {
+            refused.into_iter().for_each(|key| target.queue().refuse(key, lane));
+            target.has_refused.notify_one();
+        }
+        back.iter().for_each(|key| target.queue().back(key.clone(), false));
+        self.queue_due(&back);
+        Some(brought)
+    }
+
+    /// What a command for these names carries; nothing if all of it was settled meanwhile. What is for users who have moved is left
+    /// out: [`Self::look_again`] queues it for their new cell.
+    fn pack(&self, cell: &CellName, target: &Target, keys: Vec<DueKey>, lane: Lane) -> Pack {
         let mut pack = Pack::default();
         let mut bytes_left = PACK_BYTES_MAX;
         let mut found = Vec::with_capacity(keys.len());
@@ -272,13 +323,16 @@ impl Courier {
             match found.next() {
                 Some(Ok(Some(due))) if self.caller.board.owns(cell, due.to.placement()) => pack.add(key, due),
                 Some(Ok(_)) | None => target.queue().back(key, false),
+                // First in its lane again.
+                Some(Err(())) if lane == Lane::Refused => target.queue().refuse(key, Lane::Fresh),
                 Some(Err(())) => target.queue().back(key, true),
             }
         }
-        Some(pack)
+        pack
     }
 
-    async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> Brought {
+    /// The cell's answer for each name, if it gives one.
+    async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> Option<Vec<Receipt>> {
         if is_planted(Planted::DeliveredWhenSent) {
             let taken = keys.iter().map(|key| (key.clone(), u64::MAX)).collect();
             self.caller.replica.submit(Command::SettleParcels(SettleParcels { taken }), |_| {});
@@ -287,7 +341,7 @@ impl Courier {
             Ok(Some(Told::Taken(receipts))) => receipts,
             other => {
                 tracing::debug!(?other, "another cell did not take what is due");
-                return Brought::NoAnswer;
+                return None;
             }
         };
         let taken: Vec<_> = keys
@@ -298,12 +352,10 @@ impl Courier {
                 Receipt::Elsewhere => None,
             })
             .collect();
-        // A mark of a conversation that the mailbox does not know yet has to wait for that.
-        let has_taken = taken.iter().any(|(_, upto)| *upto > 0);
         if !taken.is_empty() {
             // Whether it was written shows when the names are looked up again.
             drop(self.caller.replica.propose(Command::SettleParcels(SettleParcels { taken })).await);
         }
-        if has_taken { Brought::Some } else { Brought::Nothing }
+        Some(receipts)
     }
 }

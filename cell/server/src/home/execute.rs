@@ -68,9 +68,9 @@ impl Home {
                     return self.write(Command::Send(send), |_| {});
                 }
                 self.write(Command::Send(send), move |result| {
-                    // Else sends behind one that was too fast would use up every token that comes.
-                    if let (Some(give_back), Err(HomeError { code: ErrorCode::OutOfOrder, .. })) = (give_back, &result)
-                    {
+                    // Gateways send these again, and would use up every token: behind one that was too fast, or in a frozen range.
+                    let goes_again = |error: &HomeError| error.elsewhere || error.code == ErrorCode::OutOfOrder;
+                    if let Some(give_back) = give_back.filter(|_| result.as_ref().is_err_and(goes_again)) {
                         give_back();
                     }
                     answer(result);
