@@ -1,6 +1,5 @@
 //! What the client's operations can fail with.
 
-use cell_protocol::limits::GROUP_USERS_MAX;
 use cell_protocol::{ErrorCode, ErrorFrame};
 
 use crate::event::StopReason;
@@ -17,9 +16,9 @@ pub enum Error {
     /// The body is no JSON that the protocol takes (size, depth).
     #[error("the body cannot be sent: {why}")]
     Body { why: String },
-    /// In one change of a group.
-    #[error("{count} users are more than the {GROUP_USERS_MAX} that can be named at once; name them in parts")]
-    TooManyUsers { count: usize },
+    /// A query or a change that is larger than the frames that this server takes. It was not sent.
+    #[error("the request is too large for this server; ask for less at once")]
+    TooLarge,
     /// See [`crate::session::OUTBOX_LEN_MAX`].
     #[error("the outbox is full")]
     OutboxFull,

@@ -1,6 +1,5 @@
 //! What an application asks of groups. Messages go to them as to any conversation.
 
-use cell_protocol::limits::GROUP_USERS_MAX;
 use cell_protocol::{Answer, Command, ErrorCode, MemberView, ReceiptView};
 use cell_types::{ConversationId, Cseq, GroupHistory, MemberRole, MessageId, UserId};
 use tokio::sync::oneshot;
@@ -42,7 +41,7 @@ impl Client {
     /// before.
     ///
     /// # Errors
-    /// As for [`Self::history`], and [`Error::TooManyUsers`].
+    /// As for [`Self::history`], and [`Error::TooLarge`].
     pub async fn make_group(
         &self,
         mid: MessageId,
@@ -50,7 +49,7 @@ impl Client {
         users: Vec<UserId>,
         history: GroupHistory,
     ) -> Result<ConversationId, Error> {
-        match self.query(Command::MakeGroup { mid, name: name.into(), users: few(users)?, history }).await? {
+        match self.query(Command::MakeGroup { mid, name: name.into(), users, history }).await? {
             Answer::Made { conversation } => Ok(conversation),
             _ => Err(Error::UnexpectedAnswer),
         }
@@ -59,27 +58,27 @@ impl Client {
     /// Adds at most 256 members to a group, as an admin of it.
     ///
     /// # Errors
-    /// As for [`Self::history`], and [`Error::TooManyUsers`].
+    /// As for [`Self::history`], and [`Error::TooLarge`].
     pub async fn add_members(
         &self,
         mid: MessageId,
         conversation: ConversationId,
         users: Vec<UserId>,
     ) -> Result<(), Error> {
-        self.change(Command::AddMembers { mid, conversation: Ok(conversation), users: few(users)? }).await
+        self.change(Command::AddMembers { mid, conversation: Ok(conversation), users }).await
     }
 
     /// Removes at most 256 members from a group, as an admin of it.
     ///
     /// # Errors
-    /// As for [`Self::history`], and [`Error::TooManyUsers`].
+    /// As for [`Self::history`], and [`Error::TooLarge`].
     pub async fn remove_members(
         &self,
         mid: MessageId,
         conversation: ConversationId,
         users: Vec<UserId>,
     ) -> Result<(), Error> {
-        self.change(Command::RemoveMembers { mid, conversation: Ok(conversation), users: few(users)? }).await
+        self.change(Command::RemoveMembers { mid, conversation: Ok(conversation), users }).await
     }
 
     /// Leaves a group. Who is no member of it any more has left it.
@@ -135,9 +134,4 @@ impl Client {
             _ => Err(Error::UnexpectedAnswer),
         }
     }
-}
-
-/// Not left to the server: for a frame that is too large it closes the connection for good.
-fn few(users: Vec<UserId>) -> Result<Vec<UserId>, Error> {
-    if users.len() > GROUP_USERS_MAX { Err(Error::TooManyUsers { count: users.len() }) } else { Ok(users) }
 }

@@ -31,6 +31,7 @@ mod target;
 
 pub use body::{from_body, parse_body, to_body};
 pub use builder::{Builder, TokenError};
+pub use cell_protocol::limits::CONVERSATIONS_LIMIT_MAX;
 pub use cell_protocol::{
     ConversationView, ErrorCode, ErrorFrame, MemberView, MessageView, Page, PageMore, PresenceView, ReceiptView,
     Snapshot, WhyFresh,

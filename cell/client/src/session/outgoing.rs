@@ -7,7 +7,7 @@ use cell_types::Useq;
 use super::io::{Now, Output};
 use super::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, Asked, Link, Phase};
 use super::{Session, State};
-use crate::error::SendFailure;
+use crate::error::{Error, SendFailure};
 use crate::store::Record;
 
 /// Bytes of a message that collects several frames: one segment's worth or a few, and far below every frame limit.
@@ -40,8 +40,13 @@ impl Session {
         let State::Open(link) = &mut self.state else { return };
         while link.is_welcome() && link.room() > 0 {
             let Some((request, command)) = self.queries.next() else { return };
-            let id = link.ask(Asked::Query(request), now.elapsed);
-            frames.push(ClientFrame { ack: None, message: ClientMessage::Command { id, command } });
+            match frame_for(link, Asked::Query(request), command, now) {
+                Some(frame) => frames.push(frame),
+                None if self.queries.answered(request) => {
+                    self.outputs.push(Output::Answer { request, result: Err(Error::TooLarge) });
+                }
+                None => {}
+            }
         }
     }
 
@@ -64,7 +69,6 @@ impl Session {
         match &mut self.state {
             // Sends wait for `live`, so that what is unanswered goes first.
             State::Open(link) if link.phase == Phase::Live => {
-                let limit = frame_limit(link).saturating_sub(ACK_FIELD_LEN);
                 for outgoing in self.sends.next_batch(now, link.room_for_sends(), &mut self.records) {
                     let mid = outgoing.send.mid;
                     let command = Command::Send {
@@ -74,14 +78,9 @@ impl Session {
                         after: outgoing.after,
                         re: outgoing.send.re,
                     };
-                    let id = link.ask(Asked::Send(mid), now.elapsed);
-                    let frame = ClientFrame { ack: None, message: ClientMessage::Command { id, command } };
-                    // The server would close the connection for good.
-                    if Self::write(&frame).len() > limit {
-                        link.answered(id);
-                        too_large.push(mid);
-                    } else {
-                        frames.push(frame);
+                    match frame_for(link, Asked::Send(mid), command, now) {
+                        Some(frame) => frames.push(frame),
+                        None => too_large.push(mid),
                     }
                 }
             }
@@ -193,6 +192,17 @@ impl Session {
 fn due_ack(link: &Link, cursor: Option<Useq>) -> Option<Useq> {
     // Entries of an earlier connection count only once this one has sent them again.
     cursor.map(|cursor| cursor.min(link.received)).filter(|ack| *ack > link.acked)
+}
+
+/// `None`, and nothing is asked, if it is so large that the server would close the connection for good.
+fn frame_for(link: &mut Link, asked: Asked, command: Command, now: Now) -> Option<ClientFrame> {
+    let id = link.ask(asked, now.elapsed);
+    let frame = ClientFrame { ack: None, message: ClientMessage::Command { id, command } };
+    if Session::write(&frame).len() + ACK_FIELD_LEN > frame_limit(link) {
+        link.answered(id);
+        return None;
+    }
+    Some(frame)
 }
 
 fn frame_limit(link: &Link) -> usize {

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use cell_client::{Client, ConversationId, Cseq, Error, GroupHistory, Page, UserId};
+use cell_client::{
+    CONVERSATIONS_LIMIT_MAX, Client, ConversationId, ConversationView, Cseq, Error, GroupHistory, Page, UserId,
+};
 use tokio::time::sleep;
 
 use super::{Answered, lines};
 
 const HISTORY_LEN: u64 = 20;
-const LIST_PAGE_LEN: u64 = 100;
 
 /// How often a change is asked for before the person is told that it failed; longer than an election takes.
 const ATTEMPTS: u32 = 5;
@@ -26,10 +27,18 @@ pub(super) async fn history(client: Client, conversation: ConversationId) -> Ans
 }
 
 pub(super) async fn list(client: Client) -> Answered {
+    Answered::List(conversations(&client).await)
+}
+
+pub(super) async fn look_for(client: Client, name: String) -> Answered {
+    Answered::LookedFor(name, conversations(&client).await)
+}
+
+async fn conversations(client: &Client) -> Result<Vec<ConversationView>, Error> {
     let page = async |cursor| {
-        client.conversations(cursor, Some(LIST_PAGE_LEN)).await.map(|page| (page.conversations, page.next))
+        client.conversations(cursor, Some(CONVERSATIONS_LIMIT_MAX)).await.map(|page| (page.conversations, page.next))
     };
-    Answered::List(all_pages(page).await)
+    all_pages(page).await
 }
 
 pub(super) async fn members(client: Client, group: ConversationId) -> Answered {

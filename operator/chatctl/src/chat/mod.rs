@@ -34,6 +34,8 @@ enum Answered {
     Sent(MessageId, Result<Sent, Error>),
     Lines(Result<Vec<String>, Error>),
     List(Result<Vec<ConversationView>, Error>),
+    /// The same, for a group of this name.
+    LookedFor(String, Result<Vec<ConversationView>, Error>),
     Read(Result<(), Error>),
     /// A group of this name.
     Made(String, Result<ConversationId, Error>),
@@ -54,7 +56,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
         talk: Talk::new(me, to),
         asked: FuturesUnordered::new(),
         reads: Reads::default(),
-        is_making: false,
+        awaits_group: false,
     };
     let mut lines = VecDeque::<String>::new();
     let greeting = shell.talk.greeting();
@@ -66,17 +68,17 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
             break Ok(());
         }
         // A terminal's Ctrl-C comes as input.
-        let reads_on = lines.is_empty() || (shell.is_making && screen.is_terminal());
+        let reads_on = lines.is_empty() || (shell.awaits_group && screen.is_terminal());
         let wants = tokio::select! {
-            () = ready(()), if !lines.is_empty() && !shell.is_making => {
+            () = ready(()), if !lines.is_empty() && !shell.awaits_group => {
                 lines.pop_front().map_or_else(Vec::new, |line| shell.talk.typed(&line))
             }
             typed = input.next(), if finish.is_none() && reads_on => match typed? {
                 Typed::Editing => Vec::new(),
                 Typed::Line(line) => {
                     lines.push_back(line);
-                    let says_so = shell.is_making && lines.len() == 1 && screen.is_terminal();
-                    says_so.then(|| Do::Print("what you type waits until the group is made".to_owned())).into_iter().collect()
+                    let says_so = shell.awaits_group && lines.len() == 1 && screen.is_terminal();
+                    says_so.then(|| Do::Print("what you type waits until the group is there".to_owned())).into_iter().collect()
                 }
                 Typed::Leave => vec![Do::Leave],
                 Typed::End => {
@@ -121,8 +123,8 @@ struct Shell {
     talk: Talk,
     asked: FuturesUnordered<Asked>,
     reads: Reads,
-    /// A group, which the next lines are meant for: piped or pasted, they come before it is there.
-    is_making: bool,
+    /// The next lines are meant for it: piped or pasted, they come before it is made or found.
+    awaits_group: bool,
 }
 
 /// What the person has seen and the cluster was not told yet: one request at a time, each for the latest.
@@ -149,8 +151,12 @@ impl Shell {
                 }
                 Do::ShowHistory { conversation } => self.ask(|client| asks::history(client, conversation)),
                 Do::ShowList => self.ask(asks::list),
+                Do::LookForGroup { name } => {
+                    self.awaits_group = true;
+                    self.ask(|client| asks::look_for(client, name));
+                }
                 Do::MakeGroup { name, users } => {
-                    self.is_making = true;
+                    self.awaits_group = true;
                     self.ask(|client| asks::make(client, name, users));
                 }
                 Do::AddMembers { group, users } => self.ask(|client| asks::add(client, group, users)),
@@ -187,14 +193,17 @@ impl Shell {
     }
 
     fn take(&mut self, answered: Answered) -> Vec<Do> {
-        self.is_making &= !matches!(answered, Answered::Made(..));
+        self.awaits_group &= !matches!(answered, Answered::Made(..) | Answered::LookedFor(..));
         match answered {
             Answered::Sent(mid, Ok(sent)) => self.talk.sent(mid, sent),
             Answered::Sent(mid, Err(error)) => self.talk.not_sent(mid, &error.to_string()),
             Answered::Lines(Ok(lines)) => lines.into_iter().map(Do::Print).collect(),
             Answered::List(Ok(conversations)) => self.talk.listed(&conversations),
             Answered::Made(name, Ok(group)) => self.talk.made(group, name),
-            Answered::Made(_, Err(error)) => self.talk.not_made(&error.to_string()),
+            Answered::LookedFor(name, Ok(conversations)) => self.talk.looked_for(&name, &conversations),
+            Answered::Made(_, Err(error)) | Answered::LookedFor(_, Err(error)) => {
+                self.talk.without_group(&error.to_string())
+            }
             Answered::Left(group, Ok(())) => self.talk.left(group),
             Answered::Changed(Ok(())) => Vec::new(),
             Answered::Lines(Err(error))

@@ -36,6 +36,7 @@ pub(super) enum Do {
     MarkRead { conversation: ConversationId, upto: Cseq },
     ShowHistory { conversation: ConversationId },
     ShowList,
+    LookForGroup { name: String },
     MakeGroup { name: String, users: Vec<UserId> },
     AddMembers { group: ConversationId, users: Vec<UserId> },
     RemoveMembers { group: ConversationId, users: Vec<UserId> },

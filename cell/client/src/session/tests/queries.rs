@@ -80,3 +80,16 @@ fn more_queries_than_the_limit_are_refused_at_once_and_sends_keep_their_room() {
     }
     assert!(matches!(rig.answers[..], [(request, Err(Error::Busy))] if request == QUERIES_MAX as u64));
 }
+
+#[test]
+fn a_query_too_large_for_this_server_fails_instead_of_closing_the_connection() {
+    let mut rig = Rig::new();
+    rig.connect();
+    let limits = Limits { frame: 200, body: 100, inflight: 64, window: 512 };
+    rig.server([welcome_with("k1", Some(WhyFresh::New), limits), snapshot(0), live(0)]);
+    let command = Command::Conversations { cursor: Some("x".repeat(300)), limit: None };
+    rig.input(Input::Query { request: 1, command });
+    assert!(matches!(rig.answers[..], [(1, Err(Error::TooLarge))]));
+    ping(&mut rig, 2);
+    assert_eq!((rig.frames.len(), ids(&mut rig).len()), (2, 1), "the hello and the ping");
+}

@@ -62,14 +62,25 @@ impl Talk {
         list_lines(conversations).into_iter().map(print).collect()
     }
 
+    /// The answer to [`Do::LookForGroup`].
+    pub(in crate::chat) fn looked_for(&mut self, name: &str, conversations: &[ConversationView]) -> Vec<Do> {
+        for conversation in conversations {
+            self.groups.note(conversation);
+        }
+        match self.find_group(name) {
+            Ok(group) => self.turn_to(SendTarget::Conversation(group)),
+            Err(why) => self.without_group(&why),
+        }
+    }
+
     /// The answer to [`Do::MakeGroup`].
     pub(in crate::chat) fn made(&mut self, group: ConversationId, name: String) -> Vec<Do> {
         self.groups.names.insert(group, name);
         self.turn_to(SendTarget::Conversation(group))
     }
 
-    /// The same if it failed: what was meant for the group must not go to whom one wrote before.
-    pub(in crate::chat) fn not_made(&mut self, why: &str) -> Vec<Do> {
+    /// It was not made, or not found: what was meant for it must not go to whom one wrote before.
+    pub(in crate::chat) fn without_group(&mut self, why: &str) -> Vec<Do> {
         self.peer = None;
         vec![print(format!("! {why}"))]
     }

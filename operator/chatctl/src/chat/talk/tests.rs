@@ -210,7 +210,9 @@ fn a_line_of_a_group_names_it_and_is_read_by_who_is_turned_to_it() {
 fn one_turns_to_a_group_by_its_name_or_its_number_in_the_list() {
     let mut talk = Talk::new(user("alice"), None);
     let second = ConversationId::group(&user("bob"), MessageId::from_u128(2));
-    assert_eq!(printed(talk.typed("/group team")), ["! no group is called \"team\": /list shows names and numbers"]);
+    assert_eq!(talk.typed("/group team"), [Do::LookForGroup { name: "team".into() }]);
+    assert_eq!(printed(talk.looked_for("team", &[])), ["! no group is called \"team\": /list shows names and numbers"]);
+    assert_eq!(printed(talk.looked_for("team", &[view(team(), "team", 0)])), ["talking to [team]"]);
     let list = talk.listed(&[view(team(), "the team", 2), view(second, "7", 0)]);
     assert_eq!(printed(list), ["— 2 conversations —", "1 [the team] (2 unread)  ", "2 [7] (0 unread)  "]);
     for (typed, group) in [("the team", team()), ("1", team()), ("2", second), ("7", second)] {
@@ -218,8 +220,8 @@ fn one_turns_to_a_group_by_its_name_or_its_number_in_the_list() {
         assert_eq!(talk.here(), Some(group), "{typed}");
     }
     talk.listed(&[view(team(), "team", 2), view(second, "team", 0)]);
-    assert!(printed(talk.typed("/group team"))[0].starts_with("! several groups are called team"));
-    assert!(printed(talk.typed("/group 3"))[0].starts_with("! no group is called"));
+    assert!(printed(talk.looked_for("team", &[]))[0].starts_with("! several groups are called team"));
+    assert!(printed(talk.looked_for("3", &[]))[0].starts_with("! no group is called"));
 }
 
 #[test]

@@ -16,7 +16,11 @@ impl Talk {
             "/help" => Ok(help().collect()),
             "/list" => Ok(vec![Do::ShowList]),
             "/to" => user(rest).map(|peer| self.turn_to(SendTarget::User(peer))),
-            "/group" => self.find_group(rest).map(|group| self.turn_to(SendTarget::Conversation(group))),
+            "/group" => Ok(match self.find_group(rest) {
+                Ok(group) => self.turn_to(SendTarget::Conversation(group)),
+                // Not all groups are heard of, and none before the connection is there.
+                Err(_) => vec![Do::LookForGroup { name: rest.to_owned() }],
+            }),
             "/history" => self.talking().map(|conversation| vec![Do::ShowHistory { conversation }]),
             "/make" => make(rest),
             "/invite" => self.group().and_then(|group| Ok(vec![Do::AddMembers { group, users: users(rest)? }])),
@@ -32,7 +36,7 @@ impl Talk {
             command if command.starts_with('/') => Err(format!("unknown command {command}: /help shows them all")),
             _ => self.say(line),
         };
-        if wants.is_err() && matches!(word, "/make" | "/group") {
+        if wants.is_err() && word == "/make" {
             // The next lines were meant for that group.
             self.peer = None;
         }
