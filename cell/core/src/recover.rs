@@ -34,7 +34,10 @@ impl State {
     pub fn recover(&mut self, recovery: &Recovery) -> Result<(), Error> {
         let (mut last, mut renewed) = (Entity::CLUSTER, 0);
         while let Some(entity) = next_entity(&self.tables, last, KeyRange::ALL)? {
-            self.renew(entity, recovery.history_epoch)?;
+            // Rows of a range that has left, or has not come, are copies: those that count are in another cell.
+            if self.tables.cell.owns(entity.placement()) {
+                self.renew(entity, recovery.history_epoch)?;
+            }
             (last, renewed) = (entity, renewed + 1);
             if renewed % ENTITIES_AT_ONCE == 0 {
                 self.write_checkpoint()?;

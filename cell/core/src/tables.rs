@@ -206,10 +206,10 @@ impl Tables {
         Ok(())
     }
 
-    /// A row as it is stored; `None` if there is none.
+    /// A row as it is stored; `None` if there is none, as of a kind that only a newer program knows.
     pub(crate) fn row_bytes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         each_table!(self, table => if let Some(found) = table.bytes(key)? { return Ok(found) });
-        Err(Error::Corrupt("a row of an unknown kind was asked for".to_owned()))
+        Ok(None)
     }
 
     /// Puts a row from another cell in its place, or takes it out. False: it is no row that this program knows.

@@ -50,12 +50,21 @@ impl Health {
     }
 }
 
-/// Judges what was seen.
+/// Judges what was seen. A new cell that owns nothing yet does not keep the cluster from being ready: its users are served.
 pub fn assess(desired: &Desired, observed: &Observed) -> Health {
+    assess_but_for(desired, observed, has_nothing_yet)
+}
+
+/// The same, but it is ready only once new cells have a leader, too: so `chatctl status` promises.
+pub fn assess_every_cell(desired: &Desired, observed: &Observed) -> Health {
+    assess_but_for(desired, observed, |_| false)
+}
+
+fn assess_but_for(desired: &Desired, observed: &Observed, is_excused: fn(&Cell<'_>) -> bool) -> Health {
     let actions = plan(desired, observed);
     let cells = Cells::of(desired, observed);
     let conditions = vec![
-        ready(&cells.all),
+        ready(&cells.all, is_excused),
         progressing(&cells.all, &actions, desired.updates),
         degraded(&cells.all, &actions),
         balanced(&cells, desired.balance),
@@ -64,12 +73,12 @@ pub fn assess(desired: &Desired, observed: &Observed) -> Health {
     Health { conditions }
 }
 
-fn ready(cells: &[Cell<'_>]) -> Condition {
+fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
     let condition = |holds, reason, message| Condition { kind: ConditionKind::Ready, holds, reason, message };
     let seen = || cells.iter().map(|cell| (&cell.name, cell.seen));
     let mut directory = ownership::directory(seen());
     let is_owned = ownership::first_gap(&directory).is_none();
-    for cell in cells.iter().filter(|cell| counts(cell) && !(is_owned && has_nothing_yet(cell))) {
+    for cell in cells.iter().filter(|cell| counts(cell) && !(is_owned && is_excused(cell))) {
         let Some((leader, status)) = cell.leader() else {
             return condition(false, "NoLeader", format!("{} has no leader", cell.name));
         };
@@ -90,7 +99,7 @@ fn ready(cells: &[Cell<'_>]) -> Condition {
                 format!("{} has no leader, and may own what no other does", cell.name),
             );
         }
-        ownership::add_moving(&mut directory, seen());
+        ownership::add_moving(&mut directory, seen(), |_| true);
     }
     match ownership::first_gap(&directory) {
         Some(key) => condition(false, "NoOwner", format!("no cell owns the range from {key}")),

@@ -29,7 +29,7 @@ mod weight;
 
 pub use action::{Action, Restart, Verb};
 pub use desired::{Desired, Error, Limits, Policy, Retention, Tokens};
-pub use health::{Condition, ConditionKind, Health, assess};
+pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use observed::{FoundingRecord, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
 pub use recovery::{FIRST_INCARNATION, Recovery, recover};
 

@@ -1,6 +1,6 @@
 //! Who owns the key space, from what the cells' leaders say.
 
-use cell_types::{CellName, Claim, Directory, Epoch, KeyRange, PlacementKey};
+use cell_types::{CellName, Claim, Directory, Epoch, KeyRange, MoveStatus, PlacementKey};
 
 use crate::ObservedCell;
 
@@ -16,10 +16,14 @@ pub(crate) fn directory<'a>(cells: impl Iterator<Item = (&'a CellName, &'a Obser
 }
 
 /// A range between two cells is owned by one of them. Asked one after the other, both may say that it is the other.
-pub(crate) fn add_moving<'a>(directory: &mut Directory, cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>) {
+pub(crate) fn add_moving<'a>(
+    directory: &mut Directory,
+    cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>,
+    counts: impl Fn(&MoveStatus) -> bool,
+) {
     for (name, seen) in cells {
         let Some((_, status)) = seen.leader() else { continue };
-        let leaving = status.moves.iter().map(|under_way| &under_way.range);
+        let leaving = status.moves.iter().filter(|under_way| counts(under_way)).map(|under_way| &under_way.range);
         for range in leaving.chain(&status.receives) {
             directory.merge(&Claim { range: *range, cell: name.clone(), epoch: Epoch::ZERO });
         }

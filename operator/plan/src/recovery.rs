@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cell_types::{CellName, Claim, Incarnation, KeyRange, PlacementKey, ReplicaName, VolumeId};
+use cell_types::{CellName, Claim, Incarnation, KeyRange, MovePhase, MoveStatus, PlacementKey, ReplicaName, VolumeId};
 use serde::{Deserialize, Serialize};
 
 use crate::cell::Cell;
@@ -106,7 +106,9 @@ fn check_ranges(observed: &Observed, name: &CellName, ranges: &[crate::OwnedRang
     for (range, epoch) in ranges {
         directory.merge(&Claim { range: *range, cell: name.clone(), epoch: *epoch });
     }
-    ownership::add_moving(&mut directory, others());
+    // Its source has let go of it, and this volume does not know that it came.
+    let is_lost = |of: &MoveStatus| of.to == *name && of.phase == MovePhase::CleaningUp;
+    ownership::add_moving(&mut directory, others(), |under_way| !is_lost(under_way));
     let moved = directory.claims().filter(|claim| claim.cell != *name).find_map(|claim| {
         let range = ranges.iter().find_map(|(range, _)| range.intersection(claim.range))?;
         Some(Refusal::MovedAway { range, owner: claim.cell })

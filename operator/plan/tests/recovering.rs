@@ -4,10 +4,10 @@
 mod support;
 
 use cell_types::Lifecycle::Empty;
-use cell_types::{Epoch, Incarnation, KeyRange, ReplicaName};
+use cell_types::{Epoch, Incarnation, KeyRange, MovePhase, ReplicaName};
 use operator_plan::recovery::Refusal;
 use operator_plan::{Observed, Recovery, recover};
-use support::example::{cell, observed, range, status};
+use support::example::{cell, observed, range, status, under_way};
 use support::{Seen, replica, volume};
 
 /// Replica 1 is left of three.
@@ -61,6 +61,8 @@ fn a_range_that_has_had_another_owner_since_is_no_two_cells() {
     status(&mut seen, "c1").ranges = Vec::new();
     seen.cells.get_mut(&cell("c0")).unwrap().slots.get_mut(&replica(1)).unwrap().status.as_mut().unwrap().ranges =
         vec![(range("80-10000000000000000"), Epoch::new(1))];
+    assert_eq!(recover(&seen, &cell("c0"), None, None), Err(Refusal::NeverHad(range("0-80").start())));
+    status(&mut seen, "c1").moves = vec![under_way("0-80", "c0", MovePhase::CleaningUp, 1_000)];
     assert_eq!(recover(&seen, &cell("c0"), None, None), Err(Refusal::NeverHad(range("0-80").start())));
     status(&mut seen, "c1").role = cell_types::Role::Follower;
     assert_eq!(recover(&seen, &cell("c0"), None, None), Err(Refusal::Unheard(cell("c1"))));

@@ -166,12 +166,13 @@ pub(super) fn install_range(tables: &mut Tables, effects: &mut Vec<Effect>, inst
 pub(super) fn refuse_range(tables: &mut Tables, effects: &mut Vec<Effect>, refuse: &RefuseRange) -> Reply {
     let RefuseRange { source, attempt, range, epoch } = refuse.clone();
     let Some(own) = own_name(tables) else { return Reply::Rejected(Rejection::NotFounded) };
-    if let Some(outcome) = outcome(tables, &own, range, epoch) {
-        return outcome;
-    }
+    // Also if a later attempt was refused before this one.
     if let Some(place) = tables.transfers.incoming_place(&source, attempt) {
         tables.transfers.drop_incoming(place);
         effects.push(Effect::CellChanged);
+    }
+    if let Some(outcome) = outcome(tables, &own, range, epoch) {
+        return outcome;
     }
     tables.transfers.conclude(Claim { range, cell: source, epoch: epoch.next() });
     Reply::Refused

@@ -103,3 +103,31 @@ fn rows_are_counted_as_they_are_passed_and_as_they_are_removed() {
     two.forget_all(0);
     assert_eq!(two.cells[0].state.rows_forgotten(), rows.len() as u64);
 }
+
+#[test]
+fn a_copy_is_given_up_also_after_a_later_attempt_was() {
+    let Copying { mut two, offer: OfferRange { source, attempt, range, epoch, .. }, .. } = Copying::new();
+    let later = cell_types::Attempt::new(attempt.get() + 1);
+    two.cells[1].apply(RefuseRange { source: source.clone(), attempt: later, range, epoch: epoch.next() });
+    two.cells[1].apply(RefuseRange { source, attempt, range, epoch });
+    assert_eq!(two.cells[1].state.transfers().incoming, []);
+}
+
+#[test]
+fn a_row_of_an_unknown_kind_spoils_the_copy_and_not_the_cell() {
+    let mut copying = Copying::new();
+    copying.stage(copying.rows.clone());
+    let (key, value) = copying.rows[0].clone();
+    copying.stage(vec![([&key[..25], &[0xEE][..]].concat().into(), value)]);
+    assert!(copying.two.cells[1].state.transfers().incoming[0].is_damaged);
+}
+
+#[test]
+fn a_recovery_leaves_copies_as_they_are() {
+    let mut copying = Copying::new();
+    copying.stage(copying.rows.clone());
+    let target = &mut copying.two.cells[1];
+    let (incarnation, history_epoch) = (Incarnation::new(2), HistoryEpoch::new(7));
+    target.state.recover(&crate::Recovery { node: NodeId::new(1), incarnation, history_epoch }).unwrap();
+    assert_eq!(target.state.range_reader().rows(copying.offer.range, &[], usize::MAX).unwrap().0, copying.rows);
+}
