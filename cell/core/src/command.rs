@@ -50,6 +50,7 @@ mod withdrawn;
 pub(crate) use change_members::shown as shown_change;
 pub(crate) use fan_out::{blank_for, introduced_after, introduction, introduction_now};
 pub(crate) use personal::tell as tell_decided;
+pub(crate) use recall::last_in_full;
 pub(crate) use sweep::next_entity;
 pub(crate) use tell_head::{commands_per_turn, round_begins_with};
 pub(crate) use withdrawn::{WITHDRAWN_MAX, end_body, withhold};

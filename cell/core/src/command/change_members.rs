@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, UserId};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::fan_out::{Happened, give_group, is_big};
+use super::fan_out::{Happened, give_group, is_big, lacks_room};
 use super::recall::recall_waiting;
 use crate::record::ChangeMembers;
 use crate::row::{Change, ChangeKey, Event, EventBlock, EventBlockKey, Group, GroupKey};
@@ -54,6 +54,14 @@ pub(super) fn change_members(
         return Ok(Reply::Rejected(rejection));
     }
     drop(group);
+    // Who goes is never refused.
+    if !is_accepted
+        && change.change == MemberChange::Add
+        && tables.due.is_full()
+        && lacks_room(tables, id, change.users.iter().map(UserId::key))?
+    {
+        return Ok(Reply::Rejected(Rejection::Backlog));
+    }
     if let Some(mid) = change.mid {
         let before = (change.part > 1).then(|| part_of(mid, change.part - 1));
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;

@@ -157,8 +157,8 @@ fn introduce(
         let member = expect_row(tables.members.get_mut(&MemberKey { user: key, conversation })?, "member")?;
         (member.head, member.read) = (member.head.max(head), member.read.max(head));
     }
-    // The event that made a group says the same.
-    if entry.kind != kind {
+    // The event that made a group says as much.
+    if !matches!(entry.kind, MailboxKind::Group { .. }) {
         let entry = Arc::new(MailboxEntry { at: tables.position.log_time, kind });
         let useq = append(tables, effects, key, id, entry)?;
         note_activity(tables, effects, id, MemberKey { user: key, conversation }, (useq, introduction))?;

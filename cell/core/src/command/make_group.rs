@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Eseq, MemberRole};
+use cell_types::{ConversationId, Eseq, MemberRole, UserId};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::fan_out::{Happened, give_group, introduction, is_big};
+use super::fan_out::{Happened, give_group, introduction, is_big, lacks_room};
 use crate::record::MakeGroup;
 use crate::row::{Conversation, Event, EventBlock, EventBlockKey, Group, GroupKey};
 use crate::tables::Tables;
@@ -26,6 +26,9 @@ pub(super) fn make_group(tables: &mut Tables, effects: &mut Vec<Effect>, make: &
         } else {
             Reply::Rejected(Rejection::MidReuse)
         });
+    }
+    if tables.due.is_full() && lacks_room(tables, id, make.users.iter().map(UserId::key))? {
+        return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let eseq = Eseq::new(1);
     let mut conversation = Conversation::of_group();

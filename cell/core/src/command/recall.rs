@@ -67,7 +67,7 @@ pub(super) fn take(tables: &mut Tables, at: MemberKey, lineage: Lineage, message
 }
 
 /// The last of these events that went to mailboxes as it is, and not as a head.
-pub(super) fn last_in_full(group: &Group, first: Eseq, last: Eseq) -> Option<Eseq> {
+pub(crate) fn last_in_full(group: &Group, first: Eseq, last: Eseq) -> Option<Eseq> {
     if !group.is_big {
         return Some(last);
     }

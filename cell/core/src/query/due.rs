@@ -7,11 +7,12 @@ use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 use super::events::Events;
 use super::{MESSAGE_OVERHEAD, entry_bytes};
 use crate::command::{
-    WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, introduction_now, round_begins_with,
+    WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, introduction_now, last_in_full,
+    round_begins_with,
 };
 use crate::record::Decided;
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredMarkKey, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
+    Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
     WithdrawalKey,
 };
 use crate::store::{Entity, RowKey};
@@ -43,6 +44,15 @@ struct Known {
     introduction: Option<MailboxKind>,
     /// Of a big group: changes of members after an event.
     changes: Option<(Eseq, Vec<NumberedChange>)>,
+    /// Of a big group: its last event as a small one.
+    small_upto: Option<Eseq>,
+}
+
+impl Known {
+    fn was_small(&mut self, group: &Group, at: Eseq) -> bool {
+        let find = || last_in_full(group, Eseq::new(1), Eseq::new(u64::MAX)).unwrap_or(Eseq::ZERO);
+        at <= *self.small_upto.get_or_insert_with(find)
+    }
 }
 
 type NumberedChange = (Eseq, Arc<Change>);
@@ -180,7 +190,7 @@ impl State {
         let id = key.conversation;
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
         if known.0.as_ref().is_none_or(|known| known.id != id) {
-            known.0 = Some(Known { id, introduction: None, changes: None });
+            known.0 = Some(Known { id, introduction: None, changes: None, small_upto: None });
         }
         let known = known.0.as_mut().expect("it was just set");
         let group = self.tables.group(id)?;
@@ -215,15 +225,19 @@ impl State {
             if bytes > bytes_max && !events.is_empty() {
                 break;
             }
-            // Of a big group only the newest counts, and what concerns the member.
-            if group.as_ref().is_some_and(|group| group.is_big) && !concerns(&shown, &to) {
+            // Of a big group only the newest counts, and what concerns the member; but of a stay that has ended nothing can be asked for.
+            if let Some((group, member)) = group.as_deref().zip(member).filter(|(group, _)| group.is_big)
+                && !concerns(&shown, &to)
+                && !(member.has_left_since(eseq) && known.was_small(group, eseq))
+            {
                 let (newest, cseq) = (conversation.eseq, conversation.head);
-                if let Some(gone) = member.filter(|member| !member.is_in()) {
-                    let last = gone.previous_event(Eseq::new(u64::MAX));
+                let change = self.next_change_of(known, &to, eseq, newest)?;
+                if !member.is_in() {
+                    last = change.unwrap_or_else(|| member.previous_event(Eseq::new(u64::MAX)));
                     events.push((last, stored.get(last)?));
-                    break;
+                    continue;
                 }
-                let upto = self.next_change_of(known, &to, eseq, newest)?.map_or(newest, |at| Eseq::new(at.get() - 1));
+                let upto = change.map_or(newest, |at| Eseq::new(at.get() - 1));
                 events.push((upto, MailboxKind::Head { conversation: id, cseq, eseq: newest }));
                 if upto == newest {
                     break;
@@ -233,6 +247,10 @@ impl State {
             }
             let blank = group.as_deref().zip(member).map(|of| blank_for(&self.tables, of, eseq, &shown));
             events.push((eseq, blank.transpose()?.flatten().unwrap_or(shown)));
+            // Who comes back is introduced anew, to the group as it is then.
+            if member.is_some_and(|member| member.stays.iter().any(|(_, left)| *left == Some(eseq))) {
+                break;
+            }
             last = eseq;
         }
         Ok(Some(Due {

@@ -18,6 +18,17 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
     let refused = down.by_ref().take(40_000).find(|to| cell.send(&sender, to, "hi") == rejected(Rejection::Backlog));
     let refused = refused.expect("there is a cap");
 
+    let mids = (1..).map(MessageId::from_u128);
+    let mut mids = mids.filter(|mid| cell.state.owns(ConversationId::group(&user(&sender), *mid).home()));
+    let (mid, history) = (mids.next().unwrap(), GroupHistory::Join);
+    let make = |users| MakeGroup { maker: user(&sender), mid, name: "trip".to_owned(), history, users };
+    assert_eq!(cell.apply(make(vec![user(&refused)])), rejected(Rejection::Backlog));
+    let Reply::Made { conversation } = cell.apply(make(Vec::new())) else { panic!("not made") };
+    assert_eq!(
+        cell.apply(members(&sender, conversation, MemberChange::Add, &[&refused])),
+        rejected(Rejection::Backlog)
+    );
+
     for is_restarted in [false, true] {
         assert!(cell.state.is_backlog_full());
         assert_eq!(cell.send(&sender, &refused, "hi"), rejected(Rejection::Backlog), "restarted: {is_restarted}");

@@ -182,6 +182,35 @@ fn what_one_cannot_ask_a_big_group_for_stays_in_the_mailbox() {
 }
 
 #[test]
+fn what_was_on_its_way_to_somebody_who_left_arrives_though_the_group_grows_big() {
+    for comes_back in [false, true] {
+        let mut trip = Trip::new(GroupHistory::Join);
+        trip.change(MemberChange::Add);
+        trip.say("one");
+        trip.change(MemberChange::Remove);
+        trip.grow();
+        if comes_back {
+            trip.change(MemberChange::Add);
+        }
+        for name in OTHERS {
+            assert_eq!(trip.replayed(name).first().map(String::as_str), Some("message 1 one"), "{name}");
+        }
+    }
+}
+
+#[test]
+fn who_comes_back_counts_the_members_of_that_time() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.two.deliver(0);
+    trip.change(MemberChange::Remove);
+    trip.change(MemberChange::Add);
+    for name in OTHERS {
+        assert!(matches!(trip.listed(name).with, crate::view::With::Group { members: 4, .. }), "{name}");
+    }
+}
+
+#[test]
 fn who_has_left_is_not_shown_what_was_deleted_afterwards_and_hears_nothing_of_it() {
     for has_arrived in [true, false] {
         let mut trip = Trip::new(GroupHistory::Join);
