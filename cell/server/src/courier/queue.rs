@@ -67,6 +67,15 @@ impl Queue {
         }
     }
 
+    /// It did not fit into its command, and waits in its lane again: a refused one before those that have had their turn.
+    pub(super) fn leave_out(&mut self, key: DueKey, lane: Lane) {
+        match lane {
+            Lane::Fresh => self.back(key, true),
+            Lane::Refused if self.on_its_way.contains(&key) => self.refused.push_front(key),
+            Lane::Refused => {}
+        }
+    }
+
     /// Takes names for another attempt, each until [`Self::back`] or [`Self::refuse`].
     pub(super) fn take_refused(&mut self, count_max: usize) -> Vec<DueKey> {
         self.refused.drain(..count_max.min(self.refused.len())).collect()

@@ -78,6 +78,14 @@ impl Target {
         self.queue.lock().expect("no panic happens under this lock")
     }
 
+    fn push(&self, key: DueKey) {
+        let mut queue = self.queue();
+        queue.push(key);
+        if queue.may_go() {
+            self.has_more.notify_one();
+        }
+    }
+
     fn call_a_carrier(&self) {
         if self.queue().may_go() {
             self.has_more.notify_one();
@@ -198,8 +206,7 @@ impl Courier {
             spawn(self.clone().carry_refused(cell.clone(), target.clone()));
             target
         });
-        target.queue().push(key);
-        target.call_a_carrier();
+        target.push(key);
     }
 
     async fn carry(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
@@ -209,12 +216,7 @@ impl Courier {
             let keys = target.queue().take(parcels_max);
             if keys.is_empty() {
                 let is_idle = timeout(IDLE_MAX, target.has_more.notified()).await.is_err();
-                let mut targets = self.targets();
-                let is_current = targets.get(&cell).is_some_and(|current| Arc::ptr_eq(current, &target));
-                if is_idle && target.queue().len() == 0 {
-                    if is_current {
-                        targets.remove(&cell);
-                    }
+                if is_idle && self.remove_if_empty(&target) {
                     return;
                 }
                 continue;
@@ -232,8 +234,8 @@ impl Courier {
         }
     }
 
-    /// Brings again what a cell that answers could not take. That can last as long as a third cell is down: a range stays frozen for
-    /// it, or a mark waits for its conversation. Ends after the other carriers.
+    /// Brings again what a cell that answers could not take. That can last as long as a third cell is down, for which a range
+    /// stays frozen. Ends after the other carriers.
     async fn carry_refused(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.caller.line(cell.clone());
         while self.is_current(&cell, &target) {
@@ -255,6 +257,16 @@ impl Courier {
                 target.call_a_carrier();
             }
         }
+    }
+
+    /// Under the lock by which names come to it.
+    fn remove_if_empty(&self, target: &Arc<Target>) -> bool {
+        let mut targets = self.targets();
+        let is_empty = target.queue().len() == 0;
+        if is_empty {
+            targets.retain(|_, current| !Arc::ptr_eq(current, target));
+        }
+        is_empty
     }
 
     fn is_current(&self, cell: &CellName, target: &Arc<Target>) -> bool {
@@ -294,9 +306,9 @@ impl Courier {
         Some(brought)
     }
 
-    /// What a command for these names carries; nothing if all of it was settled meanwhile. What is for users who have moved is left
-    /// out: [`Self::look_again`] queues it for their new cell.
-    fn pack(&self, cell: &CellName, target: &Target, keys: Vec<DueKey>, lane: Lane) -> Pack {
+    /// What a command for these names carries; nothing if all of it was settled meanwhile. What is for users who have moved goes
+    /// to their new cell's queue: [`Self::look_again`] may take seconds to find it.
+    fn pack(self: &Arc<Self>, cell: &CellName, target: &Target, keys: Vec<DueKey>, lane: Lane) -> Pack {
         let mut pack = Pack::default();
         let mut bytes_left = PACK_BYTES_MAX;
         let mut found = Vec::with_capacity(keys.len());
@@ -322,10 +334,12 @@ impl Courier {
         for key in keys {
             match found.next() {
                 Some(Ok(Some(due))) if self.caller.board.owns(cell, due.to.placement()) => pack.add(key, due),
-                Some(Ok(_)) | None => target.queue().back(key, false),
-                // First in its lane again.
-                Some(Err(())) if lane == Lane::Refused => target.queue().refuse(key, Lane::Fresh),
-                Some(Err(())) => target.queue().back(key, true),
+                Some(Ok(Some(due))) => {
+                    target.queue().back(key.clone(), false);
+                    self.queue(key, due.to.placement());
+                }
+                Some(Ok(None)) | None => target.queue().back(key, false),
+                Some(Err(())) => target.queue().leave_out(key, lane),
             }
         }
         pack
