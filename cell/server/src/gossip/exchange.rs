@@ -21,7 +21,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// While nothing is known of any other cell, or of one that owns something, it is asked more often: somebody waits for it.
 const PERIOD_WANTING: Duration = Duration::from_millis(200);
 
-/// Cells that a new leader tells at once; in a larger cluster the others hear it in the rounds.
+/// Cells that a leader tells at once; in a larger cluster the others hear it in the rounds.
 const ANNOUNCED_TO_MAX: usize = 16;
 
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -78,8 +78,7 @@ pub(crate) async fn run(board: Arc<Board>, mesh: Arc<Mesh>, contacts: Contacts, 
     }
 }
 
-/// This replica has begun to lead. Other cells may be waiting for its predecessor, so their leaders hear it now; each passes it on to its
-/// followers.
+/// This cell has news that cannot wait, so the leaders of other cells hear it now; each passes it on to its followers.
 pub(super) fn announce(board: &Arc<Board>, mesh: &Arc<Mesh>) {
     let own = &mesh.belonging().cell;
     let mut others = board.cells();

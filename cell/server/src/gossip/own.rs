@@ -45,7 +45,7 @@ pub(crate) fn follow(
                     && let Some(card) = successor(written.as_ref(), card)
                 {
                     board.take_cards(vec![card.clone()]);
-                    if written.as_ref().is_none_or(|before| before.version.0 != term) {
+                    if written.as_ref().is_none_or(|before| is_urgent(before, &card)) {
                         announce(&board, &mesh);
                     }
                     written = Some(card);
@@ -72,6 +72,11 @@ fn successor(written: Option<&Card>, card: Card) -> Option<Card> {
         Some(before) if *before == (Card { version: before.version, ..card.clone() }) => None,
         before => Some(Card { version: Version(term, before.map_or(0, |before| before.version.1) + 1), ..card }),
     }
+}
+
+/// Whether the rounds would be too late: for a new leader, for a key that is about to sign, or for a cell that is about to be gone.
+fn is_urgent(before: &Card, card: &Card) -> bool {
+    before.version.0 != card.version.0 || before.keys != card.keys || before.is_retired != card.is_retired
 }
 
 /// Whether everything that was decided before this term is applied: until then a replica has ranges that went long ago.
@@ -140,6 +145,7 @@ mod tests {
         };
         let first = successor(None, card(1, false)).unwrap();
         let next = |card| successor(Some(&first), card).map(|card| card.version);
+        assert!(is_urgent(&first, &card(1, true)) && !is_urgent(&first, &card(1, false)));
         assert_eq!(next(card(1, false)), None);
         assert_eq!(next(card(1, true)), Some(Version(1, 2)));
         assert_eq!(next(card(3, false)), Some(Version(3, 1)));

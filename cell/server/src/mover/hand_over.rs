@@ -120,13 +120,14 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch };
     while tools.term() == Some(term) && tools.outgoing(outgoing.attempt).is_some() {
         // A later epoch can only have come of the target's answer, which others may have heard sooner.
-        match tools.caller.board.successor(&own) {
-            Some(cell) if cell == own.cell => return tools.take_back(outgoing.attempt, true).await,
-            Some(_) => return release(tools, outgoing, since).await,
-            None => {}
-        }
-        match line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop()) {
-            Ok(Some(Told::Installed)) => return release(tools, outgoing, since).await,
+        let told = match tools.caller.board.successor(&own) {
+            Some(cell) => Ok(Some(if cell == own.cell { Told::Refused } else { Told::Installed })),
+            None => line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop()),
+        };
+        match told {
+            Ok(Some(Told::Installed)) if is_still_open(tools, outgoing).await => {
+                return release(tools, outgoing, since).await;
+            }
             Ok(Some(Told::Refused)) => return tools.take_back(outgoing.attempt, true).await,
             other => {
                 tracing::debug!(?other, range = %outgoing.range, "the target does not say whether it has the range")
@@ -135,6 +136,12 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
         sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
+}
+
+/// Whether no other leader has ended the attempt. If one has, a later epoch may come of a later move, of a part of the range; and a
+/// directory keeps what it has heard first of an epoch.
+async fn is_still_open(tools: &Tools, outgoing: &Outgoing) -> bool {
+    tools.caller.replica.read_index().await.is_ok() && tools.outgoing(outgoing.attempt).is_some()
 }
 
 /// Tells the target of a move that has ended.
