@@ -46,8 +46,6 @@ pub enum ToHome {
     Typing { session: SessionId, user: UserId, conversation: ConversationId },
     /// For all sessions of `to`.
     TellTyping { to: UserId, conversation: ConversationId, from: UserId },
-    /// From a request of a device that reads a stream: that stream's session is to watch these ([`FromHome::Watch`]).
-    WatchAs { user: UserId, device: DeviceId, users: Vec<UserId> },
 }
 
 /// A subscription.
@@ -65,6 +63,9 @@ pub struct Open {
     pub attempt: u32,
     pub stay: Stay,
     pub from: OpenFrom,
+    /// Of [`OpenFrom::Sent`]: bytes that each entry after `acked` took as a frame, 0 if the client was spared it. The mailbox cannot
+    /// tell: a body may have been deleted since.
+    pub unacked: Vec<u32>,
     /// When the client's token was issued: it may have been revoked since.
     pub issued_at: Timestamp,
 }
@@ -202,6 +203,11 @@ pub enum HomeCommand {
     ShowPresence {
         to: Audience,
     },
+    /// From a request of a device that reads a stream: that stream's session is to watch these ([`FromHome::Watch`]).
+    WatchAs {
+        device: DeviceId,
+        users: Vec<UserId>,
+    },
 }
 
 impl HomeCommand {
@@ -229,6 +235,7 @@ impl HomeCommand {
             | Self::RegisterPush { .. }
             | Self::Arrange { .. }
             | Self::ShowPresence { .. }
+            | Self::WatchAs { .. }
             | Self::Admit { .. } => user.placement(),
         }
     }

@@ -18,6 +18,8 @@ pub(super) fn acknowledge(tables: &mut Tables, effects: &mut Vec<Effect>, acks: 
     for (place, ack) in acks.devices.iter().enumerate() {
         let key = ack.user.key();
         if !tables.owns(key.placement) {
+            // Frozen: it may stay after all.
+            again.extend(tables.cell.owns(key.placement).then_some(place));
             continue;
         }
         let user = tables.user_mut(key, &ack.user)?;

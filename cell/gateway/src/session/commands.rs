@@ -60,7 +60,7 @@ impl Session {
             let message = ToHome::Command {
                 session: self.id,
                 trace,
-                request: pending.request,
+                request: pending.asked_as(),
                 user: peer.user().clone(),
                 command,
             };
@@ -69,6 +69,7 @@ impl Session {
     }
 
     pub(super) fn answered(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, HomeError>) {
+        let Some(request) = self.pending.answered_by(request) else { return };
         if result.as_ref().is_err_and(|error| error.elsewhere) {
             return self.pending.turn_away(request, turn.ms());
         }
@@ -89,7 +90,10 @@ impl Session {
         if matches!(done.command, HomeCommand::Admit { .. }) {
             return self.admitted(turn, result);
         }
-        turn.counters().command(done.kind(), result.as_ref().err().map(|error| error.code));
+        // Its `watch` was counted when it came.
+        if !matches!(done.command, HomeCommand::WatchAs { .. }) {
+            turn.counters().command(done.kind(), result.as_ref().err().map(|error| error.code));
+        }
         if matches!(result, Ok(Answer::Sent { again: false, .. })) {
             while let Some(overtaken) = self.pending.take_overtaken(&done) {
                 let message = "its home could not take it, and has taken a later one: send it again".to_owned();

@@ -58,8 +58,8 @@ pub(super) struct Visit {
 struct Place {
     id: Option<u32>,
     answer: Vec<u8>,
-    /// An ack: nothing is said of it unless it is refused.
-    is_ack: bool,
+    /// Nothing is said of it unless it is refused.
+    is_silent: bool,
 }
 
 impl Visit {
@@ -99,13 +99,13 @@ impl Visit {
         }
     }
 
-    /// A place for an ack that a home has to judge.
-    pub(super) fn enters_ack(&mut self) -> u32 {
+    /// A place for what a home has to take, and the client hears nothing of: an ack, for example.
+    pub(super) fn enters_silent(&mut self) -> u32 {
         self.place(None, true)
     }
 
-    fn place(&mut self, id: Option<u32>, is_ack: bool) -> u32 {
-        self.places.push(Place { id, answer: Vec::new(), is_ack });
+    fn place(&mut self, id: Option<u32>, is_silent: bool) -> u32 {
+        self.places.push(Place { id, answer: Vec::new(), is_silent });
         self.unanswered += 1;
         u32::try_from(self.places.len() - 1).expect("a request has few commands")
     }
@@ -134,7 +134,7 @@ impl Visit {
     }
 
     fn answers(&mut self, place: u32, frame: impl FnOnce(Option<u32>) -> ServerFrame) {
-        if self.places.get(place as usize).is_some_and(|place| place.is_ack) {
+        if self.places.get(place as usize).is_some_and(|place| place.is_silent) {
             self.unanswered -= 1;
         } else {
             self.answers_anyway(place, frame);

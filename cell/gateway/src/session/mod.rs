@@ -167,8 +167,13 @@ impl Session {
 
     /// The client closed the connection, or it broke.
     pub fn gone(&mut self, turn: &mut Turn<'_>) {
-        if !self.is_closed() {
-            self.end(turn);
+        if self.is_closed() {
+            return;
+        }
+        let last_ack = self.last_ack();
+        self.end(turn);
+        if let Some((key, ack)) = last_ack {
+            turn.home(key, ack);
         }
     }
 

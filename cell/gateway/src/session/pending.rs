@@ -20,6 +20,9 @@ use super::limits::{
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
 
+/// In the number of a request that asks about a `set`, instead of being one.
+const IN_DOUBT: u64 = 1 << 63;
+
 /// A command that waits for its answer.
 #[derive(Debug)]
 pub(super) struct Pending {
@@ -75,6 +78,7 @@ impl Pending {
             HomeCommand::Arrange { .. } => CommandKind::Arrange,
             // No command of the client's: not counted.
             HomeCommand::Admit { .. } => CommandKind::Other,
+            HomeCommand::WatchAs { .. } => CommandKind::Watch,
             HomeCommand::SetTimer { .. } => CommandKind::SetTimer,
             HomeCommand::ShowPresence { .. } => CommandKind::ShowPresence,
         }
@@ -83,6 +87,11 @@ impl Pending {
     /// Where it goes next.
     pub(super) fn home(&self) -> PlacementKey {
         self.doubted().map_or(self.key, ConversationId::home)
+    }
+
+    /// The number under which it goes there.
+    pub(super) fn asked_as(&self) -> RequestId {
+        RequestId(self.request.0 | if self.is_in_doubt { IN_DOUBT } else { 0 })
     }
 
     fn doubted(&self) -> Option<ConversationId> {
@@ -302,6 +311,12 @@ impl PendingCommands {
         self.commands[at].times_early = self.commands[at].times_early.saturating_add(1);
         self.refuse(request, now_ms + pause_ms);
         true
+    }
+
+    /// The command that an answer is for. `None` if it is in doubt since it was sent, or no longer: the answer is to another question.
+    pub(super) fn answered_by(&self, asked_as: RequestId) -> Option<RequestId> {
+        let request = RequestId(asked_as.0 & !IN_DOUBT);
+        self.position(request).is_none_or(|at| self.commands[at].asked_as() == asked_as).then_some(request)
     }
 
     /// True if this answer is not the last word on a `set`. The user's home hears of a new conversation after its `ok`, so only the

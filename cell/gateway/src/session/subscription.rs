@@ -1,5 +1,7 @@
 //! The session and its home: opening, events, acks, and going on at another home without the client's noticing.
 
+use std::iter::repeat_n;
+
 use cell_protocol::limits::{BODY_LEN_MAX, FRAME_LEN_MAX, INFLIGHT_MAX, WINDOW_EVENTS_MAX};
 use cell_protocol::{CloseCode, ErrorCode, Event, Limits, ServerFrame, Welcome};
 use cell_types::planted::{Planted, is_planted};
@@ -9,7 +11,7 @@ use super::limits::{ANSWER_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS};
 use super::manner::Manner;
 use super::{Phase, Session, Turn};
 use crate::counters::count;
-use crate::home::{Open, OpenFrom, Opened, Stay, ToHome};
+use crate::home::{HomeCommand, Open, OpenFrom, Opened, RequestId, Stay, ToHome, TraceId};
 
 /// What is kept from the `hello` to the `welcome`.
 #[derive(Debug)]
@@ -47,6 +49,8 @@ pub(super) struct Subscription {
     pub(super) sent: Useq,
     /// The client has everything up to here.
     pub(super) acked: Useq,
+    /// `None` while all is acked: an idle session holds no memory for it.
+    unacked: Option<Box<Window>>,
     /// What the home was told of `acked`.
     told: Useq,
     /// `live` comes once `sent` is here.
@@ -54,15 +58,43 @@ pub(super) struct Subscription {
     is_live: bool,
 }
 
+/// Bytes that each entry after the last ack took, for the next home.
+#[derive(Debug, Default)]
+struct Window(Vec<u32>);
+
+impl Subscription {
+    fn take_ack(&mut self, upto: Useq) {
+        let count = usize::try_from(upto.get().saturating_sub(self.acked.get())).unwrap_or(usize::MAX);
+        self.acked = self.acked.max(upto);
+        self.unacked.take_if(|window| count >= window.0.len());
+        if let Some(window) = &mut self.unacked {
+            window.0.drain(..count);
+        }
+    }
+
+    /// The client was sent a frame of so many bytes for all entries up to this one.
+    fn note_sent(&mut self, useq: Useq, len: usize) {
+        let spared = usize::try_from(useq.get() - self.sent.get() - 1).expect("a home reads few entries at once");
+        self.unacked
+            .get_or_insert_default()
+            .0
+            .extend(repeat_n(0, spared).chain([u32::try_from(len).unwrap_or(u32::MAX)]));
+        self.sent = useq;
+    }
+}
+
 impl Session {
     /// Asks the home for the subscription, from where the client is.
     pub(super) fn open(&mut self, turn: &mut Turn<'_>) {
         let Some(peer) = &self.peer else { return };
-        let from = match &mut self.phase {
-            Phase::Opening(opening) => opening.from,
+        let (from, unacked) = match &mut self.phase {
+            Phase::Opening(opening) => (opening.from, Vec::new()),
             Phase::Open(at) => {
                 at.told = at.acked;
-                OpenFrom::Sent { ep: at.ep, sent: at.sent, acked: at.acked }
+                (
+                    OpenFrom::Sent { ep: at.ep, sent: at.sent, acked: at.acked },
+                    at.unacked.as_ref().map(|window| window.0.clone()).unwrap_or_default(),
+                )
             }
             Phase::Hello { .. } | Phase::Passing | Phase::Closed => return,
         };
@@ -82,6 +114,7 @@ impl Session {
                 _ => Stay::Connection,
             },
             from,
+            unacked,
             issued_at: peer.bearer.issued_at,
         };
         turn.home(peer.key, ToHome::Open(open));
@@ -147,7 +180,8 @@ impl Session {
         if let Some(peer) = self.peer.as_ref().filter(|_| !matches!(self.manner, Manner::Talks)) {
             turn.environment.admitted.enter(peer, self.id);
         }
-        let at = Subscription { ep: opened.ep, sent, acked: sent, told: sent, head: opened.head, is_live: false };
+        let Opened { ep, head, .. } = opened;
+        let at = Subscription { ep, sent, acked: sent, unacked: None, told: sent, head, is_live: false };
         let held = match std::mem::replace(&mut self.phase, Phase::Open(at)) {
             Phase::Opening(opening) => opening.held,
             _ => Vec::new(),
@@ -206,6 +240,8 @@ impl Session {
         for mut event in events {
             let Phase::Open(at) = &mut self.phase else { return };
             if event.useq <= at.sent {
+                // A new home takes no ack of what it has not sent, and the client may have had this from the old one.
+                at.told = at.told.min(Useq::new(event.useq.get().saturating_sub(1)));
                 continue;
             }
             let next = event.useq.get() - at.sent.get();
@@ -218,9 +254,14 @@ impl Session {
             }
             // It may reach back before what was sent: the numbers in between are void either way.
             event.covers = next;
-            at.sent = event.useq;
+            let (useq, before) = (event.useq, self.backlog(turn));
             self.say(turn, ServerFrame::Event(event));
+            let len = self.backlog(turn) - before;
+            if let Phase::Open(at) = &mut self.phase {
+                at.note_sent(useq, len);
+            }
         }
+        self.tell_acked(turn);
         self.announce_live(turn);
     }
 
@@ -238,34 +279,44 @@ impl Session {
     /// Takes an ack; false when it is for something that was not sent on this connection.
     pub(super) fn acknowledge(&mut self, turn: &mut Turn<'_>, upto: Useq) -> bool {
         if matches!(self.phase, Phase::Passing) {
-            self.ask_to_acknowledge(turn, upto);
+            self.ask_for_connection(turn, |device| HomeCommand::Acknowledge { device, upto });
             return true;
         }
         let Phase::Open(at) = &mut self.phase else { return false };
         if upto > at.sent {
             return false;
         }
-        at.acked = at.acked.max(upto);
-        if !self.awaits_opened {
-            self.tell_acked(turn);
-        }
+        at.take_ack(upto);
+        self.tell_acked(turn);
         true
     }
 
     /// The home has it from another request of this device.
     pub(super) fn acknowledged(&mut self, upto: Useq) {
         if let Phase::Open(at) = &mut self.phase {
-            at.acked = at.acked.max(upto.min(at.sent));
+            at.take_ack(upto.min(at.sent));
             at.told = at.told.max(at.acked);
         }
     }
 
     fn tell_acked(&mut self, turn: &mut Turn<'_>) {
         let (Phase::Open(at), Some(peer)) = (&mut self.phase, &self.peer) else { return };
-        if at.acked > at.told {
+        if at.acked > at.told && !self.awaits_opened {
             at.told = at.acked;
             turn.home(peer.key, ToHome::Acknowledge { session: self.id, upto: at.acked });
         }
+    }
+
+    /// The client leaves before its new home has its subscription: what it has acked goes there by itself, once. While a cell has no
+    /// leader it is lost, until the device comes back.
+    pub(super) fn last_ack(&self) -> Option<(PlacementKey, ToHome)> {
+        let (Phase::Open(at), Some(peer)) = (&self.phase, &self.peer) else { return None };
+        self.open_at_ms?;
+        let command = HomeCommand::Acknowledge { device: peer.device.clone(), upto: at.acked };
+        // No command has this number, and nobody hears the answer.
+        let request = RequestId(0);
+        let trace = TraceId(peer.hello_nonce, request);
+        Some((peer.key, ToHome::Command { session: self.id, trace, request, user: peer.user().clone(), command }))
     }
 
     /// The user has too many connections.

@@ -2,7 +2,7 @@
 
 use cell_protocol::limits::POLL_WAIT_MS_MAX;
 use cell_protocol::{Answer, ErrorCode, Hello, Poll, Posted, Resume};
-use cell_types::{DeviceId, HistoryEpoch, Useq};
+use cell_types::{DeviceId, HistoryEpoch};
 
 use super::limits::{ANSWER_MS, UNAVAILABLE_RETRY_MS};
 use super::manner::{Manner, Visit};
@@ -119,10 +119,10 @@ impl Session {
         }
     }
 
-    /// What this request acks was sent on a connection that only the home knows.
-    pub(super) fn ask_to_acknowledge(&mut self, turn: &mut Turn<'_>, upto: Useq) {
+    /// This request says something about its device's connection, which only the home knows.
+    pub(super) fn ask_for_connection(&mut self, turn: &mut Turn<'_>, command: impl FnOnce(DeviceId) -> HomeCommand) {
         let (Manner::Visits(visit), Some(peer)) = (&mut self.manner, &self.peer) else { return };
-        let (id, command) = (visit.enters_ack(), HomeCommand::Acknowledge { device: peer.device.clone(), upto });
+        let (id, command) = (visit.enters_silent(), command(peer.device.clone()));
         self.pending.push(id, peer.user(), command, turn.ms() + ANSWER_MS);
         self.dispatch(turn);
     }

@@ -8,7 +8,7 @@ use cell_types::{ConversationId, PlacementKey, Timestamp, UserId};
 
 use super::limits::{FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS};
 use super::{Phase, Session, Turn};
-use crate::home::ToHome;
+use crate::home::{HomeCommand, ToHome};
 
 /// Those who are watched, each at their own home. Taken only by sessions that watch somebody.
 #[derive(Debug, Default)]
@@ -67,10 +67,9 @@ impl Watching {
 impl Session {
     /// Replaces the watched set. Answered once all homes have said how it is, or with what is known after a moment.
     pub(super) fn watch(&mut self, turn: &mut Turn<'_>, id: u32, users: Vec<UserId>) {
-        if let (Phase::Passing, Some(peer)) = (&self.phase, &self.peer) {
+        if matches!(self.phase, Phase::Passing) {
             // What changes later is for the stream that this device reads.
-            let (user, device) = (peer.user().clone(), peer.device.clone());
-            turn.home(peer.key, ToHome::WatchAs { user, device, users: users.clone() });
+            self.ask_for_connection(turn, |device| HomeCommand::WatchAs { device, users: users.clone() });
         }
         self.watch_these(turn, users, Some(id));
     }

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{Acknowledge, Sweep};
+use cell_core::record::{Acknowledge, DeviceAck, Sweep};
 use cell_core::view::OwnedRange;
-use cell_core::{Command, Reply};
+use cell_core::{Command, Reply, State};
 use cell_gateway::home::FromHome;
-use cell_raft::Role;
 use cell_raft::runtime::spawn;
+use cell_raft::{Role, Unavailable};
 use cell_types::{KeyRange, PlacementKey, Timestamp};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
@@ -26,6 +26,9 @@ const SWEEP_ENTITIES_MAX: u32 = 256;
 /// How often it is looked whether a message has ended by itself. In a cell where nothing else happens, its body is shown for so long
 /// after its end at most; where nothing is about to end, this costs nothing.
 const END_PERIOD: Duration = Duration::from_millis(250);
+
+/// Devices whose long acks go on in one further entry: each takes about a millisecond in `apply`.
+const LONG_ACKS_MAX: usize = 8;
 
 /// How often the keyring is looked at.
 const KEYRING_PERIOD: Duration = Duration::from_secs(1);
@@ -71,21 +74,39 @@ impl Home {
             if devices.is_empty() {
                 continue;
             }
-            let command = Command::Acknowledge(Acknowledge { devices: devices.clone() });
-            let again = match self.replica.propose(command).await {
-                Ok(Reply::Acknowledged { again }) => {
-                    let mut again: Vec<_> = again.iter().map(|place| devices[*place].clone()).collect();
-                    again.extend(self.courier.get().map(|courier| courier.pass_on(devices)).unwrap_or_default());
-                    again
+            let mut again = self.write_acks(devices).await;
+            // One entry settles only a part of a long ack. The rest takes the time until the next ones are due.
+            while self.leads() && Instant::now() < next_at {
+                let is_served =
+                    |ack: &mut DeviceAck| self.replica.read(|state| state.owns(ack.user.placement())) == Some(true);
+                let long: Vec<_> = again.extract_if(.., is_served).take(LONG_ACKS_MAX).collect();
+                if long.is_empty() {
+                    break;
                 }
-                Ok(_) => Vec::new(),
-                Err(error) => {
-                    tracing::debug!(%error, "acks were not written now");
-                    devices
-                }
-            };
+                let began = Instant::now();
+                again.extend(self.write_acks(long).await);
+                // People's messages keep half of the time at least.
+                sleep(began.elapsed().max(Duration::from_millis(1))).await;
+            }
             if self.leads() {
                 self.lock().acks.put_back(again);
+            }
+        }
+    }
+
+    /// Returns those that have to go again.
+    async fn write_acks(&self, devices: Vec<DeviceAck>) -> Vec<DeviceAck> {
+        let command = Command::Acknowledge(Acknowledge { devices: devices.clone() });
+        match self.replica.propose(command).await {
+            Ok(Reply::Acknowledged { again }) => {
+                let mut again: Vec<_> = again.iter().map(|place| devices[*place].clone()).collect();
+                again.extend(self.courier.get().map(|courier| courier.pass_on(devices)).unwrap_or_default());
+                again
+            }
+            Ok(_) => Vec::new(),
+            Err(error) => {
+                tracing::debug!(%error, "acks were not written now");
+                devices
             }
         }
     }
@@ -101,8 +122,9 @@ impl Home {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let now = self.moment();
             let mut inner = self.lock();
-            let super::service::Inner { table, presence, .. } = &mut *inner;
+            let super::service::Inner { table, presence, missed, .. } = &mut *inner;
             table.forget_polled(now.instant);
+            missed.forget_old(now.instant);
             presence.send_away(|key| is_within(&ranges, key));
             presence.pass(|user| table.has(user), now);
         }
@@ -169,6 +191,27 @@ impl Home {
                 }
             }
         }
+    }
+
+    /// Waits until the state may be shown to a client: it has all that a quorum has, and knows which messages have ended. Log time
+    /// stands still while a cell has no leader.
+    pub(super) async fn confirm(&self) -> Result<(), Unavailable> {
+        self.replica.read_index().await?;
+        // Not later: so one entry does for all who wait.
+        let now = self.replica.time();
+        let is_behind = || {
+            let is_late = |state: &State| {
+                state.log_time().plus(END_PERIOD) < now && state.next_end().is_some_and(|end| end <= now)
+            };
+            self.replica.read(is_late) == Some(true)
+        };
+        if is_behind() {
+            let _alone = self.sets_time.lock().await;
+            if is_behind() {
+                self.replica.propose(Command::RemoveEnded).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Sends the sessions of ranges that have moved to their new home.

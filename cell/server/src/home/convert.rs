@@ -9,7 +9,6 @@ use cell_core::view::{
 };
 use cell_core::{Page, ReadUpto, Said};
 use cell_gateway::home::{HomePage, conversations_cursor};
-use cell_protocol::limits::BODY_LEN_MAX;
 use cell_protocol::server::{MemberView, OwnView, PageMore, PeerView, ReceiptView};
 use cell_protocol::{
     Answer, ConversationView, Event, EventKind, MessageView, ServerFrame, Snapshot, WhyFresh, write_server,
@@ -106,18 +105,6 @@ pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
         MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => ENVELOPE_LEN + body.as_bytes().len(),
         _ => ENVELOPE_LEN,
     }
-}
-
-/// The most that the frame of an entry took which was sent some time ago. The mailbox holds what a message is now: a body that was
-/// edited or deleted since may have been of any length.
-pub(super) fn sent_len_max(entry: &MailboxEntry) -> usize {
-    let has_changed = match &entry.kind {
-        MailboxKind::Message { message, .. } => message.revision > 0 || message.body.is_none(),
-        // What deletes a message may have been an edit of it.
-        MailboxKind::Amended { amendment: Amendment::Deleted, .. } | MailboxKind::Hidden { .. } => true,
-        _ => false,
-    };
-    frame_len(entry) + if has_changed { BODY_LEN_MAX } else { 0 }
 }
 
 /// [`frame_len`] of entries that follow one another; 0 for one that a later one replaces, which the client needs not see: a big group's
@@ -243,7 +230,7 @@ pub(crate) fn frame(answer: Answer) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Body, Eseq, MessageId, Timestamp};
+    use cell_types::{Eseq, MessageId, Timestamp};
 
     use super::*;
 
@@ -256,28 +243,5 @@ mod tests {
         };
         let lens = frame_lens(&[head(1, 7), head(2, 8), head(3, 7), head(4, 7)]);
         assert_eq!(lens.iter().map(|len| *len > 0).collect::<Vec<_>>(), [false, true, false, true]);
-    }
-
-    #[test]
-    fn a_body_that_was_deleted_after_it_was_sent_counts_as_the_longest() {
-        let entry = |body: Option<&str>| {
-            let message = Message {
-                cseq: Cseq::new(1),
-                eseq: Eseq::new(1),
-                sender: "alice".parse().unwrap(),
-                mid: None,
-                ts: Timestamp::from_millis(0),
-                body: body.map(|body| Body::from_checked(body.to_owned().into())),
-                revision: 0,
-                hidden: false,
-                re: None,
-                reactions: Vec::new(),
-                exp: None,
-            };
-            let conversation = ConversationId::group(&"alice".parse().unwrap(), MessageId::from_u128(1));
-            MailboxEntry { at: Timestamp::from_millis(0), kind: MailboxKind::Message { conversation, message } }
-        };
-        assert_eq!(sent_len_max(&entry(Some("hello"))), frame_len(&entry(Some("hello"))));
-        assert!(sent_len_max(&entry(None)) >= BODY_LEN_MAX);
     }
 }

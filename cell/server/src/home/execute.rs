@@ -17,6 +17,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, MemberChange, MemberRole, MessageId, PushRegistration, UserId};
 
 use super::convert;
+use super::missed::Word;
 use super::outlet::Outlet;
 use super::refusal::{elsewhere, rejected, revoked, too_fast, unavailable};
 use super::service::Home;
@@ -88,7 +89,12 @@ impl Home {
             HomeCommand::Read { conversation, upto } => {
                 self.write(Command::MarkRead(MarkRead { reader: user, conversation, upto }), answer);
             }
-            HomeCommand::Acknowledge { device, upto } => answer(self.acknowledge_as(&user, &device, upto)),
+            HomeCommand::Acknowledge { device, upto } => {
+                answer(self.tell_connection(&user, &device, Word { acked: Some(upto), watched: None }));
+            }
+            HomeCommand::WatchAs { device, users } => {
+                answer(self.tell_connection(&user, &device, Word { acked: None, watched: Some(users) }));
+            }
             HomeCommand::RegisterPush { device, registration } => {
                 if let Some(new) = &registration
                     && let Err(why) = self.check_push(new)
@@ -230,7 +236,7 @@ impl Home {
     ) {
         let home = self.clone();
         spawn(async move {
-            if let Err(error) = home.replica.read_index().await {
+            if let Err(error) = home.confirm().await {
                 answer(Err(unavailable(&error)));
                 return;
             }

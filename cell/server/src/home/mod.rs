@@ -6,6 +6,7 @@ pub(crate) mod convert;
 mod execute;
 mod keyring;
 mod loads;
+mod missed;
 mod opening;
 mod outlet;
 mod presence;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use cell_core::view::{MailboxPage, Opening, Why};
-use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId};
+use cell_core::view::{Opening, Why};
+use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId, Stay};
 use cell_protocol::WhyFresh;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Cursor, Useq, UserId};
+use cell_types::{Cursor, Useq};
 
 use super::convert;
 use super::outlet::{LinkId, Outlet};
@@ -60,7 +60,7 @@ impl Home {
     }
 
     async fn finish_open(self: Arc<Self>, place: Place, open: Open) {
-        if let Err(error) = self.replica.read_index().await {
+        if let Err(error) = self.confirm().await {
             tracing::debug!(%error, "a session could not be opened now");
             self.not_now(place, open.attempt);
             return;
@@ -87,15 +87,21 @@ impl Home {
         };
         match plan(&open, opening) {
             Plan::Open { opened, sent, acked } => {
-                let lens = self.lens(&open.user, acked, sent);
                 {
                     let mut inner = self.lock();
-                    let super::service::Inner { table, acks, .. } = &mut *inner;
+                    let super::service::Inner { table, acks, missed, .. } = &mut *inner;
                     // Closed or replaced while it was opening: nobody waits for the answer.
                     let Some(subscription) = table.get_mut(place).filter(|now| now.attempt == open.attempt) else {
                         return;
                     };
-                    subscription.open_at(sent, acked, opened.head, lens);
+                    subscription.open_at(sent, acked, opened.head, open.unacked);
+                    if open.stay == Stay::Connection {
+                        let missed = missed.take(subscription.key, &open.device);
+                        // A new connection has said where it is, and watches nobody yet.
+                        if matches!(open.from, OpenFrom::Sent { .. }) {
+                            missed.tell(open.session, subscription);
+                        }
+                    }
                     acks.note(&subscription.user, &subscription.device, subscription.acked());
                     subscription.outlet.push(FromHome::Opened(opened));
                 }
@@ -110,22 +116,6 @@ impl Home {
                 }
             }
         }
-    }
-
-    /// The lengths of the entries after `acked` up to `sent`, as frames at most; 0 for those that are gone.
-    fn lens(&self, user: &UserId, acked: Useq, sent: Useq) -> Vec<u32> {
-        let count = usize::try_from(sent.get().saturating_sub(acked.get())).unwrap_or(usize::MAX);
-        let page = (count > 0).then(|| self.replica.query(|state| state.mailbox(user, acked, count, usize::MAX)));
-        let mut lens: Vec<u32> = match page.flatten() {
-            Some(MailboxPage::Entries(entries)) => {
-                // Also of a head that a later one replaces: it may have been sent before that one was there.
-                let lens = entries.iter().map(|(_, entry)| convert::sent_len_max(entry));
-                lens.map(|len| u32::try_from(len).unwrap_or(u32::MAX)).collect()
-            }
-            Some(MailboxPage::Trimmed) | None => Vec::new(),
-        };
-        lens.resize(count, 0);
-        lens
     }
 
     /// Gives this opening up; a later one of the same session has its own answer.
@@ -184,7 +174,6 @@ fn plan(open: &Open, opening: Opening) -> Plan {
 #[cfg(test)]
 mod tests {
     use cell_core::view::ConversationPage;
-    use cell_gateway::home::Stay;
     use cell_types::{Audience, HistoryEpoch, Timestamp};
 
     use super::*;
@@ -201,6 +190,7 @@ mod tests {
             attempt: 1,
             stay: Stay::Connection,
             from,
+            unacked: Vec::new(),
             issued_at: Timestamp::from_millis(1),
         }
     }

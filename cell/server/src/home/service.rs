@@ -21,8 +21,10 @@ use super::acks::PendingAcks;
 use super::convert;
 use super::execute::Asked;
 use super::loads::Loads;
+use super::missed::{Missed, Word};
 use super::outlet::{LinkId, Outlet};
 use super::presence::{Moment, Presence};
+use super::refusal::elsewhere;
 use super::revoking::end_revoked;
 use super::table::{Place, Table};
 use crate::courier::Courier;
@@ -49,6 +51,8 @@ pub struct Home {
     /// None where no push provider is set up.
     pushes: OnceLock<Arc<Pushes>>,
     pub(super) loads: Loads,
+    /// Held by the one reader who brings log time up to date for all.
+    pub(super) sets_time: tokio::sync::Mutex<()>,
     /// By a clock that began with this home.
     conversation_rates: Option<(Instant, Arc<Rates<ConversationId>>)>,
 }
@@ -58,6 +62,7 @@ pub(super) struct Inner {
     pub(super) table: Table,
     pub(super) acks: PendingAcks,
     pub(super) presence: Presence,
+    pub(super) missed: Missed,
 }
 
 /// What one user, or one conversation, may take of a home.
@@ -116,6 +121,7 @@ impl Home {
             courier: OnceLock::new(),
             pushes: OnceLock::new(),
             loads: Loads::default(),
+            sets_time: tokio::sync::Mutex::default(),
             conversation_rates: limits.conversation_rate.map(|rate| (Instant::now(), Arc::new(Rates::new(rate)))),
         });
         slot.fill(&home);
@@ -194,11 +200,6 @@ impl Home {
                     outlet.push(FromHome::TellTyping { session, from: user, conversation, to });
                 }
             }
-            ToHome::WatchAs { user, device, users } => {
-                if let Some(((_, session), stream)) = self.lock().table.connection_of(&user.key(), &device) {
-                    stream.outlet.push(FromHome::Watch { session, users });
-                }
-            }
             ToHome::TellTyping { to, conversation, from } => {
                 self.lock().table.for_user(&to.key(), |(_, session), subscription| {
                     let from = from.clone();
@@ -220,6 +221,7 @@ impl Home {
         let mut inner = self.lock();
         inner.acks.clear();
         inner.presence.clear();
+        inner.missed = Missed::default();
         // Whoever subscribed meanwhile, because this replica leads again, asks anew as well.
         for ((_, session), gone) in inner.table.drain() {
             gone.outlet.push(FromHome::NotNow { session });
@@ -274,26 +276,37 @@ impl Home {
         }
     }
 
-    /// A device acks outside of its connection, if it has one.
-    pub(super) fn acknowledge_as(
+    /// A device speaks outside of its connection, if it has one.
+    pub(super) fn tell_connection(
         self: &Arc<Self>,
         user: &UserId,
         device: &DeviceId,
-        upto: Useq,
+        word: Word,
     ) -> Result<Answer, HomeError> {
+        let key = user.key();
+        let is_here = self.leads() && self.replica.read(|state| state.owns(key.placement)) == Some(true);
         let mut inner = self.lock();
-        let Some((place, connection)) = inner.table.connection_of(&user.key(), device) else {
-            // The log takes no more than the mailbox has.
-            inner.acks.note(user, device, upto);
+        let Inner { table, acks, missed, .. } = &mut *inner;
+        let Some((place, connection)) = table.connection_of(&key, device) else {
+            // The log takes no more than the mailbox has. It follows its user, for whoever does not wait for the answer.
+            word.acked.inspect(|upto| acks.note(user, device, *upto));
+            if !is_here {
+                return Err(elsewhere("its user is at home somewhere else"));
+            }
+            missed.keep(key, device, word, Instant::now());
             return Ok(Answer::Done);
         };
-        if !connection.was_sent(upto) {
-            let message = format!("event {upto} was not sent to this device");
-            return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false });
+        if let Some(upto) = word.acked {
+            if !connection.was_sent(upto) {
+                let message = format!("event {upto} was not sent to this device");
+                return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false });
+            }
+            acks.note(user, device, upto);
         }
-        connection.outlet.push(FromHome::Acknowledged { session: place.1, upto });
+        // Nothing older may follow it.
+        word.after(missed.take(key, device)).tell(place.1, connection);
         drop(inner);
-        self.acknowledge(place, upto);
+        self.catch_up(place);
         Ok(Answer::Done)
     }
 
@@ -349,7 +362,7 @@ impl Home {
 
     fn applied(&self, effects: Vec<Effect>) {
         let mut inner = self.lock();
-        let Inner { table, acks, presence } = &mut *inner;
+        let Inner { table, acks, presence, .. } = &mut *inner;
         let mut got_messages = Vec::new();
         for effect in effects {
             match effect {

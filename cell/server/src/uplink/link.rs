@@ -7,7 +7,7 @@ use std::time::Duration;
 use cell_gateway::Gateway;
 use cell_gateway::home::{FromHome, SessionId, ToHome};
 use cell_raft::seams::Clock;
-use cell_types::{CellName, UserId};
+use cell_types::{CellName, KeyRange, PlacementKey};
 use tokio::time::Instant;
 
 use super::queue::Queue;
@@ -59,36 +59,45 @@ pub(super) enum Link {
 /// A link to another process.
 pub(super) struct Remote {
     queue: Arc<Queue<ToHome>>,
-    /// Sessions whose home is at the other end.
-    sessions: BTreeSet<SessionId>,
-    /// Users at the other end whose presence sessions want to know.
-    watched: BTreeSet<(SessionId, UserId)>,
+    /// What sessions have at the other end, by its key. A link that has none may end.
+    needs: BTreeSet<(PlacementKey, SessionId, Need)>,
     used: Instant,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Need {
+    Subscription,
+    /// Of somebody's presence.
+    Watch,
 }
 
 impl Remote {
     pub(super) fn new(queue: Arc<Queue<ToHome>>) -> Self {
-        Self { queue, sessions: BTreeSet::new(), watched: BTreeSet::new(), used: Instant::now() }
+        Self { queue, needs: BTreeSet::new(), used: Instant::now() }
     }
 
-    pub(super) fn push(&mut self, message: ToHome) {
+    pub(super) fn push(&mut self, key: PlacementKey, message: ToHome) {
         match &message {
-            ToHome::Open(open) => drop(self.sessions.insert(open.session)),
-            ToHome::Close { session } => drop(self.sessions.remove(session)),
-            ToHome::Watch { session, user, by: Some(_) } => drop(self.watched.insert((*session, user.clone()))),
-            ToHome::Watch { session, user, by: None } => drop(self.watched.remove(&(*session, user.clone()))),
-            ToHome::Acknowledge { .. }
-            | ToHome::Command { .. }
-            | ToHome::Typing { .. }
-            | ToHome::TellTyping { .. }
-            | ToHome::WatchAs { .. } => {}
+            ToHome::Open(open) => drop(self.needs.insert((key, open.session, Need::Subscription))),
+            ToHome::Close { session } => drop(self.needs.remove(&(key, *session, Need::Subscription))),
+            ToHome::Watch { session, by: Some(_), .. } => drop(self.needs.insert((key, *session, Need::Watch))),
+            ToHome::Watch { session, by: None, .. } => drop(self.needs.remove(&(key, *session, Need::Watch))),
+            ToHome::Acknowledge { .. } | ToHome::Command { .. } | ToHome::Typing { .. } | ToHome::TellTyping { .. } => {
+            }
         }
         self.used = Instant::now();
         self.queue.push(message);
     }
 
+    /// The range has another owner, which is told when its sessions end.
+    pub(super) fn forget(&mut self, range: KeyRange) {
+        let first = (range.start(), SessionId(0), Need::Subscription);
+        let last = (range.last(), SessionId(u64::MAX), Need::Watch);
+        self.needs.extract_if(first..=last, |_| true).for_each(drop);
+    }
+
     pub(super) fn is_idle(&self) -> bool {
-        self.sessions.is_empty() && self.watched.is_empty() && self.used.elapsed() > IDLE_MAX
+        self.needs.is_empty() && self.used.elapsed() > IDLE_MAX
     }
 }
 
@@ -117,5 +126,29 @@ impl Outlet for LocalOutlet {
         if !*ended && let Some(gateway) = self.gateway.upgrade() {
             self.arrivals.deliver(&gateway, &self.cell, message);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::UserId;
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_is_needed_until_all_that_is_watched_there_has_moved_away() {
+        let mut remote = Remote::new(Arc::default());
+        let users = ["alice", "bob"].map(|name| name.parse::<UserId>().unwrap());
+        for user in &users {
+            let watch = ToHome::Watch { session: SessionId(1), user: user.clone(), by: Some(user.clone()) };
+            remote.push(user.placement(), watch);
+        }
+        advance(IDLE_MAX * 2).await;
+        let is_idle = users.map(|user| {
+            remote.forget(KeyRange::of_slice(user.placement().slice()));
+            remote.is_idle()
+        });
+        assert_eq!(is_idle, [false, true]);
     }
 }

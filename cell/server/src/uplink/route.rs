@@ -11,7 +11,7 @@ use cell_gateway::Gateway;
 use cell_gateway::home::{Homes, Outage, ToHome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Lifecycle, Replica, Role, Status};
-use cell_types::{CellName, PlacementKey, ReplicaName};
+use cell_types::{CellName, KeyRange, PlacementKey, ReplicaName};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -51,7 +51,7 @@ impl Homes for Uplink {
         // Cloned out of the lock: a home may answer at once, on this very thread.
         let local = match self.links().get_mut(&cell) {
             Some(Link::Wanted | Link::Opening) => return,
-            Some(Link::Remote(remote)) => return remote.push(message),
+            Some(Link::Remote(remote)) => return remote.push(key, message),
             Some(Link::Local { link, outlet }) => Some((*link, outlet.clone())),
             None => None,
         };
@@ -89,9 +89,11 @@ impl Uplink {
     /// Starts to keep links for this gateway's sessions.
     pub fn start(self: &Arc<Self>, gateway: &Arc<Gateway>) {
         let (resetting, own) = (Arc::downgrade(gateway), self.own.0.clone());
-        let arrivals = self.arrivals.clone();
+        let forgetting = Arc::downgrade(self);
         self.board.listen(move |moved| {
-            arrivals.silences.excuse(moved);
+            if let Some(uplink) = forgetting.upgrade() {
+                uplink.forget(moved);
+            }
             if let Some(gateway) = resetting.upgrade() {
                 let moved = moved.to_vec();
                 gateway.reset(move |key| moved.iter().any(|range| range.contains(key)));
@@ -102,6 +104,16 @@ impl Uplink {
         spawn(async move { uplink.keep_own(served).await });
         spawn(self.clone().open_wanted(gateway.clone()));
         spawn(self.clone().prepare_for_moves());
+    }
+
+    /// These ranges have another owner. Their sessions ask there next.
+    fn forget(&self, moved: &[KeyRange]) {
+        self.arrivals.silences.excuse(moved);
+        for link in self.links().values_mut() {
+            if let Link::Remote(remote) = link {
+                moved.iter().for_each(|range| remote.forget(*range));
+            }
+        }
     }
 
     async fn open_wanted(self: Arc<Self>, gateway: Arc<Gateway>) {

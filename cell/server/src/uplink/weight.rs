@@ -21,6 +21,7 @@ impl Weigh for ToHome {
     fn weight(&self) -> usize {
         let body = match self {
             Self::Command { command: HomeCommand::Send { body, .. }, .. } => body.as_bytes().len(),
+            Self::Open(open) => size_of_val(&open.unacked[..]),
             _ => 0,
         };
         ENVELOPE_LEN + body

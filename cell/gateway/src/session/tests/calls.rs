@@ -207,6 +207,16 @@ fn commands_alone_open_nothing_and_their_acks_are_judged_by_the_home() {
 }
 
 #[test]
+fn a_watch_for_a_stream_is_brought_until_its_home_has_it() {
+    let mut rig = Rig::admitted(r#"[{"t":"watch","id":1,"users":[]}]"#);
+    assert_eq!(rig.requests(), [2]);
+    rig.reset(&[key("alice")]);
+    assert_eq!((rig.requests(), rig.reply()), (vec![2], None));
+    rig.home(done(2));
+    assert!(rig.reply().is_some());
+}
+
+#[test]
 fn a_stream_gets_every_frame_as_an_event_with_its_cursor() {
     let hello = Hello { version: 1, device: "phone".parse().unwrap(), token: good_token(), resume: None };
     let mut rig = Rig::called(Call::Listen(hello));

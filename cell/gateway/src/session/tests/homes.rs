@@ -223,3 +223,47 @@ fn sends_that_were_refused_together_are_sent_again_together() {
     rig.pass(200);
     assert_eq!(rig.requests(), [1, 2]);
 }
+
+#[test]
+fn the_next_home_is_told_what_unacked_events_took() {
+    let mut rig = Rig::live_at(5);
+    rig.home(FromHome::Events { session: ID, events: vec![event(6, 1), event(9, 3)] });
+    rig.text("{\"a\":6}");
+    let len = rig.raw_frames()[1].to_string().len() as u32;
+    rig.home_messages();
+    rig.reset(&[key("alice")]);
+    let [(_, ToHome::Open(Open { unacked, .. }))] = &rig.home_messages()[..] else { panic!("not opened") };
+    assert!(matches!(unacked[..], [0, 0, last] if (len..len + 8).contains(&last)), "{unacked:?} for {len} bytes");
+}
+
+#[test]
+fn an_ack_of_what_the_old_home_sent_late_is_said_again_when_the_new_one_has_sent_it() {
+    let mut rig = Rig::live_at(5);
+    rig.reset(&[key("alice")]);
+    rig.home(events([6]));
+    rig.text("{\"a\":6}");
+    rig.home(resumed(2, 6));
+    rig.home_messages();
+    rig.home(events([6]));
+    assert_eq!(rig.home_messages(), [(key("alice"), ToHome::Acknowledge { session: ID, upto: Useq::new(6) })]);
+}
+
+#[test]
+fn who_leaves_between_two_homes_leaves_their_ack_behind() {
+    for is_between in [true, false] {
+        let mut rig = Rig::live_at(5);
+        rig.home(events([6]));
+        if is_between {
+            rig.reset(&[key("alice")]);
+        }
+        rig.text("{\"a\":6}");
+        rig.home_messages();
+        rig.act(Session::gone);
+        let ack = HomeCommand::Acknowledge { device: "phone".parse().unwrap(), upto: Useq::new(6) };
+        match &rig.home_messages()[..] {
+            [(_, ToHome::Close { .. }), (_, ToHome::Command { command, .. })] => assert!(is_between && *command == ack),
+            [(_, ToHome::Close { .. })] => assert!(!is_between),
+            other => panic!("{other:?}"),
+        }
+    }
+}

@@ -22,6 +22,7 @@ fn a_hello_asks_the_home_of_the_tokens_user() {
         hello_nonce: 7,
         attempt: 1,
         from: OpenFrom::Nothing,
+        unacked: Vec::new(),
         issued_at: Timestamp::default(),
     };
     assert_eq!(rig.home_messages(), [(key("alice"), ToHome::Open(open))]);

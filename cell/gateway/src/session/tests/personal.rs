@@ -50,14 +50,17 @@ fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
         assert_eq!(asked(&mut rig), question);
         rig.reset(&[conversation.home()]);
         assert_eq!(asked(&mut rig), question, "it may be lost");
+        rig.home(failed(1, ErrorCode::NotFound, false));
+        assert!(rig.frames().is_empty(), "that answers a repeat of the `set`");
+        let asked_as = 1 | 1 << 63;
         if is_member {
             let page = Answer::Page { conversation, messages: Vec::new(), more: PageMore::OneWay(false) };
-            rig.home(FromHome::Answered { session: ID, request: RequestId(1), result: Ok(page) });
+            rig.home(FromHome::Answered { session: ID, request: RequestId(asked_as), result: Ok(page) });
             rig.pass(100);
             assert_eq!(asked(&mut rig), set);
             rig.home(done(1));
         } else {
-            rig.home(failed(1, ErrorCode::NotFound, false));
+            rig.home(failed(asked_as, ErrorCode::NotFound, false));
         }
         assert_eq!(rig.frames(), [if is_member { "ok 5" } else { "err 5 not_found" }]);
     }

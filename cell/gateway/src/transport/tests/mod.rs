@@ -63,11 +63,7 @@ impl Homes for FakeHome {
                 let to = vec!["bob".parse().unwrap()];
                 gateway.deliver(FromHome::TellTyping { session, from, conversation, to });
             }
-            ToHome::Acknowledge { .. }
-            | ToHome::Close { .. }
-            | ToHome::Watch { .. }
-            | ToHome::TellTyping { .. }
-            | ToHome::WatchAs { .. } => {}
+            ToHome::Acknowledge { .. } | ToHome::Close { .. } | ToHome::Watch { .. } | ToHome::TellTyping { .. } => {}
         }
     }
 }
