@@ -115,9 +115,9 @@ pub struct Options {
     /// How log lines look.
     #[arg(long, value_enum, default_value_t = LogFormat::Text)]
     pub log_format: LogFormat,
-    /// End when the parent process ends (the local cluster's replicas).
-    #[arg(long)]
-    pub die_with_parent: bool,
+    /// End when the parent process ends, which has this id (the local cluster's replicas).
+    #[arg(long, value_name = "PID")]
+    pub die_with_parent: Option<u32>,
 }
 
 /// How log lines look.

@@ -36,8 +36,8 @@ const HEARTBEATS_PER_ELECTION: u32 = 3;
 
 /// Runs a replica until it is asked to end. Errors if it cannot start, or cannot go on.
 pub fn run(options: Options) -> anyhow::Result<()> {
-    if options.die_with_parent {
-        process::die_with_parent().context("failed to tie this replica's life to its parent's")?;
+    if let Some(parent) = options.die_with_parent {
+        process::die_with_parent(parent).context("failed to tie this replica's life to its parent's")?;
     }
     logs::start(&options.log, options.log_format)?;
     process::raise_open_files().context("failed to raise the limit of open files")?;

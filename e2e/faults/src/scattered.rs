@@ -73,7 +73,8 @@ impl ScatteredCell {
         let peers: Vec<_> = (0..REPLICAS.len() as Site).map(peer).collect();
         let log = File::options().create(true).append(true).open(self.folder.path().join(format!("{name}.log")))?;
         let mut command = self.network.at(site, chatctl.path());
-        command.args(["cell", "--die-with-parent", "--cluster", "local", "--cell", "c0", "--replica", name]);
+        command.arg("cell").arg(format!("--die-with-parent={}", std::process::id()));
+        command.args(["--cluster", "local", "--cell", "c0", "--replica", name]);
         command.arg("--data").arg(self.data.join(name));
         command.args(["--client", &at(CLIENT), "--peer", &at(PEER), "--admin", &at(ADMIN), "--metrics", &at(METRICS)]);
         command.args(["--peers", &peers.join(",")]);

@@ -4,10 +4,12 @@
 mod support;
 
 use std::collections::BTreeSet;
+use std::process::Stdio;
 
 use rustix::process::Signal;
 use serde_json::Value;
 use support::{Folder, PATIENCE, Person, is_alive, names, pid_of, ranges, replicas, signal};
+use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep};
 
 const ANY_PORT: &[&str] = &["--listen", "127.0.0.1:0"];
@@ -80,6 +82,16 @@ async fn when_up_is_killed_its_replicas_end_and_the_next_up_goes_on() {
     }
     assert_eq!(folder.status().await.0, 4);
     let _up = folder.up(&[]).await;
+}
+
+#[tokio::test]
+async fn a_new_cluster_is_ready_only_when_every_cell_has_a_leader() {
+    let folder = Folder::new();
+    let mut up = folder.start(&["--listen", "127.0.0.1:0", "--cells", "3"]);
+    up.line_with("starting").await;
+    let status = folder.status_until("it is ready", |code, _| code == 0).await;
+    let leaders = status["cells"].as_array().unwrap().iter().filter(|cell| cell["leader"].is_string());
+    assert_eq!(leaders.count(), 3, "{status:#}");
 }
 
 #[tokio::test]
@@ -232,7 +244,13 @@ async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_member
     bob.hears("[team] alice: secret").await;
     alice.hears("— 212 members —").await;
     alice.types(&format!("/invite {}", names(300))).await;
-    alice.hears("! 300 users are more than the 256 that can be named at once; name them in parts").await;
+    alice.hears("! the server refused with too_large: `users` must name at most 256").await;
+    alice.types(&format!("/invite {}", names(30_000))).await;
+    alice.hears("! the request is too large for this server; ask for less at once").await;
+
+    let mut script = folder.chatctl(&["chat", "u7"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    script.stdin.take().unwrap().write_all(b"/group team\nat once\n").await.unwrap();
+    bob.hears("[team] u7: at once").await;
 }
 
 #[tokio::test]

@@ -1,11 +1,12 @@
 //! What this process asks of the operating system about itself.
 
 use std::io;
+use std::os::unix::process::parent_id;
 use std::path::Path;
 
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, Resource, Rlimit, Signal, getppid, getpriority_process, getrlimit, set_parent_process_death_signal,
+    Pid, Resource, Rlimit, Signal, getpriority_process, getrlimit, set_parent_process_death_signal,
     setpriority_process, setrlimit,
 };
 
@@ -14,11 +15,10 @@ const NICER_BY: i32 = 5;
 
 /// Asks for SIGKILL when the parent ends. Call from the main thread, before others start: the kernel ties the request
 /// to the thread that makes it. Errors if the parent is gone already.
-pub fn die_with_parent() -> io::Result<()> {
-    let parent = getppid();
+pub fn die_with_parent(parent: u32) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     // The parent may have ended before the request; then this process has another parent by now.
-    if parent.is_none() || getppid() != parent {
+    if parent_id() != parent {
         return Err(io::Error::other("the process that started this replica has ended"));
     }
     Ok(())

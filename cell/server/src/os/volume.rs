@@ -46,6 +46,11 @@ impl FolderVolume {
     }
 }
 
+/// Whether some process has this folder open as its volume.
+pub fn is_in_use(folder: &Path) -> bool {
+    File::open(folder.join(LOCK)).is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
 impl Volume for FolderVolume {
     fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
         let file = File::options().read(true).write(true).create(true).truncate(false).open(self.folder.join(name))?;

@@ -11,7 +11,7 @@ use operator_show::amount::counted;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::UpArgs;
-use crate::local::control::Control;
+use crate::local::control::{Call, Control};
 use crate::local::data_dir::DataDir;
 use crate::local::execute::Executor;
 use crate::local::lock::Lock;
@@ -53,6 +53,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
 
     let mut control = Control::open(&dir)?;
     let mut reconciler = Reconciler::new(executor)?;
+    let mut call: Option<Call> = None;
     let ended = loop {
         let step = tokio::select! {
             biased;
@@ -66,17 +67,20 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         if step.became_ready {
             tell_how_to_chat(&mut report, &reconciler.executor, &args.data.data);
         }
+        if let Some(call) = call.take() {
+            let answer = reconciler.answer(call.request.clone());
+            call.answer(answer);
+            continue;
+        }
         tokio::select! {
             name = asked.next() => break Ok(name),
-            Some(call) = control.next() => {
-                let answer = reconciler.answer(call.request.clone());
-                call.answer(answer);
-            }
+            // Answered after the next look, which sees all that its caller has seen.
+            Some(next) = control.next() => call = Some(next),
             _ = child_ended.recv() => {}
             () = tokio::time::sleep(step.next_in) => {}
         }
     };
-    drop(control);
+    drop((call, control));
     if let Ok(name) = &ended {
         report.line(&format!("{name}: stopping; once more forces"));
     }

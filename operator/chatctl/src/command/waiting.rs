@@ -142,7 +142,7 @@ fn is_of_one_replica(verb: &Verb, observed: &Observed) -> bool {
         _ => None,
     };
     let seen = cell.and_then(|cell| observed.cells.get(&cell));
-    seen.and_then(ObservedCell::leader).is_some_and(|(_, status)| status.serving)
+    seen.and_then(ObservedCell::serving_leader).is_some()
 }
 
 /// `2 cells: c0 owns 1 range, c1 owns 3 ranges`
@@ -170,6 +170,13 @@ mod tests {
         assert!(wait("c0-2") && is_of_one_replica(&Verb::StartReplica { replica: "c0-2".parse().unwrap() }, &seen));
         assert!(!wait("c1-0") && !wait("c0") && !wait("0000000000000000-8000000000000000"));
         assert!(!is_of_one_replica(&Verb::ForgetCell { cell: "c0".parse().unwrap() }, &seen));
+    }
+
+    #[test]
+    fn a_leader_without_a_majority_is_waited_for() {
+        let mut seen = observed(&[("c0", &["0-10000000000000000"])]);
+        status(&mut seen, "c0").voters.extend(["c0-1", "c0-2"].map(|name| name.parse().unwrap()));
+        assert!(!is_of_one_replica(&Verb::Wait { object: "c0-1".into() }, &seen));
     }
 
     #[test]

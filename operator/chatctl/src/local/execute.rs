@@ -67,10 +67,13 @@ impl Executor {
         }
     }
 
-    /// Asks a replica for what it does. Needs no exclusive access, so that all of a plan can be asked at the same time.
-    pub(crate) async fn ask(&self, replica: &ReplicaName, call: &Call) -> Result<(), Error> {
-        let client = self.asker.client(replica).ok_or_else(|| Error::Unknown { replica: replica.clone() })?;
-        call.ask(client).await.map_err(|source| Error::Admin { replica: replica.clone(), source })
+    /// Asks a replica for what it does. Borrows nothing, so that all of a plan can be asked while processes are looked after.
+    pub(crate) fn ask(&self, replica: ReplicaName, call: Call) -> impl Future<Output = Result<(), Error>> + use<> {
+        let client = self.asker.client(&replica).cloned();
+        async move {
+            let client = client.ok_or_else(|| Error::Unknown { replica: replica.clone() })?;
+            call.ask(&client).await.map_err(|source| Error::Admin { replica, source })
+        }
     }
 
     /// Changes what is wanted and known: on disk first, so that whatever was begun or promised is known after a crash.

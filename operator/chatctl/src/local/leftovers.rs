@@ -3,6 +3,7 @@
 use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
 
+use cell_server::os::volume::is_in_use;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::data_dir::DataDir;
@@ -28,6 +29,12 @@ pub(crate) async fn wait_for_end(dir: &DataDir) -> Vec<String> {
                 }
                 break;
             }
+            tokio::time::sleep(BETWEEN_LOOKS).await;
+        }
+        // A process that ends loses its command line first, and its files and ports last. One that holds them longer is told of when
+        // its successor starts.
+        let deadline = tokio::time::Instant::now() + WAIT_MAX;
+        while is_in_use(&dir.volume(&replica)) && tokio::time::Instant::now() < deadline {
             tokio::time::sleep(BETWEEN_LOOKS).await;
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use futures_util::future::join_all;
 use operator_plan::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 /// First wait before a process that ended is started again; doubled each time.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -31,8 +32,15 @@ pub(crate) struct Processes {
 
 #[derive(Debug)]
 enum Entry {
-    Running { child: Child, pid: u32, since: Instant, ends_before: u32 },
+    Running { child: Box<Running>, pid: u32, since: Instant, ends_before: u32 },
     BackingOff { until: Instant, ends_before: u32 },
+}
+
+#[derive(Debug)]
+struct Running {
+    process: Child,
+    /// When it was asked to end.
+    asked: Option<Instant>,
 }
 
 /// A process that ended by itself.
@@ -65,6 +73,11 @@ impl Processes {
         self.entries.iter().filter_map(|(replica, entry)| Some((replica.clone(), pid(entry)?))).collect()
     }
 
+    /// Those that ended by themselves and have waited long enough.
+    pub(crate) fn rested(&self) -> Vec<ReplicaName> {
+        self.entries.keys().filter(|replica| self.state(replica) == Process::Absent).cloned().collect()
+    }
+
     /// Does nothing if the process runs.
     pub(crate) fn start(&mut self, replica: &ReplicaName, command: &mut Command) -> io::Result<()> {
         let ends_before = match self.entries.get(replica) {
@@ -72,18 +85,20 @@ impl Processes {
             Some(Entry::BackingOff { ends_before, .. }) => *ends_before,
             None => 0,
         };
-        let child = command.kill_on_drop(true).spawn()?;
-        let pid = child.id().expect("a child that was not waited for has an id");
+        let child = Box::new(Running { process: command.kill_on_drop(true).spawn()?, asked: None });
+        let pid = child.process.id().expect("a child that was not waited for has an id");
         self.entries.insert(replica.clone(), Entry::Running { child, pid, since: Instant::now(), ends_before });
         Ok(())
     }
 
-    /// Takes note of the processes that have ended since the last call.
+    /// Takes note of the processes that have ended by themselves since the last call.
     pub(crate) fn reap(&mut self) -> io::Result<Vec<Ended>> {
         let mut ended = Vec::new();
         for (replica, entry) in &mut self.entries {
             let Entry::Running { child, since, ends_before, .. } = entry else { continue };
-            if let Some(status) = child.try_wait()? {
+            if child.asked.is_none()
+                && let Some(status) = child.process.try_wait()?
+            {
                 let ends_before = if since.elapsed() >= HEALTHY_AFTER { 0 } else { *ends_before };
                 let again_in = backoff(ends_before);
                 *entry = Entry::BackingOff { until: Instant::now() + again_in, ends_before: ends_before + 1 };
@@ -96,7 +111,7 @@ impl Processes {
     /// None if no process runs.
     pub(crate) async fn stop(&mut self, replica: &ReplicaName) -> io::Result<Option<Stopped>> {
         match self.entries.remove(replica) {
-            Some(Entry::Running { child, .. }) => stop(child).await.map(Some),
+            Some(Entry::Running { mut child, .. }) => child.stop().await.map(Some),
             Some(Entry::BackingOff { .. }) | None => Ok(None),
         }
     }
@@ -106,7 +121,7 @@ impl Processes {
         self.stop_together(|_| true).await
     }
 
-    /// Each takes seconds to send its clients away, so not one after the other.
+    /// Each takes seconds to send its clients away, so not one after the other. If it is dropped, the next call goes on waiting.
     pub(crate) async fn stop_together(
         &mut self,
         is_meant: impl Fn(&ReplicaName) -> bool,
@@ -115,7 +130,7 @@ impl Processes {
             Entry::Running { child, .. } if is_meant(replica) => Some((replica.clone(), child)),
             Entry::Running { .. } | Entry::BackingOff { .. } => None,
         });
-        let stopped = join_all(children.map(|(replica, child)| async { (replica, stop_in_place(child).await) })).await;
+        let stopped = join_all(children.map(|(replica, child)| async { (replica, child.stop().await) })).await;
         self.entries.retain(|replica, _| !is_meant(replica));
         stopped
     }
@@ -124,7 +139,7 @@ impl Processes {
     pub(crate) async fn kill_all(&mut self) {
         for entry in self.entries.values_mut() {
             if let Entry::Running { child, .. } = entry
-                && let Err(error) = child.kill().await
+                && let Err(error) = child.process.kill().await
             {
                 eprintln!("chatctl: failed to end a replica: {error}");
             }
@@ -137,24 +152,29 @@ fn backoff(ends_before: u32) -> Duration {
     BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(ends_before)).min(BACKOFF_MAX)
 }
 
-async fn stop(mut child: Child) -> io::Result<Stopped> {
-    stop_in_place(&mut child).await
-}
-
-async fn stop_in_place(child: &mut Child) -> io::Result<Stopped> {
-    // No id: it has ended and was waited for.
-    let Some(pid) = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw) else {
-        return Ok(Stopped::Gracefully);
-    };
-    kill_process(pid, Signal::TERM)?;
-    match timeout(STOP_MAX, child.wait()).await {
-        Ok(ended) => ended.map(|_| Stopped::Gracefully),
-        Err(_) => child.kill().await.map(|()| Stopped::Killed),
+impl Running {
+    /// Cancel-safe: it is asked once, and has [`STOP_MAX`] from then on.
+    async fn stop(&mut self) -> io::Result<Stopped> {
+        // No id: it has ended and was waited for.
+        let pid = self.process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
+        if let (None, Some(pid)) = (self.asked, pid) {
+            kill_process(pid, Signal::TERM)?;
+            // One that is paused would not hear it.
+            kill_process(pid, Signal::CONT)?;
+        }
+        let until = *self.asked.get_or_insert_with(Instant::now) + STOP_MAX;
+        if timeout_at(until, self.process.wait()).await.is_err() {
+            self.process.start_kill()?;
+        }
+        let was_killed = self.process.wait().await?.signal() == Some(Signal::KILL.as_raw());
+        Ok(if was_killed && Instant::now() >= until { Stopped::Killed } else { Stopped::Gracefully })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     fn replica() -> ReplicaName {
@@ -211,6 +231,25 @@ mod tests {
         let stopped = processes.stop_together(|replica| *replica != other).await;
         let stopped: Vec<_> = stopped.into_iter().map(|(_, stopped)| stopped.unwrap()).collect();
         assert_eq!((stopped, processes.pids().into_keys().collect()), (vec![Stopped::Gracefully; 2], vec![other]));
+    }
+
+    #[tokio::test]
+    async fn a_wait_for_an_end_can_be_taken_up_again_also_of_a_process_that_was_paused() {
+        let mut processes = Processes::default();
+        processes.start(&replica(), &mut shell("trap exit TERM; kill -STOP $$; sleep 60")).unwrap();
+        let stat = format!("/proc/{}/stat", processes.pids()[&replica()]);
+        let is_in = |state| std::fs::read_to_string(&stat).unwrap().contains(state);
+        while !is_in(") T ") {
+            tokio::task::yield_now().await;
+        }
+        let stopped = loop {
+            if let Some(stopped) = processes.stop_all().now_or_never() {
+                break stopped;
+            }
+            tokio::task::yield_now().await;
+            assert!(processes.reap().unwrap().is_empty(), "it did not end by itself");
+        };
+        assert!(matches!(stopped[..], [(_, Ok(Stopped::Gracefully))]));
     }
 
     #[tokio::test]

@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::pin::pin;
 use std::time::Duration;
 
 use cell_types::ReplicaName;
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 use operator_adapter::Call;
-use operator_plan::{Action, Observed, Policy, Process, Verb, assess, plan, rebalance};
+use operator_plan::{Action, Observed, Policy, Process, Verb, assess_every_cell, plan, rebalance};
+use tokio::time::timeout;
 
 use super::control::{Answer, Request};
 use super::execute::{Executor, Outcome};
@@ -65,9 +68,7 @@ impl Reconciler {
 
     /// May be dropped at any await: the next step looks anew.
     pub(crate) async fn step<W: io::Write>(&mut self, report: &mut Report<W>) -> Result<Step, Error> {
-        for ended in self.executor.processes.reap()? {
-            report.ended(&ended, &self.executor.dir.log(&ended.replica));
-        }
+        self.reap(report)?;
         let processes = self.processes();
         let runs = |replica: &ReplicaName| processes.get(replica) == Some(&Process::Running);
         let statuses = self.executor.asker.statuses(runs).await;
@@ -75,12 +76,9 @@ impl Reconciler {
         self.observed = observe::observe(dir, cluster.next_cell(), &processes, &statuses)?;
         self.executor.mark_earlier(&mut self.observed);
         let actions = self.plan(report);
-        let became_ready = report.health(&assess(&self.executor.desired, &self.observed), &actions);
-        let failed = self.perform(&actions, report).await;
-        if let Err(error) = self.write_run_file(failed) {
-            // A full disk, for example. The cells serve without this file.
-            report.line_once(&error.to_string());
-        }
+        let became_ready = report.health(&assess_every_cell(&self.executor.desired, &self.observed), &actions);
+        let failed = self.perform(&actions, report).await?;
+        self.write_run_file(failed, report);
         self.look_after_logs()?;
         Ok(Step { next_in: if actions.is_empty() { PACE_CALM } else { PACE_BUSY }, became_ready })
     }
@@ -115,24 +113,40 @@ impl Reconciler {
     }
 
     /// Returns what failed, in words.
-    async fn perform<W: io::Write>(&mut self, actions: &[Action], report: &mut Report<W>) -> BTreeSet<String> {
+    async fn perform<W: io::Write>(
+        &mut self,
+        actions: &[Action],
+        report: &mut Report<W>,
+    ) -> io::Result<BTreeSet<String>> {
         let mut failed = BTreeSet::new();
         actions.iter().for_each(|action| report.action(action));
-        // Founders wait for each other, and one cell that does not answer must not keep the others waiting.
-        let executor = &self.executor;
-        let asked = actions.iter().filter_map(|action| Some((Call::of(&action.verb)?, action)));
-        let asked = asked.map(|((replica, call), action)| async move { (action, executor.ask(replica, &call).await) });
-        for (action, outcome) in join_all(asked).await {
-            failed.extend(say_outcome(action, outcome.map(|()| None), report));
-        }
-        // What takes no time comes first: a replica that died must not wait for those that end.
         let own = actions.iter().filter(|action| Call::of(&action.verb).is_none());
         let (slow, quick): (Vec<_>, Vec<_>) = own.partition(|action| ends(&action.verb).is_some());
+        let ending: Vec<_> = slow.iter().filter_map(|action| ends(&action.verb)).collect();
+        // Founders wait for each other, and one cell that does not answer must not keep the others waiting.
+        let asked = actions.iter().filter_map(|action| {
+            let (replica, call) = Call::of(&action.verb)?;
+            Some(self.executor.ask(replica.clone(), call).map(move |outcome| (action, outcome)))
+        });
+        let mut asked = pin!(join_all(asked));
+        let answers = loop {
+            match timeout(PACE_BUSY, &mut asked).await {
+                Ok(answers) => break answers,
+                Err(_) => self.revive(&ending, report).await?,
+            }
+        };
+        for (action, outcome) in answers {
+            failed.extend(say_outcome(action, outcome.map(|()| None), report));
+        }
         for action in quick {
             failed.extend(say_outcome(action, self.executor.perform(&action.verb).await, report));
         }
-        let ending: Vec<_> = slow.iter().filter_map(|action| ends(&action.verb)).collect();
-        let mut stopped = self.executor.stop_together(&ending).await;
+        let mut stopped = loop {
+            match timeout(PACE_BUSY, self.executor.stop_together(&ending)).await {
+                Ok(stopped) => break stopped,
+                Err(_) => self.revive(&ending, report).await?,
+            }
+        };
         for (action, replica) in slow.into_iter().zip(ending) {
             let failure = match stopped.remove(replica).and_then(|outcome| say_outcome(action, outcome, report)) {
                 None => say_outcome(action, self.executor.perform(&action.verb).await, report),
@@ -140,7 +154,26 @@ impl Reconciler {
             };
             failed.extend(failure);
         }
-        failed
+        Ok(failed)
+    }
+
+    fn reap<W: io::Write>(&mut self, report: &mut Report<W>) -> io::Result<()> {
+        for ended in self.executor.processes.reap()? {
+            report.ended(&ended, &self.executor.dir.log(&ended.replica));
+        }
+        Ok(())
+    }
+
+    /// Calls and ends can take seconds. A replica that dies meanwhile does not wait for the next plan.
+    async fn revive<W: io::Write>(&mut self, ending: &[&ReplicaName], report: &mut Report<W>) -> io::Result<()> {
+        self.reap(report)?;
+        for replica in self.executor.processes.rested().into_iter().filter(|replica| !ending.contains(&replica)) {
+            let start = Action { verb: Verb::StartReplica { replica }, why: "it has ended".to_owned() };
+            report.action(&start);
+            say_outcome(&start, self.executor.perform(&start.verb).await, report);
+        }
+        self.write_run_file(self.written.failed.clone(), report);
+        Ok(())
     }
 
     fn processes(&self) -> BTreeMap<ReplicaName, Process> {
@@ -148,13 +181,16 @@ impl Reconciler {
         cluster.replicas.keys().map(|replica| (replica.clone(), processes.state(replica))).collect()
     }
 
-    fn write_run_file(&mut self, failed: BTreeSet<String>) -> Result<(), file::Error> {
+    fn write_run_file<W: io::Write>(&mut self, failed: BTreeSet<String>, report: &mut Report<W>) {
         let run = RunFile { up: std::process::id(), replicas: self.executor.processes.pids(), failed };
-        if run != self.written {
-            run.write(&self.executor.dir)?;
-            self.written = run;
+        if run == self.written {
+            return;
         }
-        Ok(())
+        match run.write(&self.executor.dir) {
+            Ok(()) => self.written = run,
+            // A full disk, for example. The cells serve without this file.
+            Err(error) => report.line_once(&error.to_string()),
+        }
     }
 
     fn look_after_logs(&mut self) -> Result<(), file::Error> {

@@ -90,7 +90,7 @@ fn arguments(
         ("--push", desired.push_file.clone()),
     ];
     flags.extend(optional.into_iter().filter_map(|(flag, value)| Some((flag, value?.into()))));
-    let mut arguments: Vec<OsString> = vec!["cell".into(), "--die-with-parent".into()];
+    let mut arguments: Vec<OsString> = vec!["cell".into(), format!("--die-with-parent={}", std::process::id()).into()];
     if desired.tokens.jwks.is_none() {
         arguments.push("--sign-in".into());
     }
@@ -149,6 +149,6 @@ mod tests {
         assert_eq!(options.token_audience.as_deref(), Some("chat"));
         assert_eq!((options.keep_direct_days, options.keep_group_days), (Default::default(), 50.try_into().unwrap()));
         assert_eq!((options.incarnation, options.recover), (recovery.incarnation, Some(recovery.from)));
-        assert!(options.die_with_parent && options.sign_in);
+        assert!(options.die_with_parent == Some(std::process::id()) && options.sign_in);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Token;
 use cell_types::{CellName, MoveStatus, ReplicaName, Role};
-use operator_plan::{Desired, Health, Observed, Process, assess};
+use operator_plan::{Desired, Health, Observed, Process, assess_every_cell};
 
 use super::ask::Asker;
 use super::cluster_file::ClusterFile;
@@ -38,7 +38,7 @@ impl View {
         let processes = cluster.replicas.keys().map(|replica| (replica.clone(), state(replica))).collect();
         let observed = observe::observe(dir, cluster.next_cell(), &processes, &statuses)?;
         let desired = cluster.desired()?;
-        let health = assess(&desired, &observed);
+        let health = assess_every_cell(&desired, &observed);
         Ok(Some(Self { cluster, desired, health, observed, statuses, pids, failed }))
     }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use operator_plan::range_text;
 
 pub(crate) use call::{Error, call};
-pub(crate) use listen::Control;
+pub(crate) use listen::{Call, Control};
 
 /// The longest request or answer; a plan of a thousand actions fits.
 const LINE_LEN_MAX: u64 = 1 << 20;
