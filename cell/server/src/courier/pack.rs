@@ -1,12 +1,12 @@
 //! What is due for one cell, packed into one command: what several members of a group get is in it once.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::mem::{Discriminant, discriminant};
 
 use cell_core::record::{Parcel, ParcelKind, TakeParcels};
 use cell_core::view::MailboxKind;
 use cell_core::{Due, DueKey, DueKind};
-use cell_types::{ConversationId, Eseq};
+use cell_types::{ConversationId, Eseq, UserId};
 
 /// Grows until it is sent.
 #[derive(Default)]
@@ -15,6 +15,8 @@ pub(super) struct Pack {
     take: TakeParcels,
     /// Where each event is. The head or the blank that stands for it with some members has the same number.
     places: HashMap<(ConversationId, Eseq, Discriminant<MailboxKind>), u32>,
+    /// Who gets a message of their own.
+    replied: HashSet<(ConversationId, UserId)>,
 }
 
 impl Pack {
@@ -26,6 +28,11 @@ impl Pack {
             DueKind::Decided(decided) => ParcelKind::Decided(decided),
             DueKind::Withdrawn { messages, upto } => ParcelKind::Withdrawn { messages, upto },
             DueKind::Events { introduction, prev, events } => {
+                let is_own =
+                    |(_, event): &(_, _)| matches!(event, MailboxKind::Message { message, .. } if message.sender == to);
+                if events.iter().any(is_own) {
+                    self.replied.insert((conversation, to.clone()));
+                }
                 let contents = &mut self.take.contents;
                 let place = |(eseq, content)| {
                     let place = self.places.entry((conversation, eseq, discriminant(&content))).or_insert_with(|| {
@@ -41,7 +48,45 @@ impl Pack {
         self.take.parcels.push(Parcel { conversation, lineage, to, what });
     }
 
-    pub(super) fn into_parts(self) -> (Vec<DueKey>, TakeParcels) {
+    /// How far somebody has read comes before their own reply: behind that it would be no news, and make no event.
+    pub(super) fn into_parts(mut self) -> (Vec<DueKey>, TakeParcels) {
+        let mut named: Vec<_> = self.keys.into_iter().zip(self.take.parcels).collect();
+        named.sort_by_cached_key(|(_, Parcel { conversation, to, what, .. })| {
+            let is_own_mark = matches!(what, ParcelKind::Read { of, .. } if of == to);
+            !(is_own_mark && self.replied.contains(&(*conversation, to.clone())))
+        });
+        (self.keys, self.take.parcels) = named.into_iter().unzip();
         (self.keys, self.take)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_core::view::{Lineage, Message};
+    use cell_types::{Cseq, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn ones_own_mark_goes_before_ones_own_reply_only() {
+        let [alice, bob] = ["alice", "bob"].map(|name| name.parse::<UserId>().unwrap());
+        let conversation = ConversationId::direct(&alice, &bob);
+        for (sender, order) in [(&bob, [1, 0]), (&alice, [0, 1])] {
+            let (cseq, eseq, sender, ts) = (Cseq::new(2), Eseq::new(2), sender.clone(), Timestamp::default());
+            let (mid, body, re, exp, reactions) = Default::default();
+            let message = Message { cseq, eseq, sender, mid, ts, body, revision: 0, hidden: false, re, reactions, exp };
+            let introduction = MailboxKind::Conversation { conversation, with: alice.clone() };
+            let events = vec![(eseq, MailboxKind::Message { conversation, message })];
+            let dues = [
+                DueKind::Events { introduction, prev: Eseq::new(1), events },
+                DueKind::Read { of: bob.clone(), upto: Cseq::new(1) },
+            ];
+            let keys = [0, 1].map(|place| postcard::from_bytes::<DueKey>(&[1, place]).unwrap());
+            let mut pack = Pack::default();
+            for (key, what) in keys.iter().zip(dues) {
+                pack.add(key.clone(), Due { conversation, lineage: Lineage::FIRST, to: bob.clone(), what });
+            }
+            assert_eq!(pack.into_parts().0, order.map(|place| keys[place].clone()));
+        }
     }
 }

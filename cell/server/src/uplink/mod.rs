@@ -3,6 +3,7 @@
 mod down;
 mod far;
 mod frames;
+mod hints;
 mod link;
 mod queue;
 mod route;

@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use super::far::Visit;
+use super::hints::Hints;
 use super::link::{Arrivals, Link, LocalOutlet};
 use super::serve::SessionServer;
 use super::silence::DOWN_AFTER;
@@ -36,6 +37,7 @@ pub struct Uplink {
     server: Arc<SessionServer>,
     pub(super) arrivals: Arc<Arrivals>,
     links: Mutex<BTreeMap<CellName, Link>>,
+    hints: Hints,
     /// Some link is [`Link::Wanted`].
     wanted: Notify,
     started: Instant,
@@ -48,16 +50,20 @@ impl Homes for Uplink {
         if matches!(message, ToHome::Command { .. }) {
             self.arrivals.silences.ask(&cell, key);
         }
-        // Cloned out of the lock: a home may answer at once, on this very thread.
-        let local = match self.links().get_mut(&cell) {
-            Some(Link::Wanted | Link::Opening) => return,
-            Some(Link::Remote(remote)) => return remote.push(key, message),
-            Some(Link::Local { link, outlet }) => Some((*link, outlet.clone())),
-            None => None,
-        };
-        match local {
-            Some((link, outlet)) => self.home.take(link, &outlet, message),
-            None => self.want(cell),
+        let mut links = self.links();
+        match links.get_mut(&cell) {
+            Some(Link::Remote(remote)) => remote.push(key, message),
+            Some(Link::Local { link, outlet }) => {
+                // Not under the lock: a home may answer at once, on this very thread.
+                let (link, outlet) = (*link, outlet.clone());
+                drop(links);
+                self.home.take(link, &outlet, message);
+            }
+            Some(Link::Wanted | Link::Opening) | None => {
+                self.hints.hold(key, message);
+                drop(links);
+                self.want(cell);
+            }
         }
     }
 
@@ -83,7 +89,8 @@ impl Uplink {
         arrivals: Arrivals,
     ) -> Arc<Self> {
         let (arrivals, links, wanted) = (Arc::new(arrivals), Mutex::default(), Notify::new());
-        Arc::new(Self { replica, own, board, mesh, home, server, arrivals, links, wanted, started: Instant::now() })
+        let (hints, started) = (Hints::default(), Instant::now());
+        Arc::new(Self { replica, own, board, mesh, home, server, arrivals, links, hints, wanted, started })
     }
 
     /// Starts to keep links for this gateway's sessions.
@@ -159,6 +166,9 @@ impl Uplink {
 
     /// Sessions whose home is in this cell subscribe (again), and unanswered commands go there (again).
     pub(super) fn reset(&self, gateway: &Gateway, cell: &CellName) {
+        for (key, hint) in self.hints.take(|key| self.board.owns(cell, key)) {
+            self.send(key, hint);
+        }
         let (board, cell) = (self.board.clone(), cell.clone());
         gateway.reset(move |key| board.owns(&cell, key));
     }
