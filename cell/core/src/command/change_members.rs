@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, UserId};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::fan_out::{Happened, give_group, is_big, lacks_room};
+use super::fan_out::{Happened, adds_to_backlog, give_group, is_big, lacks_room};
 use super::recall::recall_waiting;
 use crate::record::ChangeMembers;
 use crate::row::{Change, ChangeKey, Event, EventBlock, EventBlockKey, Group, GroupKey};
@@ -53,15 +53,10 @@ pub(super) fn change_members(
     if !is_accepted && let Err(rejection) = check(&group, change) {
         return Ok(Reply::Rejected(rejection));
     }
-    drop(group);
-    // Who goes is never refused.
-    if !is_accepted
-        && change.change == MemberChange::Add
-        && tables.due.is_full()
-        && lacks_room(tables, id, change.users.iter().map(UserId::key))?
-    {
+    if !is_accepted && tables.due.is_full() && is_too_much(tables, &group, change)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
+    drop(group);
     if let Some(mid) = change.mid {
         let before = (change.part > 1).then(|| part_of(mid, change.part - 1));
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
@@ -71,6 +66,14 @@ pub(super) fn change_members(
         apply(tables, effects, id, change, user)?;
     }
     Ok(Reply::Done)
+}
+
+/// Whether it would add to a backlog that is full. Who goes is never refused.
+fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result<bool, Error> {
+    let (id, named) = (change.conversation, change.users.iter().map(UserId::key));
+    let new: Vec<_> = named.filter(|key| group.member(*key).is_none()).collect();
+    let adds = change.change == MemberChange::Add && !new.is_empty();
+    Ok(adds && (lacks_room(tables, id, new)? || adds_to_backlog(tables, id)?))
 }
 
 /// Each part of a change has a name of its own.

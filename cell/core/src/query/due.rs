@@ -213,7 +213,7 @@ impl State {
                     let first = member.next_event(row.taken, conversation.eseq).unwrap_or(conversation.eseq);
                     introduction(id, group, first, conversation.ttl)
                 };
-                (member.user.clone(), introduced_after(introduction, member.since))
+                (member.user.clone(), introduction)
             }
         };
         let member = group.as_deref().and_then(|group| group.known(key.member));
@@ -253,6 +253,13 @@ impl State {
             }
             last = eseq;
         }
+        // Of an earlier stay it is not known after which message it began.
+        let first = events.iter().find_map(|(_, event)| match event {
+            MailboxKind::Message { message, .. } => Some(Cseq::new(message.cseq.get() - 1)),
+            _ => None,
+        });
+        let since = member.map_or(Cseq::ZERO, |member| first.map_or(member.since, |first| first.min(member.since)));
+        let introduction = introduced_after(introduction, since);
         Ok(Some(Due {
             conversation: id,
             lineage: conversation.lineage,

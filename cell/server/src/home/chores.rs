@@ -74,40 +74,35 @@ impl Home {
             if devices.is_empty() {
                 continue;
             }
-            let mut again = self.write_acks(devices).await;
-            // One entry settles only a part of a long ack. The rest takes the time until the next ones are due.
-            while self.leads() && Instant::now() < next_at {
-                let is_served =
-                    |ack: &mut DeviceAck| self.replica.read(|state| state.owns(ack.user.placement())) == Some(true);
-                let long: Vec<_> = again.extract_if(.., is_served).take(LONG_ACKS_MAX).collect();
-                if long.is_empty() {
-                    break;
-                }
-                let began = Instant::now();
-                again.extend(self.write_acks(long).await);
-                // People's messages keep half of the time at least.
-                sleep(began.elapsed().max(Duration::from_millis(1))).await;
-            }
+            let again = self.write_acks_until(devices, next_at).await;
             if self.leads() {
                 self.lock().acks.put_back(again);
             }
         }
     }
 
-    /// Returns those that have to go again.
-    async fn write_acks(&self, devices: Vec<DeviceAck>) -> Vec<DeviceAck> {
-        let command = Command::Acknowledge(Acknowledge { devices: devices.clone() });
-        match self.replica.propose(command).await {
-            Ok(Reply::Acknowledged { again }) => {
-                let mut again: Vec<_> = again.iter().map(|place| devices[*place].clone()).collect();
-                again.extend(self.courier.get().map(|courier| courier.pass_on(devices)).unwrap_or_default());
-                again
+    /// One entry settles only a part of a long ack: the rest takes the time until the next ones are due. Returns what has to go again.
+    async fn write_acks_until(&self, mut devices: Vec<DeviceAck>, until: Instant) -> Vec<DeviceAck> {
+        let is_served = |ack: &mut DeviceAck| self.replica.read(|state| state.owns(ack.user.placement())) == Some(true);
+        let mut left = Vec::new();
+        loop {
+            let (began, command) = (Instant::now(), Command::Acknowledge(Acknowledge { devices: devices.clone() }));
+            match self.replica.propose(command).await {
+                Ok(Reply::Acknowledged { again }) => left.extend(again.iter().map(|place| devices[*place].clone())),
+                Ok(_) => {}
+                Err(error) => {
+                    tracing::debug!(%error, "acks were not written now");
+                    return [left, devices].concat();
+                }
             }
-            Ok(_) => Vec::new(),
-            Err(error) => {
-                tracing::debug!(%error, "acks were not written now");
-                devices
+            left.extend(self.courier.get().map(|courier| courier.pass_on(devices)).unwrap_or_default());
+            // People's messages keep half of the time at least.
+            let next_at = Instant::now() + began.elapsed();
+            devices = left.extract_if(.., is_served).take(LONG_ACKS_MAX).collect();
+            if devices.is_empty() || next_at >= until {
+                return [left, devices].concat();
             }
+            sleep_until(next_at).await;
         }
     }
 
