@@ -73,3 +73,16 @@ pub(crate) async fn the_window_holds_during_replay(world: World) -> anyhow::Resu
     assert_eq!(useqs(&rest[..rest.len() - 1]), (1_025..=1_200).collect::<Vec<_>>());
     Ok(())
 }
+
+/// For so long that, where ranges move, a new home has to know how full the window is.
+pub(crate) async fn small_messages_that_were_deleted_fill_no_window(world: World) -> anyhow::Result<()> {
+    let mut writer = world.open("wanda", "phone", 0).await?;
+    let mut reader = world.open("walter", "phone", 1).await?;
+    for cseq in 1..=40 {
+        let conversation = writer.say("walter", "oops").await?["conv"].clone();
+        reader.event_of("msg").await?;
+        writer.ask(json!({"t": "del", "conv": conversation, "cseq": cseq})).await?;
+        assert_eq!(reader.event_of("del").await?["cseq"], cseq);
+    }
+    Ok(())
+}

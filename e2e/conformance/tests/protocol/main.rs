@@ -88,6 +88,7 @@ async fn it_holds_while_ranges_move() -> anyhow::Result<()> {
     start_common(&mut checks);
     start_lasting(&mut checks);
     checks.start(receipts::an_ack_counts_though_its_device_leaves_at_once);
+    checks.start(flow::small_messages_that_were_deleted_fill_no_window);
     let mut moves = 0;
     tokio::select! {
         () = checks.hold() => {}
