@@ -101,7 +101,7 @@ pub(crate) fn decode_row<T: serde::de::DeserializeOwned>(row: &[u8]) -> io::Resu
 mod tests {
     use super::*;
 
-    fn entry(payload: EntryPayload<Record, u64, crate::types::Member>) -> Entry {
+    fn entry(payload: EntryPayload<Record, Membership>) -> Entry {
         Entry { log_id: LogId { leader_id: LeaderId { term: 3, node_id: 2 }, index: 70 }, payload }
     }
 

@@ -94,7 +94,7 @@ impl Options {
             // Checkpoints are ours; the log is purged only behind a durable one, explicitly.
             snapshot_policy: openraft::SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
-            backoff: BACKOFF.to_owned(),
+            backoff: Some(BACKOFF.to_owned()),
             ..Default::default()
         }
         .validate()

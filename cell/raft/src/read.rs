@@ -9,7 +9,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::machine::Machine;
-use crate::network::ANSWER_AGE_MAX;
 use crate::replica::Unavailable;
 use crate::types::TypeConfig;
 
@@ -49,8 +48,8 @@ pub(crate) async fn run(
     lease: Duration,
 ) {
     let mut readers = Vec::new();
-    // Followers keep to the whole lease; what this leader knows of its age may be off by so much.
-    let age_max = lease.saturating_sub(ANSWER_AGE_MAX + ANSWER_AGE_MAX / 2);
+    // Followers keep to the whole lease, by clocks that may run faster.
+    let age_max = lease * 2 / 3;
     while waiting.recv_many(&mut readers, WAITING_MAX).await > 0 {
         // By the lease while it is fresh, else by a heartbeat round; waits until the read index is applied, which
         // includes the first entry of the leader's own term.

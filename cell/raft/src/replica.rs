@@ -326,13 +326,18 @@ impl Inner {
         let Some(running) = self.running() else { return Ok(()) };
         for attempt in 0..HAND_OVER_ATTEMPTS {
             let Some(next) = heir(&running, to, attempt) else { return Ok(()) };
+            let (own, term) = (running.node.get(), running.metrics().current_term);
             if running.raft.trigger().transfer_leader(next).await.is_err() {
                 return Err(Unavailable::Unknown);
             }
-            let own = running.node.get();
             let wait = running.raft.wait(Some(HAND_OVER_TIMEOUT));
-            let is_elsewhere = |metrics: &Metrics| metrics.current_leader.is_some_and(|leader| leader != own);
-            if wait.metrics(is_elsewhere, "another replica leads").await.is_ok() {
+            // If nobody takes it up, this replica may be elected again.
+            let is_over = |metrics: &Metrics| metrics.current_term > term && metrics.current_leader.is_some();
+            if wait
+                .metrics(is_over, "the next term has a leader")
+                .await
+                .is_ok_and(|now| now.current_leader != Some(own))
+            {
                 return Ok(());
             }
         }

@@ -163,7 +163,7 @@ impl Duties {
             wanted: wanted as usize,
             is_joint: membership.get_joint_config().len() > 1,
             voters: membership.voter_ids().map(NodeId::new).collect(),
-            learners: membership.learner_ids().map(NodeId::new).collect(),
+            learners: membership.non_write_voter_ids().map(NodeId::new).collect(),
             registered: registry.into_iter().map(seen).collect(),
         }
     }

@@ -1,6 +1,6 @@
 //! What the leader does next about its members: a pure function of what it sees.
 //!
-//! Invariants: a voter that is heard is never replaced; a slot changes hands in one joint change; a node that left is
+//! Invariants: a voter that is heard is never replaced; a slot changes hands in one change; a node that left is
 //! retired before it is forgotten, and a retired one never comes back.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ pub(crate) enum Step {
     /// Finish what an earlier leader began.
     LeaveJoint,
     AddLearner(NodeId),
-    /// One joint change to exactly these voters; who leaves stays as a learner until it is retired.
+    /// To exactly these voters, by a joint change unless all majorities overlap; who leaves stays as a learner until it is retired.
     ChangeVoters(BTreeSet<NodeId>),
     Retire(NodeId),
     /// A retired one leaves the membership.

@@ -183,8 +183,7 @@ async fn get_node(
     orders: &mut mpsc::Receiver<FoundOrder>,
 ) -> Result<NodeId, End> {
     let io = |error: std::io::Error| End::Failed(format!("failed to access the volume: {error}"));
-    let stored = base.store.node().map_err(io)?;
-    let node = match stored {
+    let node = match base.store.node().map_err(io)? {
         Some(node) => node,
         None => be_given_a_node(inner, base, orders).await?,
     };
@@ -193,15 +192,12 @@ async fn get_node(
         status.node = Some(node);
     });
     let voters = known_voters(inner, base, machine).map_err(io)?;
-    // openraft remembers the vote, not the lease, and a vote for another leader now would let the old one answer reads
-    // from its past: so every lease that this replica gave before its start is waited out.
-    let lease = if inner.options.is_alone() || stored.is_none() { Duration::ZERO } else { inner.options.election.1 };
     let last_log = base.store.last_log().max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
     let confirming = boot::confirm(&inner.links, base, node, (&inner.options.replica, &voters), last_log);
     let confirmed = tokio::select! {
         // Orders are answered while it waits.
         error = answer_orders(inner, base, orders) => return Err(io(error)),
-        (confirmed, ()) = async { tokio::join!(confirming, tokio::time::sleep(lease)) } => confirmed,
+        confirmed = confirming => confirmed,
     };
     match confirmed {
         Confirmation::Confirmed => {
@@ -298,9 +294,7 @@ async fn serve(
 /// Ends Raft; after an order to stop everything applied is written first.
 async fn close(inner: &Inner, base: &Arc<Base>, running: Arc<Running>, is_orderly: bool) {
     let closing = async {
-        if let Err(error) = running.raft.shutdown().await {
-            tracing::warn!(%error, "openraft did not end well");
-        }
+        running.shut_down().await;
         if is_orderly && running.machine.checkpoint().await.is_err() {
             tracing::warn!("the last checkpoint failed; the next start replays the log");
         }

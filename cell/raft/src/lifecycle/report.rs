@@ -6,13 +6,14 @@ use std::time::Duration;
 use cell_types::NodeId;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
 use super::{Base, Running};
 use crate::replica::Inner;
 use crate::runtime::run_blocking;
 use crate::status::{Lifecycle, MemberStatus, Role, Status};
-use crate::types::Metrics;
+use crate::types::{Metrics, TypeConfig};
 use crate::volume;
 
 /// How old the numbers of a status may be. Who leads and who belongs to the cell is told at once: a failover waits for that.
@@ -26,6 +27,7 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
     let mut has_old_files = true;
     let mut period = PERIOD;
     loop {
+        let known = roles(&news.borrow_watched());
         let status = compose(&inner, &base, &running);
         let is_back = status.voter && status.role != Role::Down && status.leader.is_some();
         inner.status.send_if_modified(|known| {
@@ -38,12 +40,19 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
             inner.clear_notes();
             remove_set_aside(&inner).await;
         }
-        period = match tokio::time::timeout(period, news.changed()).await {
-            Ok(Ok(())) => PERIOD_OF_NEWS,
+        let changed = news.wait_until(|now| roles(now) != known);
+        period = match tokio::time::timeout(period, changed).await {
+            Ok(Ok(_)) => PERIOD_OF_NEWS,
             Ok(Err(_)) => return,
             Err(_) => PERIOD,
         };
     }
+}
+
+/// Who leads and who belongs to the cell. On a follower the rest changes with every append.
+fn roles(metrics: &RaftServerMetrics<TypeConfig>) -> impl PartialEq + use<> {
+    let memberships = [&metrics.membership_config, &metrics.committed_membership_config].map(|one| *one.log_id());
+    (metrics.vote, metrics.state, metrics.current_leader, memberships)
 }
 
 /// The cell has committed this replica as a voter: what was set aside before is of no more use.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cell_types::{NodeId, ReplicaName, Timestamp};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{InitializeError, RaftError};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::peers::PeersHeard;
@@ -13,7 +14,7 @@ use super::{Base, clock};
 use crate::fault::{Fault, Faults};
 use crate::log::Log;
 use crate::machine::Machine;
-use crate::network::{Network, SnapshotReceiver};
+use crate::network::{Network, RunEnd, SnapshotReceiver};
 use crate::propose::Proposals;
 use crate::read::Reads;
 use crate::replica::{FoundingRecord, Inner};
@@ -33,6 +34,8 @@ pub(crate) struct Running {
     pub(crate) heard: PeersHeard,
     pub(crate) receiver: SnapshotReceiver,
     pub(crate) faults: Faults,
+    /// Listened to by openraft's clients.
+    is_over: watch::Sender<bool>,
 }
 
 /// Tasks that end with the run.
@@ -66,7 +69,8 @@ impl Running {
             Log::open(store, faults, bytes).await.map_err(|e| Fault::Corrupt(e.to_string()))?
         };
         let config = inner.options.raft_config().map_err(|e| Fault::Raft(e.to_string()))?;
-        let network = Network { links: inner.links.clone(), machine: machine.clone() };
+        let (is_over, end) = watch::channel(false);
+        let network = Network { links: inner.links.clone(), machine: machine.clone(), end: RunEnd(end) };
         let raft = Raft::new(node.get(), Arc::new(config), network, log.clone(), machine.clone())
             .await
             .map_err(|e| faults.first().unwrap_or_else(|| Fault::Raft(e.to_string())))?;
@@ -74,7 +78,7 @@ impl Running {
         let (reads, readers) = Reads::new();
         let receiver = SnapshotReceiver::new(inner.seams.volume.clone(), inner.options.state_cache_bytes);
         let heard = PeersHeard::default();
-        let running = Arc::new(Self { node, raft, machine, log, proposals, reads, heard, receiver, faults });
+        let running = Arc::new(Self { node, raft, machine, log, proposals, reads, heard, receiver, faults, is_over });
         let (stamping, seams) = (running.clone(), inner.seams.clone());
         let stamp = move || clock::stamp(seams.clock.now(), &stamping.voters_clocks());
         tasks.spawn(propose::run(waiting, running.raft.clone(), stamp));
@@ -134,6 +138,15 @@ impl Running {
     pub(crate) fn voters_clocks(&self) -> Vec<Timestamp> {
         let others = self.voters().into_iter().filter(|node| *node != self.node);
         others.filter_map(|node| self.heard.of(node)).map(|heard| heard.clock_now()).collect()
+    }
+
+    /// Stops openraft, and waits until its clients have gone.
+    pub(super) async fn shut_down(&self) {
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "openraft did not end well");
+        }
+        self.is_over.send_replace(true);
+        self.is_over.closed().await;
     }
 
     /// Ends when openraft has stopped by itself.

@@ -12,9 +12,10 @@ use openraft::alias::SnapshotOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::append::Pipeline;
@@ -27,9 +28,27 @@ use crate::types::{Member, TypeConfig, Vote};
 /// openraft begins a failed replication again at once: without a pause, a dead follower would cost as much as a busy one.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-async fn after_a_pause(error: Error) -> RPCError<TypeConfig> {
-    sleep(RETRY_PAUSE).await;
-    rpc_error(error)
+/// Says when the run that a client belongs to is over. openraft lets every call finish, which with a silent peer takes seconds; and
+/// a client keeps the state file open.
+#[derive(Clone)]
+pub(crate) struct RunEnd(pub(crate) watch::Receiver<bool>);
+
+impl RunEnd {
+    /// A step of an append, which fails after a pause, or at once when the run is over.
+    async fn step<T>(&mut self, step: impl Future<Output = Result<T, Error>>) -> Result<T, RPCError<TypeConfig>> {
+        let paused = async {
+            let outcome = step.await;
+            if outcome.is_err() {
+                sleep(RETRY_PAUSE).await;
+            }
+            outcome
+        };
+        tokio::select! {
+            biased;
+            outcome = paused => outcome.map_err(rpc_error),
+            _ = self.0.wait_for(|is_over| *is_over) => Err(rpc_error(Error::Broken)),
+        }
+    }
 }
 
 /// Makes openraft's clients.
@@ -37,6 +56,7 @@ async fn after_a_pause(error: Error) -> RPCError<TypeConfig> {
 pub(crate) struct Network {
     pub(crate) links: Links,
     pub(crate) machine: Machine,
+    pub(crate) end: RunEnd,
 }
 
 impl Network {
@@ -47,6 +67,7 @@ impl Network {
             small: self.links.to(&member.replica, Channel::Heartbeat),
             bulk: self.links.to(&member.replica, Channel::Bulk),
             machine: self.machine.clone(),
+            end: self.end.clone(),
         }
     }
 }
@@ -74,6 +95,8 @@ pub(crate) struct Client {
     small: Arc<Link>,
     bulk: Arc<Link>,
     machine: Machine,
+    /// Last, so that the state is let go of when the run sees this dropped.
+    end: RunEnd,
 }
 
 impl RaftNetworkV2<TypeConfig> for Client {
@@ -83,15 +106,9 @@ impl RaftNetworkV2<TypeConfig> for Client {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let mut answers = self.stream_append(stream::iter([request]), option).await?;
-        match answers.next().await {
-            None => Err(rpc_error(Error::Broken)),
-            Some(Err(error)) => Err(error),
-            Some(Ok(Ok(matching))) => Ok(AppendEntriesResponse::PartialSuccess(matching)),
-            Some(Ok(Err(StreamAppendError::Conflict(_)))) => Ok(AppendEntriesResponse::Conflict),
-            Some(Ok(Err(StreamAppendError::HigherVote(vote)))) => Ok(AppendEntriesResponse::HigherVote(vote)),
-        }
+        answers.next().await.unwrap_or_else(|| Err(rpc_error(Error::Broken)))
     }
 
     fn stream_append<'s, S>(
@@ -100,26 +117,19 @@ impl RaftNetworkV2<TypeConfig> for Client {
         _option: RPCOption,
     ) -> BoxFuture<
         's,
-        Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>,
+        Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>,
     >
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let wire = match self.appends.connected().await {
-                Ok(wire) => wire,
-                Err(error) => return Err(after_a_pause(error).await),
-            };
+            let wire = self.end.step(self.appends.connected()).await?;
             let pipeline = Pipeline::open(wire, self.target, input).map_err(rpc_error)?;
-            let answers = stream::unfold(Some(pipeline), |pipeline| async move {
-                let mut pipeline = pipeline?;
-                let answer = pipeline.next().await?;
+            let answers = stream::unfold(Some((pipeline, &mut self.end)), |going| async move {
+                let (mut pipeline, end) = going?;
+                let answer = end.step(async { pipeline.next().await.transpose() }).await.transpose()?;
                 // After anything but a success, what was sent behind it is void.
-                let rest = matches!(answer, Ok(Ok(_))).then_some(pipeline);
-                let answer = match answer {
-                    Ok(answer) => Ok(answer),
-                    Err(error) => Err(after_a_pause(error).await),
-                };
+                let rest = matches!(answer, Ok(Ok(_))).then_some((pipeline, end));
                 Some((answer, rest))
             });
             Ok(answers.boxed())

@@ -33,6 +33,8 @@ fn what_is_stored_has_its_bytes() {
 fn what_is_sent_has_its_bytes() {
     let (leader, candidate) = (Vote::new_committed(4, 1), Vote::new(5, 2));
     check(&Request::Vote(VoteRequest::new(candidate, Some(LAST))), &[0, 5, 2, 0, 1, 4, 1, 70, 0]);
+    let heir = VoteRequest { leadership_transfer_from: Some(leader), ..VoteRequest::new(candidate, None) };
+    check(&Request::Vote(heir), &[0, 5, 2, 0, 0, 1, 4, 1, 1]);
     check(&Request::PreVote(VoteRequest::new(candidate, None)), &[1, 5, 2, 0, 0, 0]);
     check(&Request::TransferLeader(TransferLeaderRequest::new(leader, 2, Some(LAST))), &[2, 4, 1, 1, 2, 1, 4, 1, 70]);
     check(&Response::Vote(VoteResponse::new(candidate, Some(LAST), true)), &[0, 5, 2, 0, 1, 1, 4, 1, 70]);

@@ -11,7 +11,7 @@ mod message;
 mod server;
 mod snapshot;
 
-pub(crate) use client::Network;
+pub(crate) use client::{Network, RunEnd};
 pub(crate) use link::Links;
 pub(crate) use message::{BootAnswer, JoinAnswer, Refusal, Request, Response, Tick};
 pub(crate) use server::{Handler, serve};
@@ -43,11 +43,6 @@ const APPENDS_IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
 
 /// Appends sent and not yet answered; openraft's receiving side has room for as many.
 const APPENDS_IN_FLIGHT_MAX: usize = 64;
-
-/// While an append waits longer than this for its answer, no further one is sent. openraft takes an answer for one to every append
-/// that ends at the same entry, and the leader's lease for as young as the last of them. A leader that was asleep finds old answers
-/// when it wakes: they must not renew its lease, and [`crate::read`] subtracts what this leaves of the error.
-pub(crate) const ANSWER_AGE_MAX: Duration = Duration::from_millis(100);
 
 /// Why a request has no answer.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cell_types::ReplicaName;
 use futures_util::{StreamExt, stream};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError};
+use openraft::raft::{AppendEntriesRequest, AppendError};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::frame::{self, Frame};
@@ -88,8 +88,8 @@ impl Session {
             while let Some(answer) = answers.next().await {
                 let answer = match answer {
                     Ok(Ok(matching)) => Appended::Ok(matching),
-                    Ok(Err(StreamAppendError::Conflict(at))) => Appended::Conflict(at),
-                    Ok(Err(StreamAppendError::HigherVote(vote))) => Appended::HigherVote(vote),
+                    Ok(Err(AppendError::Conflict { log_id, .. })) => Appended::Conflict(log_id),
+                    Ok(Err(AppendError::HigherVote(vote))) => Appended::HigherVote(vote),
                     Err(fatal) => Appended::Refused(Refusal::Failed(fatal.to_string())),
                 };
                 if say(answer).await.is_err() {

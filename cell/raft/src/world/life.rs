@@ -114,7 +114,6 @@ fn leadership_is_handed_over_on_request() {
     });
 }
 
-/// openraft never takes a transfer back: the leader refuses all commands from then on, and does not step down by itself.
 #[test]
 fn a_cell_goes_on_after_a_hand_over_that_nobody_heard_of() {
     run(|| async {
@@ -135,23 +134,42 @@ fn a_cell_goes_on_after_a_hand_over_that_nobody_heard_of() {
 }
 
 #[test]
-fn a_restarted_voter_takes_part_only_when_every_lease_that_it_gave_is_over() {
+fn a_restarted_voter_elects_nobody_while_a_lease_that_it_gave_may_last() {
     run(|| async {
         let mut world = World::founded(3).await;
+        for _ in 0..5 {
+            world.send().await;
+            let leader = world.leader().await;
+            let (restarted, candidate) = ((leader + 1) % 3, (leader + 2) % 3);
+            world.isolate(candidate, true);
+            sleep(Duration::from_secs(2)).await;
+            world.kill(restarted);
+            world.isolate(candidate, false);
+            world.isolate(leader, true);
+            let began = tokio::time::Instant::now();
+            world.start(restarted).await;
+            let old = world.slots[leader].name.clone();
+            world
+                .until(candidate, "another leads", |status| status.leader.as_ref().is_some_and(|new| *new != old))
+                .await;
+            assert!(began.elapsed() >= Duration::from_millis(450), "{:?}", began.elapsed());
+            world.isolate(leader, false);
+            world.agree().await;
+        }
+    });
+}
+
+#[test]
+fn a_leader_ends_at_once_though_a_follower_is_silent() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let leader = world.leader().await;
+        world.net.deafen(world.slots[(leader + 1) % 3].name.clone());
         world.send().await;
-        let follower = (world.leader().await + 1) % 3;
-        world.kill(follower);
-        let lease = crate::Options::new(
-            ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1)),
-            world.slots[follower].name.clone(),
-            vec![],
-        )
-        .election
-        .1;
+        sleep(Duration::from_millis(200)).await;
         let began = tokio::time::Instant::now();
-        world.start(follower).await;
-        world.until(follower, "it runs", |status| status.lifecycle == crate::Lifecycle::Running).await;
-        assert!(began.elapsed() >= lease, "{:?}", began.elapsed());
+        world.replica(leader).shutdown().await;
+        assert!(began.elapsed() < Duration::from_millis(100), "{:?}", began.elapsed());
     });
 }
 

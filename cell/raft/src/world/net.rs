@@ -23,6 +23,7 @@ struct State {
     bulk_frames: Option<usize>,
     bulk_carried: usize,
     hidden: Option<ReplicaName>,
+    deaf: Option<ReplicaName>,
 }
 
 #[derive(Clone)]
@@ -74,6 +75,11 @@ impl Net {
     /// Nobody can dial this replica, which itself can: as with a new address that the others have not learnt yet.
     pub(crate) fn hide(&self, name: Option<ReplicaName>) {
         self.state().hidden = name;
+    }
+
+    /// What is sent to this replica is lost, and no connection breaks: as with a machine that has lost its power.
+    pub(crate) fn deafen(&self, name: ReplicaName) {
+        self.state().deaf = Some(name);
     }
 
     /// The next bulk connections break after so many frames in all.
@@ -128,6 +134,9 @@ impl Net {
                 frame = from.recv() => {
                     let Some(frame) = frame else { return };
                     tokio::time::sleep(Duration::from_micros(200)).await;
+                    if self.state().deaf.as_ref() == Some(&link.1) {
+                        continue;
+                    }
                     if !self.carry(link.2) || to.send(frame).await.is_err() {
                         return;
                     }

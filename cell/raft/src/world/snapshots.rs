@@ -84,8 +84,7 @@ fn a_quiet_cell_writes_its_changes_after_half_a_minute() {
     run(|| async {
         let mut world = World::founded(1).await;
         world.send().await;
-        let before = world.status(0);
-        assert!(before.durable < before.applied);
+        let before = world.until(0, "something is not written", |status| status.durable < status.applied).await;
         tokio::time::sleep(Duration::from_secs(35)).await;
         let after = world.status(0);
         assert!(after.durable >= before.applied, "{after:?}");
