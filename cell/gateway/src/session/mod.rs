@@ -197,7 +197,7 @@ impl Session {
             // Passed on by the gateway, also for sessions that are over.
             FromHome::TellTyping { .. } => {}
             FromHome::Typing { conversation, from, .. } => self.typing(turn, conversation, from),
-            FromHome::Acknowledged { upto, .. } => self.acknowledged(upto),
+            FromHome::Acknowledged { upto, .. } => self.acknowledged(turn, upto),
             FromHome::Crowded { .. } => self.crowded(turn),
             FromHome::Watch { users, .. } => self.watch_these(turn, users, None),
             FromHome::AudienceChanged { user, .. } => self.audience_changed(turn, user),

@@ -291,12 +291,12 @@ impl Session {
         true
     }
 
-    /// The home has it from another request of this device.
-    pub(super) fn acknowledged(&mut self, upto: Useq) {
+    /// A home has it from another request of this device. That may be the home before, so the present one is told all the same.
+    pub(super) fn acknowledged(&mut self, turn: &mut Turn<'_>, upto: Useq) {
         if let Phase::Open(at) = &mut self.phase {
             at.take_ack(upto.min(at.sent));
-            at.told = at.told.max(at.acked);
         }
+        self.tell_acked(turn);
     }
 
     fn tell_acked(&mut self, turn: &mut Turn<'_>) {

@@ -32,12 +32,16 @@ pub(super) struct Word {
 }
 
 impl Missed {
-    pub(super) fn keep(&mut self, user: UserKey, device: &DeviceId, word: Word, now: Instant) {
-        let word = word.after(self.take(user, device));
-        if self.names + word.names() <= NAMES_MAX {
-            self.names += word.names();
-            self.words.insert((user, device.clone()), (word, now + KEPT_FOR));
+    /// False if there is no room; what the device has said before stays then.
+    #[must_use]
+    pub(super) fn keep(&mut self, user: UserKey, device: &DeviceId, word: Word, now: Instant) -> bool {
+        if self.names + word.names() > NAMES_MAX {
+            return false;
         }
+        let word = word.after(self.take(user, device));
+        self.names += word.names();
+        self.words.insert((user, device.clone()), (word, now + KEPT_FOR));
+        true
     }
 
     pub(super) fn take(&mut self, user: UserKey, device: &DeviceId) -> Word {
@@ -84,10 +88,8 @@ mod tests {
     fn only_so_much_is_kept_at_a_time() {
         let (mut missed, stream, now) = (Missed::default(), subscription("phone", 1), Instant::now());
         let word = || Word { acked: None, watched: Some(vec![stream.user.clone(); NAMES_MAX / 2 - 1]) };
-        for device in ["a", "b", "c"] {
-            missed.keep(stream.key, &device.parse().unwrap(), word(), now);
-        }
-        assert_eq!(missed.words.len(), 2);
+        let are_kept = ["a", "b", "c"].map(|device| missed.keep(stream.key, &device.parse().unwrap(), word(), now));
+        assert_eq!((are_kept, missed.words.len()), ([true, true, false], 2));
         missed.forget_old(now + KEPT_FOR);
         assert_eq!(missed.names, 0);
     }
@@ -96,8 +98,9 @@ mod tests {
     fn an_ack_that_came_before_its_stream_opens_the_window_unless_that_was_long_ago() {
         for (later, is_open) in [(KEPT_FOR / 2, true), (KEPT_FOR, false)] {
             let (mut missed, mut stream, now) = (Missed::default(), subscription("phone", 1), Instant::now());
-            missed.keep(stream.key, &stream.device, Word { acked: Some(Useq::new(2)), watched: None }, now);
-            missed.keep(stream.key, &stream.device, Word { acked: None, watched: Some(Vec::new()) }, now);
+            for (acked, watched) in [(Some(Useq::new(2)), None), (None, Some(Vec::new()))] {
+                assert!(missed.keep(stream.key, &stream.device, Word { acked, watched }, now));
+            }
             missed.forget_old(now + later);
             stream.open_at(Useq::new(2), Useq::new(1), Useq::new(5), vec![WINDOW_BYTES_MAX as u32]);
             missed.take(stream.key, &stream.device).tell(SessionId(1), &mut stream);

@@ -10,6 +10,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cursor, Useq};
 
 use super::convert;
+use super::missed::Word;
 use super::outlet::{LinkId, Outlet};
 use super::service::Home;
 use super::subscription::{Subscriber, Subscription};
@@ -85,6 +86,7 @@ impl Home {
                 return;
             }
         };
+        let written = self.written_ack(&open);
         match plan(&open, opening) {
             Plan::Open { opened, sent, acked } => {
                 {
@@ -99,7 +101,7 @@ impl Home {
                         let missed = missed.take(subscription.key, &open.device);
                         // A new connection has said where it is, and watches nobody yet.
                         if matches!(open.from, OpenFrom::Sent { .. }) {
-                            missed.tell(open.session, subscription);
+                            missed.after(Word { acked: written, watched: None }).tell(open.session, subscription);
                         }
                     }
                     acks.note(&subscription.user, &subscription.device, subscription.acked());
@@ -116,6 +118,18 @@ impl Home {
                 }
             }
         }
+    }
+
+    /// An ack of a connection that goes on, which its gateway has not heard of: it came by a request of its own, to another leader or
+    /// long ago. The device would not say it again.
+    fn written_ack(&self, open: &Open) -> Option<Useq> {
+        let OpenFrom::Sent { sent, acked, .. } = open.from else { return None };
+        if sent == acked {
+            return None;
+        }
+        let devices = self.replica.query(|state| state.mailbox_bounds(&open.user))?.devices;
+        let (_, written) = devices.into_iter().find(|(device, _)| *device == open.device)?;
+        (acked < written && written <= sent).then_some(written)
     }
 
     /// Gives this opening up; a later one of the same session has its own answer.

@@ -11,7 +11,7 @@ use cell_gateway::home::{FromHome, HomeError, HomeTarget, SessionId, Stay, ToHom
 use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event};
 use cell_raft::seams::Clock;
-use cell_raft::{EffectSink, Replica};
+use cell_raft::{EffectSink, Replica, Unavailable};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, DeviceId, KeyRange, RangeLoad, Useq, UserId};
 use tokio::sync::watch;
@@ -24,7 +24,7 @@ use super::loads::Loads;
 use super::missed::{Missed, Word};
 use super::outlet::{LinkId, Outlet};
 use super::presence::{Moment, Presence};
-use super::refusal::elsewhere;
+use super::refusal::{elsewhere, unavailable};
 use super::revoking::end_revoked;
 use super::table::{Place, Table};
 use crate::courier::Courier;
@@ -293,8 +293,8 @@ impl Home {
             if !is_here {
                 return Err(elsewhere("its user is at home somewhere else"));
             }
-            missed.keep(key, device, word, Instant::now());
-            return Ok(Answer::Done);
+            let is_kept = missed.keep(key, device, word, Instant::now());
+            return if is_kept { Ok(Answer::Done) } else { Err(unavailable(&Unavailable::Overloaded)) };
         };
         if let Some(upto) = word.acked {
             if !connection.was_sent(upto) {

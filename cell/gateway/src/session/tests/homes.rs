@@ -30,6 +30,20 @@ fn after_a_reset_the_session_goes_on_from_what_it_was_sent() {
 }
 
 #[test]
+fn an_ack_that_the_old_home_passes_on_reaches_the_new_one() {
+    let upto = Useq::new(7);
+    let passed_on = || FromHome::Acknowledged { session: ID, upto };
+    for from_homes in [[passed_on(), resumed(2, 9)], [resumed(2, 9), passed_on()]] {
+        let mut rig = Rig::live_at(5);
+        rig.home(events([6, 7]));
+        rig.reset(&[key("alice")]);
+        assert_eq!(opens(&mut rig), [(2, sent(7, 5))]);
+        from_homes.into_iter().for_each(|message| rig.home(message));
+        assert_eq!(rig.home_messages(), [(key("alice"), ToHome::Acknowledge { session: ID, upto })]);
+    }
+}
+
+#[test]
 fn a_session_that_was_not_welcomed_yet_is_opened_as_at_first() {
     let mut rig = Rig::connected();
     rig.text(&hello(&good_token(), Some(("k1", 5))));
