@@ -178,7 +178,7 @@ impl Home {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let has_ended = |next: Timestamp| next <= self.replica.time();
+            let has_ended = |next: Timestamp| next <= self.log_time_now();
             while self.leads() && self.replica.read(|state| state.next_end()).flatten().is_some_and(has_ended) {
                 if let Err(error) = self.replica.propose(Command::RemoveEnded).await {
                     tracing::debug!(%error, "messages that have ended were not taken out now");
@@ -188,12 +188,17 @@ impl Home {
         }
     }
 
+    /// How far an entry would bring log time now, at least. It carries the leader's clock, which may be behind the others.
+    fn log_time_now(&self) -> Timestamp {
+        self.replica.time().min(self.clock.now())
+    }
+
     /// Waits until the state may be shown to a client: it has all that a quorum has, and knows which messages have ended. Log time
     /// stands still while a cell has no leader.
     pub(super) async fn confirm(&self) -> Result<(), Unavailable> {
         self.replica.read_index().await?;
         // Not later: so one entry does for all who wait.
-        let now = self.replica.time();
+        let now = self.log_time_now();
         let is_behind = || {
             let is_late = |state: &State| {
                 state.log_time().plus(END_PERIOD) < now && state.next_end().is_some_and(|end| end <= now)

@@ -53,7 +53,7 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
         return release(tools, outgoing, since).await;
     }
     match installed.map(|told| told.map(|mut told| told.pop())) {
-        Ok(Ok(Some(Told::Installed))) => release(tools, outgoing, since).await,
+        Ok(Ok(Some(Told::Installed))) if is_still_open(tools, outgoing).await => release(tools, outgoing, since).await,
         other => {
             if let Ok(Ok(Some(Told::Rejected(code, why)))) = &other
                 && code == "range_differs"
