@@ -6,7 +6,7 @@ use std::mem::{Discriminant, discriminant};
 use cell_core::record::{Parcel, ParcelKind, TakeParcels};
 use cell_core::view::MailboxKind;
 use cell_core::{Due, DueKey, DueKind};
-use cell_types::{ConversationId, Eseq, UserId};
+use cell_types::{ConversationId, Eseq};
 
 /// Grows until it is sent.
 #[derive(Default)]
@@ -15,8 +15,6 @@ pub(super) struct Pack {
     take: TakeParcels,
     /// Where each event is. The head or the blank that stands for it with some members has the same number.
     places: HashMap<(ConversationId, Eseq, Discriminant<MailboxKind>), u32>,
-    /// Who gets a message of their own.
-    replied: HashSet<(ConversationId, UserId)>,
 }
 
 impl Pack {
@@ -28,11 +26,6 @@ impl Pack {
             DueKind::Decided(decided) => ParcelKind::Decided(decided),
             DueKind::Withdrawn { messages, upto } => ParcelKind::Withdrawn { messages, upto },
             DueKind::Events { introduction, prev, events } => {
-                let is_own =
-                    |(_, event): &(_, _)| matches!(event, MailboxKind::Message { message, .. } if message.sender == to);
-                if events.iter().any(is_own) {
-                    self.replied.insert((conversation, to.clone()));
-                }
                 let contents = &mut self.take.contents;
                 let place = |(eseq, content)| {
                     let place = self.places.entry((conversation, eseq, discriminant(&content))).or_insert_with(|| {
@@ -50,20 +43,30 @@ impl Pack {
 
     /// How far somebody has read comes before their own reply: behind that it would be no news, and make no event.
     pub(super) fn into_parts(mut self) -> (Vec<DueKey>, TakeParcels) {
-        let mut named: Vec<_> = self.keys.into_iter().zip(self.take.parcels).collect();
-        named.sort_by_cached_key(|(_, Parcel { conversation, to, what, .. })| {
-            let is_own_mark = matches!(what, ParcelKind::Read { of, .. } if of == to);
-            !(is_own_mark && self.replied.contains(&(*conversation, to.clone())))
-        });
-        (self.keys, self.take.parcels) = named.into_iter().unzip();
+        let Self { keys, take: TakeParcels { contents, parcels }, .. } = &mut self;
+        let is_own_mark = |parcel: &Parcel| matches!(&parcel.what, ParcelKind::Read { of, .. } if *of == parcel.to);
+        if parcels.iter().any(is_own_mark) {
+            let address = |parcel: &Parcel| (parcel.conversation, parcel.to.key());
+            let replied: HashSet<_> = parcels.iter().filter(|parcel| is_reply(parcel, contents)).map(address).collect();
+            let mut named: Vec<_> = keys.drain(..).zip(parcels.drain(..)).collect();
+            named.sort_by_cached_key(|(_, parcel)| !(is_own_mark(parcel) && replied.contains(&address(parcel))));
+            (*keys, *parcels) = named.into_iter().unzip();
+        }
         (self.keys, self.take)
     }
+}
+
+/// Whether it brings somebody a message of their own.
+fn is_reply(parcel: &Parcel, contents: &[MailboxKind]) -> bool {
+    let ParcelKind::Events { events, .. } = &parcel.what else { return false };
+    let mut events = events.iter().map(|(_, place)| &contents[*place as usize]);
+    events.any(|event| matches!(event, MailboxKind::Message { message, .. } if message.sender == parcel.to))
 }
 
 #[cfg(test)]
 mod tests {
     use cell_core::view::{Lineage, Message};
-    use cell_types::{Cseq, Timestamp};
+    use cell_types::{Cseq, Timestamp, UserId};
 
     use super::*;
 

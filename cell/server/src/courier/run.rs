@@ -79,11 +79,8 @@ impl Target {
     }
 
     fn push(&self, key: DueKey) {
-        let mut queue = self.queue();
-        queue.push(key);
-        if queue.may_go() {
-            self.has_more.notify_one();
-        }
+        self.queue().push(key);
+        self.call_a_carrier();
     }
 
     fn call_a_carrier(&self) {
