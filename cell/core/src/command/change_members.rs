@@ -72,8 +72,11 @@ pub(super) fn change_members(
 fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result<bool, Error> {
     let (id, named) = (change.conversation, change.users.iter().map(UserId::key));
     let new: Vec<_> = named.filter(|key| group.member(*key).is_none()).collect();
-    let adds = change.change == MemberChange::Add && !new.is_empty();
-    Ok(adds && (lacks_room(tables, id, new)? || adds_to_backlog(tables, id)?))
+    match change.change {
+        MemberChange::Add => Ok(!new.is_empty() && (lacks_room(tables, id, new)? || adds_to_backlog(tables, id)?)),
+        MemberChange::Role => adds_to_backlog(tables, id),
+        MemberChange::Remove | MemberChange::Leave => Ok(false),
+    }
 }
 
 /// Each part of a change has a name of its own.

@@ -27,7 +27,7 @@ pub(super) fn make_group(tables: &mut Tables, effects: &mut Vec<Effect>, make: &
             Reply::Rejected(Rejection::MidReuse)
         });
     }
-    if tables.due.is_full() && lacks_room(tables, id, make.users.iter().map(UserId::key))? {
+    if tables.due.is_full() && lacks_room(tables, id, make.users.iter().chain([&make.maker]).map(UserId::key))? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let eseq = Eseq::new(1);

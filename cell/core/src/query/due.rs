@@ -49,6 +49,24 @@ struct Known {
 }
 
 impl Known {
+    /// Whom events after `taken` are for, and how the group is introduced with them.
+    fn addressee(
+        &mut self,
+        key: OutboxKey,
+        conversation: &Conversation,
+        group: &Group,
+        taken: Eseq,
+    ) -> Result<(UserId, MailboxKind), Error> {
+        let member = expect_row(group.known(key.member), "member")?;
+        let introduction = if group.is_big {
+            self.introduction.get_or_insert_with(|| introduction_now(self.id, group, conversation.ttl)).clone()
+        } else {
+            let first = member.next_event(taken, conversation.eseq).unwrap_or(conversation.eseq);
+            introduction(self.id, group, first, conversation.ttl)
+        };
+        Ok((member.user.clone(), introduction))
+    }
+
     fn was_small(&mut self, group: &Group, at: Eseq) -> bool {
         let find = || last_in_full(group, Eseq::new(1), Eseq::new(u64::MAX)).unwrap_or(Eseq::ZERO);
         at <= *self.small_upto.get_or_insert_with(find)
@@ -194,35 +212,19 @@ impl State {
         }
         let known = known.0.as_mut().expect("it was just set");
         let group = self.tables.group(id)?;
-        let direct = || {
-            let place = conversation.participants.iter().position(|one| one.key() == key.member);
-            let place = expect_row(place, "member")?;
-            let with = conversation.peer_of(place).clone();
-            Ok::<_, Error>((
-                conversation.participants[place].user.clone(),
-                MailboxKind::Conversation { conversation: id, with },
-            ))
-        };
         let (to, introduction) = match &group {
-            None => direct()?,
-            Some(group) => {
-                let member = expect_row(group.known(key.member), "member")?;
-                let introduction = if group.is_big {
-                    known.introduction.get_or_insert_with(|| introduction_now(id, group, conversation.ttl)).clone()
-                } else {
-                    let first = member.next_event(row.taken, conversation.eseq).unwrap_or(conversation.eseq);
-                    introduction(id, group, first, conversation.ttl)
-                };
-                (member.user.clone(), introduction)
-            }
+            None => addressee_of_two(key, &conversation)?,
+            Some(group) => known.addressee(key, &conversation, group, row.taken)?,
         };
         let member = group.as_deref().and_then(|group| group.known(key.member));
         let mut stored = Events::of(&self.tables, id, &conversation, group.as_deref());
         let (mut events, mut bytes, mut last) = (Vec::new(), 0, row.taken);
+        let mut left_out = None;
         while let Some(eseq) = self.next_event(id, &conversation, member, last)? {
             let shown = stored.get(eseq)?;
             bytes += entry_bytes(&shown);
             if bytes > bytes_max && !events.is_empty() {
+                left_out = Some(shown);
                 break;
             }
             // Of a big group only the newest counts, and what concerns the member; but of a stay that has ended nothing can be asked for.
@@ -253,13 +255,8 @@ impl State {
             }
             last = eseq;
         }
-        // Of an earlier stay it is not known after which message it began.
-        let first = events.iter().find_map(|(_, event)| match event {
-            MailboxKind::Message { message, .. } => Some(Cseq::new(message.cseq.get() - 1)),
-            _ => None,
-        });
-        let since = member.map_or(Cseq::ZERO, |member| first.map_or(member.since, |first| first.min(member.since)));
-        let introduction = introduced_after(introduction, since);
+        let coming = events.iter().map(|(_, event)| event).chain(&left_out);
+        let introduction = introduced_after(introduction, member.map_or(Cseq::ZERO, |member| since(member, coming)));
         Ok(Some(Due {
             conversation: id,
             lineage: conversation.lineage,
@@ -335,6 +332,23 @@ impl State {
         let changes = known.changes.iter().flat_map(|(_, changes)| changes);
         Ok(changes.filter(|(at, _)| *at > after).find(|(_, change)| change.user == *member).map(|(at, _)| *at))
     }
+}
+
+/// As [`Known::addressee`], in a direct conversation.
+fn addressee_of_two(key: OutboxKey, conversation: &Conversation) -> Result<(UserId, MailboxKind), Error> {
+    let place = expect_row(conversation.participants.iter().position(|one| one.key() == key.member), "member")?;
+    let introduction =
+        MailboxKind::Conversation { conversation: key.conversation, with: conversation.peer_of(place).clone() };
+    Ok((conversation.participants[place].user.clone(), introduction))
+}
+
+/// After which message a member came who gets these events next. Only the latest stay has that written down.
+fn since<'a>(member: &GroupMember, mut events: impl Iterator<Item = &'a MailboxKind>) -> Cseq {
+    let first = events.find_map(|event| match event {
+        MailboxKind::Message { message, .. } => Some(Cseq::new(message.cseq.get() - 1)),
+        _ => None,
+    });
+    first.map_or(member.since, |first| first.min(member.since))
 }
 
 fn concerns(event: &MailboxKind, member: &UserId) -> bool {

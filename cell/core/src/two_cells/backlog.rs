@@ -28,6 +28,10 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
         cell.apply(members(&sender, conversation, MemberChange::Add, &[&refused])),
         rejected(Rejection::Backlog)
     );
+    let maker = user(&refused);
+    let mid = (1..).map(MessageId::from_u128).find(|mid| cell.state.owns(ConversationId::group(&maker, *mid).home()));
+    let alone = MakeGroup { maker, mid: mid.unwrap(), ..make(Vec::new()) };
+    assert_eq!(cell.apply(alone), rejected(Rejection::Backlog), "a maker gets the news, too");
 
     for is_restarted in [false, true] {
         assert!(cell.state.is_backlog_full());

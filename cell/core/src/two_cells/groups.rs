@@ -1,7 +1,7 @@
 //! What members of a group are shown as they come, go and come back, and as the group grows: at its home and elsewhere.
 
 use super::*;
-use crate::view::ConversationSummary;
+use crate::view::{ConversationSummary, MailboxKind, MailboxPage};
 
 /// Some of them are at home where alice's group is, and some are not.
 const OTHERS: [&str; 3] = ["bob", "carol", "dave"];
@@ -195,6 +195,22 @@ fn what_was_on_its_way_to_somebody_who_left_arrives_though_the_group_grows_big()
         for name in OTHERS {
             assert_eq!(trip.replayed(name).first().map(String::as_str), Some("message 1 one"), "{name}");
         }
+    }
+}
+
+#[test]
+fn a_long_message_of_an_earlier_stay_comes_after_its_introduction() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.say(&"long".repeat(300));
+    trip.change(MemberChange::Remove);
+    trip.say("meanwhile");
+    trip.change(MemberChange::Add);
+    trip.two.deliver(1);
+    for name in OTHERS {
+        let state = &trip.two.home(user(name).placement()).state;
+        let Ok(MailboxPage::Entries(first)) = state.mailbox(&user(name), Useq::ZERO, 1, usize::MAX) else { panic!() };
+        assert!(matches!(first[0].1.kind, MailboxKind::Group { head: Cseq::ZERO, .. }), "{name}: {first:?}");
     }
 }
 
