@@ -12,8 +12,8 @@ use crate::machine::Machine;
 use crate::replica::Unavailable;
 use crate::types::TypeConfig;
 
-/// A read index that is not applied by then may never be: a leader that was deposed before its first entry was committed
-/// waits for an index that its log does not reach any more. Those who ask after them must not wait for it.
+/// A read index that is not applied by then may not be for long: a leader that was deposed before its first entry was committed waits
+/// for one of its successor's, and there may be none. Those who ask after them must not wait for it.
 const CONFIRM_MAX: Duration = Duration::from_secs(1);
 
 /// Readers that wait; more are refused at once.

@@ -324,20 +324,18 @@ impl Inner {
 
     pub(crate) async fn hand_over(&self, to: Option<&ReplicaName>) -> Result<(), Unavailable> {
         let Some(running) = self.running() else { return Ok(()) };
-        for attempt in 0..HAND_OVER_ATTEMPTS {
-            let Some(next) = heir(&running, to, attempt) else { return Ok(()) };
-            let (own, term) = (running.node.get(), running.metrics().current_term);
+        let (own, mut tried) = (running.node.get(), None);
+        for _ in 0..HAND_OVER_ATTEMPTS {
+            let term = running.metrics().current_term;
+            let Some(next) = heir(&running, to, tried) else { return Ok(()) };
+            tried = Some(next);
             if running.raft.trigger().transfer_leader(next).await.is_err() {
                 return Err(Unavailable::Unknown);
             }
-            let wait = running.raft.wait(Some(HAND_OVER_TIMEOUT));
             // If nobody takes it up, this replica may be elected again.
-            let is_over = |metrics: &Metrics| metrics.current_term > term && metrics.current_leader.is_some();
-            if wait
-                .metrics(is_over, "the next term has a leader")
-                .await
-                .is_ok_and(|now| now.current_leader != Some(own))
-            {
+            let is_over = |now: &Metrics| now.current_leader.is_some_and(|id| id != own || now.current_term > term);
+            let over = running.raft.wait(Some(HAND_OVER_TIMEOUT)).metrics(is_over, "a leader is elected").await;
+            if over.is_ok_and(|now| now.current_leader != Some(own)) {
                 return Ok(());
             }
         }
@@ -345,8 +343,9 @@ impl Inner {
     }
 }
 
-/// The voter to lead next: the one that was named, or the most caught-up one first.
-fn heir(running: &Running, to: Option<&ReplicaName>, attempt: usize) -> Option<u64> {
+/// The voter to lead next: the one that was named, or else another than was `tried`, the most caught-up one. In a quiet cell a dead
+/// one has everything, too: so of these the one that answered last.
+fn heir(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Option<u64> {
     let metrics = running.metrics();
     let replication = metrics.replication.as_ref().filter(|_| running.is_leader())?;
     let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
@@ -354,10 +353,10 @@ fn heir(running: &Running, to: Option<&ReplicaName>, attempt: usize) -> Option<u
         let mut members = metrics.membership_config.nodes();
         return members.find(|(id, member)| member.replica == *to && voters.contains(id)).map(|(id, _)| *id);
     }
-    let mut others: Vec<_> = replication.iter().filter(|(id, _)| voters.contains(id) && **id != metrics.id).collect();
-    others.sort_by_key(|(_, matched)| std::cmp::Reverse(matched.map(|at| at.index)));
-    let place = attempt.checked_rem(others.len())?;
-    Some(*others[place].0)
+    let answered = |id| metrics.heartbeat.as_ref().and_then(|answers| answers.get(id).copied().flatten());
+    let others = replication.iter().filter(|(id, _)| voters.contains(id) && **id != metrics.id);
+    let best = others.max_by_key(|(id, matched)| (tried != Some(**id), matched.map(|at| at.index), answered(*id)));
+    best.map(|(id, _)| *id)
 }
 
 async fn answered(

@@ -126,7 +126,7 @@ impl Duties {
                 let member = Member { replica: seen.replica.clone() };
                 (ChangeMembers::AddNodes([(node.get(), member)].into()), true)
             }
-            // A joint change is left by any further change; this one changes nothing else.
+            // A joint change is left by any further change of voters; this one changes nothing else.
             Step::LeaveJoint => (ChangeMembers::AddVoterIds(Default::default()), true),
             Step::ChangeVoters(voters) => {
                 (ChangeMembers::ReplaceAllVoters(voters.iter().map(|node| node.get()).collect()), true)

@@ -126,7 +126,7 @@ impl View {
                 Some(held) if self.voters.contains(&held) => {
                     voters.remove(&held);
                     voters.insert(*node);
-                    // One replacement at a time: each is one joint change {a, b, dead} -> {a, b, new}.
+                    // One replacement at a time: each is one change {a, b, dead} -> {a, b, new}.
                     return Some(Step::ChangeVoters(voters));
                 }
                 Some(_) => {}

@@ -26,8 +26,8 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
     let mut news = running.raft.server_metrics();
     let mut has_old_files = true;
     let mut period = PERIOD;
+    let mut noticed = roles(&news.borrow_watched());
     loop {
-        let known = roles(&news.borrow_watched());
         let status = compose(&inner, &base, &running);
         let is_back = status.voter && status.role != Role::Down && status.leader.is_some();
         inner.status.send_if_modified(|known| {
@@ -40,9 +40,12 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
             inner.clear_notes();
             remove_set_aside(&inner).await;
         }
-        let changed = news.wait_until(|now| roles(now) != known);
+        let changed = news.wait_until(|now| roles(now) != noticed);
         period = match tokio::time::timeout(period, changed).await {
-            Ok(Ok(_)) => PERIOD_OF_NEWS,
+            Ok(Ok(now)) => {
+                noticed = roles(&now);
+                PERIOD_OF_NEWS
+            }
             Ok(Err(_)) => return,
             Err(_) => PERIOD,
         };

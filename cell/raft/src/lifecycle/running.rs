@@ -142,7 +142,7 @@ impl Running {
 
     /// Stops openraft, and waits until its clients have gone.
     pub(super) async fn shut_down(&self) {
-        if let Err(error) = self.raft.shutdown().await {
+        if let Err(error) = self.raft.try_shutdown().await {
             tracing::warn!(%error, "openraft did not end well");
         }
         self.is_over.send_replace(true);

@@ -28,7 +28,7 @@ use crate::types::{Member, TypeConfig, Vote};
 /// openraft begins a failed replication again at once: without a pause, a dead follower would cost as much as a busy one.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Says when the run that a client belongs to is over. openraft lets every call finish, which with a silent peer takes seconds; and
+/// Says when the run that a client belongs to is over. openraft lets every append finish, which with a silent peer takes seconds; and
 /// a client keeps the state file open.
 #[derive(Clone)]
 pub(crate) struct RunEnd(pub(crate) watch::Receiver<bool>);

@@ -115,6 +115,24 @@ fn leadership_is_handed_over_on_request() {
 }
 
 #[test]
+fn a_dead_follower_of_a_quiet_cell_is_no_heir() {
+    for dead in [1, 2] {
+        run(move || async move {
+            let mut world = World::founded(3).await;
+            world.send().await;
+            world.agree().await;
+            sleep(Duration::from_secs(5)).await;
+            let leader = world.leader().await;
+            world.kill((leader + dead) % 3);
+            sleep(Duration::from_millis(200)).await;
+            let began = tokio::time::Instant::now();
+            world.replica(leader).hand_over(None).await.unwrap();
+            assert!(began.elapsed() < Duration::from_millis(100), "{:?}", began.elapsed());
+        });
+    }
+}
+
+#[test]
 fn a_cell_goes_on_after_a_hand_over_that_nobody_heard_of() {
     run(|| async {
         let mut world = World::founded(3).await;
