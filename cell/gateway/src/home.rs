@@ -66,6 +66,8 @@ pub struct Open {
     /// Of [`OpenFrom::Sent`]: bytes that each entry after `acked` took as a frame, 0 if the client was spared it. The mailbox cannot
     /// tell: a body may have been deleted since.
     pub unacked: Vec<u32>,
+    /// A stream of events: its acks come by requests of their own, perhaps through another gateway.
+    pub is_stream: bool,
     /// When the client's token was issued: it may have been revoked since.
     pub issued_at: Timestamp,
 }

@@ -115,6 +115,7 @@ impl Session {
             },
             from,
             unacked,
+            is_stream: matches!(self.manner, Manner::Listens),
             issued_at: peer.bearer.issued_at,
         };
         turn.home(peer.key, ToHome::Open(open));

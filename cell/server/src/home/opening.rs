@@ -120,11 +120,11 @@ impl Home {
         }
     }
 
-    /// An ack of a connection that goes on, which its gateway has not heard of: it came by a request of its own, to another leader or
-    /// long ago. The device would not say it again.
+    /// An ack of a stream that goes on, which its gateway has not heard of: it came to another leader, or long ago. The device would not
+    /// say it again. If it is of an earlier connection, and this one resumed from before it, the window is wider by that, once.
     fn written_ack(&self, open: &Open) -> Option<Useq> {
         let OpenFrom::Sent { sent, acked, .. } = open.from else { return None };
-        if sent == acked {
+        if !open.is_stream || sent == acked {
             return None;
         }
         let devices = self.replica.query(|state| state.mailbox_bounds(&open.user))?.devices;
@@ -205,6 +205,7 @@ mod tests {
             stay: Stay::Connection,
             from,
             unacked: Vec::new(),
+            is_stream: false,
             issued_at: Timestamp::from_millis(1),
         }
     }

@@ -23,6 +23,7 @@ fn a_hello_asks_the_home_of_the_tokens_user() {
         attempt: 1,
         from: OpenFrom::Nothing,
         unacked: Vec::new(),
+        is_stream: false,
         issued_at: Timestamp::default(),
     };
     assert_eq!(rig.home_messages(), [(key("alice"), ToHome::Open(open))]);
