@@ -56,8 +56,11 @@ pub enum ClientEvent {
     /// Users who are watched ([`crate::Client::watch`]) have come or gone.
     Presence { users: Vec<PresenceView> },
     /// A large group has messages up to here. The client asks for those that it did not show yet; they follow as
-    /// [`ClientEvent::Message`], in their order.
+    /// [`ClientEvent::Message`], in their order, and changes of earlier ones as [`ClientEvent::Changed`].
     Head { conversation: ConversationId, cseq: Cseq },
+    /// A message of a large group as it is now: it was edited, deleted or reacted to since it was shown, or since before the
+    /// application came to know the group. May come again for the same change.
+    Changed(MessageView),
     /// This send will not be tried again; it left the outbox.
     SendFailed { mid: MessageId, to: SendTarget, why: SendFailure },
     /// Another connection of the same user and device took this one's place. The client has stopped.

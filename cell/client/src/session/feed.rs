@@ -4,13 +4,19 @@
 
 use std::collections::VecDeque;
 
+use cell_protocol::limits::{HISTORY_LIMIT_MAX, WINDOW_EVENTS_MAX};
 use cell_types::Useq;
 
+use super::pulls::UNANSWERED_MAX;
 use crate::event::ClientEvent;
 
-/// Mailbox events that wait for the application: twice the window that servers keep to, so only a server that keeps to
-/// none is not read any more.
-pub(super) const FEED_LEN_MAX: usize = 1024;
+/// No page of a large group is asked for while so many events wait for the application.
+const PULLED_MAX: usize = 256;
+
+/// Events that wait for the application: room for those pages and twice the window that servers keep to, so only a server that keeps
+/// to none is not read any more.
+pub(super) const FEED_LEN_MAX: usize =
+    PULLED_MAX + UNANSWERED_MAX * HISTORY_LIMIT_MAX as usize + 2 * WINDOW_EVENTS_MAX as usize;
 
 /// News about the connection that wait for the application; the oldest go first, the latest say it all.
 const NEWS_MAX: usize = 16;
@@ -138,6 +144,11 @@ impl Feed {
 
     pub(super) fn is_empty(&self) -> bool {
         self.queue.is_empty()
+    }
+
+    /// Whether another page of a large group may be asked for.
+    pub(super) fn wants_pages(&self) -> bool {
+        self.queue.len() < PULLED_MAX
     }
 
     pub(super) fn is_full(&self) -> bool {

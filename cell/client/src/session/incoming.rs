@@ -93,16 +93,16 @@ impl Session {
             return self.leave(now, "the server sent a snapshot that nobody asked for");
         };
         (link.received, link.acked, link.ack_due) = (snapshot.at, snapshot.at, None);
+        let (mark, why) = self.position.start_from(ep, snapshot.at, why);
         if why == WhyFresh::Epoch {
             // Numbers may have been given a second time.
-            self.pulls.clear();
+            self.pulls.forget_groups();
             self.places.forget();
             self.note_groups([Record::NoGroups]);
         }
-        let (mark, why) = self.position.start_from(ep, snapshot.at, why);
         let since = at.as_millis().saturating_sub(SNAPSHOT_AGE_MAX_MS);
-        let void = self.pulls.reset(snapshot.next.as_ref().map(|_| Timestamp::from_millis(since)));
-        self.note_groups(void);
+        let records = self.pulls.reset(snapshot.next.as_ref().map(|_| Timestamp::from_millis(since)));
+        self.note_groups(records);
         self.places.reset();
         snapshot.conversations.iter().for_each(|view| self.introduce(view, mark));
         for message in snapshot.conversations.iter().flat_map(|conversation| &conversation.last) {
@@ -224,9 +224,11 @@ impl Session {
             tracing::warn!(%conversation, "the server's answer to a pull is none");
             return self.not_pulled(now, conversation, None);
         };
-        for message in self.pulls.page(conversation, messages, eseq) {
-            self.note_own(&message);
-            self.feed.push_pulled(ClientEvent::Message(message));
+        for event in self.pulls.page(conversation, messages, eseq) {
+            if let ClientEvent::Message(message) = &event {
+                self.note_own(message);
+            }
+            self.feed.push_pulled(event);
         }
         let until = self.pulls.until(conversation, self.feed.pulled());
         self.places.comes(conversation, self.pulls.shown(conversation), until);

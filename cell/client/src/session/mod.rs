@@ -96,7 +96,7 @@ enum State {
 impl Session {
     /// A session that goes on from what a store kept. It connects at the first [`Input::Tick`].
     pub fn new(config: Config, saved: Saved, mut rng: StdRng) -> Self {
-        let Saved { user, cursor, groups, owed, sends } = saved;
+        let Saved { user, cursor, groups, owed, left_out_since, sends } = saved;
         let groups = if config.keep_cursor { groups } else { BTreeMap::new() };
         let mut session = Self {
             addresses: Addresses::new(config.urls.clone(), &mut rng),
@@ -108,7 +108,7 @@ impl Session {
             feed: Feed::default(),
             sends: Sends::new(sends),
             queries: Queries::default(),
-            pulls: Pulls::new(groups, owed),
+            pulls: Pulls::new(groups, owed, left_out_since),
             places: Places::default(),
             records: Vec::new(),
             outputs: Vec::new(),

@@ -55,7 +55,7 @@ impl Session {
         let State::Open(link) = &mut self.state else { return };
         // Before the snapshot nothing is known of what is missing.
         let is_open = matches!(link.phase, Phase::Replaying | Phase::Live);
-        while is_open && link.room() > 0 && !self.feed.is_full() {
+        while is_open && link.room() > 0 && self.feed.wants_pages() {
             let Some((conversation, since)) = self.pulls.next(now.elapsed) else { return };
             let id = link.ask(Asked::Pull(conversation), now.elapsed);
             let (page, limit) = (Page::Since(since), Some(HISTORY_LIMIT_MAX));

@@ -24,8 +24,8 @@ pub(super) struct Position {
     generation: u64,
     /// What the application itself has taken: what a restart may resume from.
     taken: Option<Resume>,
-    /// A server told to drop the cursor.
-    dropped: bool,
+    /// The epoch of a cursor that a server told to drop.
+    dropped: Option<String>,
 }
 
 impl Position {
@@ -47,19 +47,22 @@ impl Position {
         self.seen
     }
 
-    /// The cursor is below what the server keeps.
+    /// The cursor is below what the server keeps, or of a history that was rewritten.
     pub(super) fn drop_cursor(&mut self) {
-        self.cursor = None;
-        self.dropped = true;
+        self.dropped = self.cursor.take().map(|cursor| cursor.ep).or(self.dropped.take());
     }
 
     /// A snapshot starts anew; its `at` counts as acked.
     pub(super) fn start_from(&mut self, ep: String, at: Useq, why: WhyFresh) -> (Mark, WhyFresh) {
         self.generation += 1;
+        // Without a cursor the server can only say that this device is new to it.
+        let why = match self.dropped.take().filter(|_| why == WhyFresh::New) {
+            Some(dropped) if dropped == ep => WhyFresh::Trimmed,
+            Some(_) => WhyFresh::Epoch,
+            None => why,
+        };
         self.cursor = Some(Resume { ep, useq: at });
         self.seen = at;
-        // Without a cursor the server can only say that this device is new to it.
-        let why = if std::mem::take(&mut self.dropped) && why == WhyFresh::New { WhyFresh::Trimmed } else { why };
         (Mark { generation: self.generation, useq: at }, why)
     }
 

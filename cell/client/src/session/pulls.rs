@@ -15,6 +15,7 @@ use rand::Rng;
 use super::backoff::Backoff;
 use super::feed::Mark;
 use super::places::Until;
+use crate::event::ClientEvent;
 use crate::store::{GroupPlace, Record};
 
 /// Events that are looked through for the beginning of a group that the snapshot left out.
@@ -22,6 +23,12 @@ const LOOK_BACK: u64 = 200;
 
 /// Pages under way at a time: gateways ask for no more at once, and the application's queries need room.
 const PULLS_MAX: usize = 2;
+
+/// A page that takes longer does not count among those: its cell may be down, and then a gateway answers after 10 s.
+const OVERDUE_AFTER: Duration = Duration::from_millis(250);
+
+/// Pages under way in all. Beyond four for a cell that is down, gateways refuse at once.
+pub(super) const UNANSWERED_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Pulls {
@@ -39,7 +46,7 @@ pub(super) struct Pulls {
 #[derive(Debug)]
 struct Behind {
     conversation: ConversationId,
-    /// Not asked before.
+    /// Not asked before; or, while it is asked, overdue from then on.
     due: Duration,
     is_asked: bool,
     /// From which event on it was asked last.
@@ -57,9 +64,13 @@ struct Behind {
 
 impl Pulls {
     /// Goes on where an earlier run ended: with how far groups were shown, and with those that still owe something.
-    pub(super) fn new(shown: BTreeMap<ConversationId, GroupPlace>, owed: BTreeMap<ConversationId, Cseq>) -> Self {
+    pub(super) fn new(
+        shown: BTreeMap<ConversationId, GroupPlace>,
+        owed: BTreeMap<ConversationId, Cseq>,
+        left_out_since: Option<Timestamp>,
+    ) -> Self {
         let owing = |(group, head)| Behind { owed: head, ..Behind::new(group, head, Vec::new()) };
-        Self { shown, behind: owed.into_iter().map(owing).collect(), ..Self::default() }
+        Self { shown, behind: owed.into_iter().map(owing).collect(), left_out_since, ..Self::default() }
     }
 
     /// A snapshot comes: what was missing is void, also for the store. `left_out_since`: when it was made, if it is not complete.
@@ -67,7 +78,8 @@ impl Pulls {
     pub(super) fn reset(&mut self, left_out_since: Option<Timestamp>) -> Vec<Record> {
         let before = std::mem::take(self);
         (self.shown, self.left_out_since) = (before.shown, left_out_since);
-        before.behind.iter().filter_map(Behind::void).collect()
+        let left_out = (left_out_since != before.left_out_since).then_some(Record::LeftOut(left_out_since));
+        before.behind.iter().filter_map(Behind::void).chain(left_out).collect()
     }
 
     /// A group as it is when the user comes to know it: what was said before is history. Its place, if it is one.
@@ -94,6 +106,11 @@ impl Pulls {
     /// Groups of which something is missing.
     pub(super) fn behind(&self) -> usize {
         self.behind.len()
+    }
+
+    /// Numbers of groups mean something else from now on.
+    pub(super) fn forget_groups(&mut self) {
+        *self = Self { left_out_since: self.left_out_since, ..Self::default() };
     }
 
     /// Nobody wants messages any more.
@@ -129,7 +146,8 @@ impl Pulls {
             cseq: Cseq::new(cseq.get().saturating_sub(back)),
             eseq: Eseq::new(eseq.get().saturating_sub(back)),
         };
-        if cseq <= self.shown.entry(conversation).or_insert(before).cseq {
+        let shown = self.shown.entry(conversation).or_insert(before);
+        if cseq <= shown.cseq && eseq <= shown.known_eseq() {
             return;
         }
         match self.position(conversation) {
@@ -140,19 +158,21 @@ impl Pulls {
 
     /// The group to ask now, and from which event on.
     pub(super) fn next(&mut self, now: Duration) -> Option<(ConversationId, Eseq)> {
-        if self.behind.iter().filter(|behind| behind.is_asked).count() >= PULLS_MAX {
+        let asked = || self.behind.iter().filter(|behind| behind.is_asked);
+        if asked().filter(|behind| behind.due > now).count() >= PULLS_MAX || asked().count() >= UNANSWERED_MAX {
             return None;
         }
         let place = self.behind.iter().position(|behind| !behind.is_asked && behind.due <= now)?;
         let mut behind = self.behind.remove(place)?;
         let (conversation, since) = (behind.conversation, self.since(behind.conversation));
         (behind.is_asked, behind.since, behind.covered) = (true, since, behind.heads.len());
+        behind.due = now + OVERDUE_AFTER;
         self.behind.push_back(behind);
         Some((conversation, since))
     }
 
-    /// A page came that reaches up to `eseq`: what of it was not shown yet.
-    pub(super) fn page(&mut self, from: ConversationId, messages: Vec<MessageView>, eseq: Eseq) -> Vec<MessageView> {
+    /// A page came that reaches up to `eseq`: what of it was not shown yet, and what has changed.
+    pub(super) fn page(&mut self, from: ConversationId, messages: Vec<MessageView>, eseq: Eseq) -> Vec<ClientEvent> {
         // A snapshot may have come in between.
         if self.position(from).is_none() {
             return Vec::new();
@@ -162,8 +182,15 @@ impl Pulls {
             |message: &MessageView| begins.is_some_and(|(first, since)| message.cseq < *first && message.ts < since);
         let shown = self.shown.entry(from).or_default();
         let last = messages.last().map_or(shown.cseq, |last| last.cseq.max(shown.cseq));
-        let is_new = |message: &MessageView| message.cseq > shown.cseq && !is_history(message);
-        let new: Vec<_> = messages.into_iter().filter(is_new).collect();
+        // Unless the group's last event is known, the page begins before it, with messages that are as they were.
+        let is_exact = shown.eseq == shown.known_eseq();
+        let news = |message: MessageView| {
+            if message.cseq > shown.cseq {
+                return (!is_history(&message)).then_some(ClientEvent::Message(message));
+            }
+            (is_exact || message.rev > 0 || !message.reactions.is_empty()).then_some(ClientEvent::Changed(message))
+        };
+        let new: Vec<_> = messages.into_iter().filter_map(news).collect();
         shown.cseq = last;
         shown.eseq = shown.eseq.max(eseq);
         new
@@ -175,7 +202,7 @@ impl Pulls {
         let since = self.since(conversation);
         let Some(place) = self.position(conversation) else { return true };
         let behind = &mut self.behind[place];
-        behind.is_asked = since <= behind.since;
+        (behind.is_asked, behind.due) = (since <= behind.since, Duration::ZERO);
         !behind.is_asked
     }
 
@@ -186,7 +213,7 @@ impl Pulls {
         let behind = &mut self.behind[place];
         let covered = behind.heads.drain(..behind.covered);
         self.coming.extend(covered.map(|head| (head, last)));
-        behind.is_asked = false;
+        (behind.is_asked, behind.due) = (false, Duration::ZERO);
         behind.backoff.reset();
         // Otherwise there was more news meanwhile.
         if behind.heads.is_empty() {
@@ -239,20 +266,19 @@ impl Pulls {
         }
     }
 
-    /// When a group may be asked again that had to wait at this time.
+    /// When a group may be asked again that had to wait at this time, be it for another one's page.
     pub(super) fn deadline(&self, waited_at: Duration) -> Option<Duration> {
         self.behind
             .iter()
-            .filter(|behind| !behind.is_asked)
+            .filter(|behind| !behind.is_asked || self.behind.len() > PULLS_MAX)
             .map(|behind| behind.due)
             .filter(|due| *due > waited_at)
             .min()
     }
 
-    /// From which event on something is missing. Every message is an event, so its number is never above its event's.
+    /// From which event on something is missing.
     fn since(&self, conversation: ConversationId) -> Eseq {
-        let shown = self.shown(conversation);
-        shown.eseq.max(Eseq::new(shown.cseq.get()))
+        self.shown(conversation).known_eseq()
     }
 
     fn position(&self, conversation: ConversationId) -> Option<usize> {

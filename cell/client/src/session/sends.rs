@@ -29,6 +29,8 @@ pub(super) struct Sends {
     holds: BTreeMap<SendTarget, Hold>,
     /// The server asked to slow down.
     slow: Hold,
+    /// For which target it did so last, until a send to that one is accepted.
+    slowed: Option<SendTarget>,
 }
 
 #[derive(Debug)]
@@ -106,7 +108,7 @@ impl Sends {
         }
         // A new connection is a new start; what still does not work is refused and held again.
         self.holds.clear();
-        self.slow = Hold::default();
+        (self.slow, self.slowed) = (Hold::default(), None);
     }
 
     /// Takes out what is too old to be sent again.
@@ -173,6 +175,7 @@ impl Sends {
     pub(super) fn accepted(&mut self, mid: MessageId) -> Option<Entry> {
         let entry = self.remove(mid)?;
         self.holds.remove(&entry.send.to);
+        self.slowed.take_if(|slowed| *slowed == entry.send.to);
         self.slow.backoff.reset();
         Some(entry)
     }
@@ -197,9 +200,11 @@ impl Sends {
         entry.is_in_flight = false;
         entry.is_refused = true;
         let at_least = Duration::from_millis(error.retry_ms.unwrap_or(0));
+        let is_slow = !self.slow.is_over(now.elapsed);
         match error.code {
-            ErrorCode::SlowDown => {
-                self.slow.extend(now.elapsed, at_least, Round::of(!self.slow.is_over(now.elapsed)), rng)
+            // It may be meant for one conversation or cell only: all wait once a second target gets it.
+            ErrorCode::SlowDown if self.slowed.replace(to.clone()).is_some_and(|before| before != to) || is_slow => {
+                self.slow.extend(now.elapsed, at_least, Round::of(is_slow), rng);
             }
             // What becomes of its predecessor decides about it: one that is gone is not named again.
             ErrorCode::OutOfOrder if is_behind || entry.after.is_some() => {}

@@ -176,6 +176,7 @@ mod tests {
         let cursor = Record::Cursor(Resume { ep: "k1".into(), useq: Useq::new(9) });
         let user = Record::User("alice".parse().unwrap());
         store.append(&[user, send(1), send(2), send(3), done(1), tried, cursor], Durability::Synced).unwrap();
+        store.append(&[None, Some(Timestamp::from_millis(8))].map(Record::LeftOut), Durability::Synced).unwrap();
         let before = store.load();
         drop(store);
 

@@ -27,6 +27,8 @@ pub enum Record {
     NoGroups,
     /// A group has messages up to here, and could not give them when it told of it; zero: it owes none any more.
     Owed(ConversationId, Cseq),
+    /// When the last snapshot was made, if it left conversations out.
+    LeftOut(Option<Timestamp>),
 }
 
 impl Record {
@@ -35,7 +37,9 @@ impl Record {
         match self {
             Self::User(_) | Self::Send(_) | Self::Tried { .. } => true,
             // Lost, they cost a repeat that the server or the client recognises.
-            Self::Done(_) | Self::Cursor(_) | Self::Groups(_) | Self::NoGroups | Self::Owed(..) => false,
+            Self::Done(_) | Self::Cursor(_) | Self::Groups(_) | Self::NoGroups | Self::Owed(..) | Self::LeftOut(_) => {
+                false
+            }
         }
     }
 }
@@ -66,6 +70,11 @@ impl GroupPlace {
     pub fn max(self, other: Self) -> Self {
         Self { cseq: self.cseq.max(other.cseq), eseq: self.eseq.max(other.eseq) }
     }
+
+    /// The last event that was surely shown. Every message is an event, so its number is never above its event's.
+    pub(crate) fn known_eseq(self) -> Eseq {
+        self.eseq.max(Eseq::new(self.cseq.get()))
+    }
 }
 
 /// The state that records add up to.
@@ -76,6 +85,8 @@ pub struct Saved {
     pub groups: BTreeMap<ConversationId, GroupPlace>,
     /// Groups that are to be asked at the next start, and up to where they had messages.
     pub owed: BTreeMap<ConversationId, Cseq>,
+    /// A group that is not among those begins with what was said since then.
+    pub left_out_since: Option<Timestamp>,
     /// In the order in which they are to be sent.
     pub sends: VecDeque<SavedSend>,
 }
@@ -101,6 +112,7 @@ impl Saved {
                 self.groups.extend(groups.iter().copied());
                 self.settle();
             }
+            Record::LeftOut(since) => self.left_out_since = *since,
             Record::NoGroups => {
                 self.groups.clear();
                 self.owed.clear();
@@ -124,12 +136,14 @@ impl Saved {
         let cursor = self.cursor.iter().cloned().map(Record::Cursor);
         let groups = (!self.groups.is_empty()).then(|| Record::Groups(self.groups.clone().into_iter().collect()));
         let owed = self.owed.iter().map(|(group, cseq)| Record::Owed(*group, *cseq));
-        user.chain(cursor).chain(groups).chain(owed).chain(self.sends.iter().cloned().map(Record::Send)).collect()
+        let left_out = self.left_out_since.map(|since| Record::LeftOut(Some(since)));
+        let sends = self.sends.iter().cloned().map(Record::Send);
+        user.chain(cursor).chain(groups).chain(owed).chain(left_out).chain(sends).collect()
     }
 }
 
 /// The JSON of a record.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct RecordWire<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     user: Option<UserId>,
@@ -141,6 +155,9 @@ pub(super) struct RecordWire<'a> {
     no_groups: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     owed: Option<(ConversationId, Cseq)>,
+    /// In a list, because `null` reads as a field that is not there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_out: Option<[Option<Timestamp>; 1]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     done: Option<MessageId>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -163,16 +180,7 @@ struct SendWire<'a> {
 impl<'a> RecordWire<'a> {
     /// `None` for a body that is no JSON, which no checked body is.
     pub(super) fn new(record: &'a Record) -> Option<Self> {
-        let mut wire = Self {
-            user: None,
-            cursor: None,
-            groups: None,
-            no_groups: None,
-            owed: None,
-            done: None,
-            tried: None,
-            send: None,
-        };
+        let mut wire = Self::default();
         match record {
             Record::User(user) => wire.user = Some(user.clone()),
             Record::Cursor(cursor) => wire.cursor = Some((cursor.ep.clone(), cursor.useq)),
@@ -181,6 +189,7 @@ impl<'a> RecordWire<'a> {
             }
             Record::NoGroups => wire.no_groups = Some(true),
             Record::Owed(group, cseq) => wire.owed = Some((*group, *cseq)),
+            Record::LeftOut(since) => wire.left_out = Some([*since]),
             Record::Done(mid) => wire.done = Some(*mid),
             Record::Tried { mid, at } => wire.tried = Some((*mid, *at)),
             Record::Send(SavedSend { mid, to, body, re, tried }) => {
@@ -202,6 +211,7 @@ impl<'a> RecordWire<'a> {
             }
             Self { no_groups: Some(true), .. } => Some(Record::NoGroups),
             Self { owed: Some((group, cseq)), .. } => Some(Record::Owed(group, cseq)),
+            Self { left_out: Some([since]), .. } => Some(Record::LeftOut(since)),
             Self { done: Some(mid), .. } => Some(Record::Done(mid)),
             Self { tried: Some((mid, at)), .. } => Some(Record::Tried { mid, at }),
             Self { send: Some(SendWire { mid, to, re, tried, body }), .. } => {

@@ -167,6 +167,11 @@ impl Talk {
                 self.amended(conversation, amended_line(cseq, Some(&body)))
             }
             ClientEvent::Deleted { conversation, cseq, .. } => self.amended(conversation, amended_line(cseq, None)),
+            // What has changed is not said, so of reactions nothing is shown.
+            ClientEvent::Changed(message) if message.rev == 0 => Vec::new(),
+            ClientEvent::Changed(message) => {
+                self.amended(message.conversation, amended_line(message.cseq, message.body.as_ref()))
+            }
             ClientEvent::Reacted { conversation, cseq, user, reaction, on } => {
                 self.amended(conversation, reaction_line(&user, (&reaction, on), cseq))
             }

@@ -1,6 +1,7 @@
 //! The mailbox: order, gaps, repeats.
 
 use super::*;
+use crate::session::feed::FEED_LEN_MAX;
 
 #[test]
 fn events_are_handed_over_in_order_and_repeats_are_dropped() {
@@ -87,7 +88,7 @@ fn unknown_kinds_are_skipped_and_acked() {
 #[test]
 fn an_application_far_behind_makes_the_session_stop_reading_and_not_break() {
     let mut rig = Rig::live(0);
-    rig.server((1..=1100).map(event));
+    rig.server((1..=FEED_LEN_MAX as u64).map(event));
     assert!(!rig.session.wants_text());
     rig.pass(Duration::from_secs(300));
     assert_eq!(rig.disconnects, 0, "what is not read says nothing about the server");

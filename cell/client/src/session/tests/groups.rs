@@ -112,13 +112,14 @@ fn a_group_is_asked_one_page_at_a_time_until_there_is_no_more() {
     assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
     rig.server([page(2, group(1), 5..=104, true, 110)]);
     assert_eq!(pulls(&mut rig), [(3, group(1), 110)]);
+    assert_eq!(messages(&rig.take_all()), (5..=104).collect::<Vec<_>>());
     rig.server([head(13, group(1), 302, 312)]);
     assert_eq!(pulls(&mut rig), []);
     rig.server([page(3, group(1), 105..=301, false, 311)]);
     assert_eq!(pulls(&mut rig), [(4, group(1), 311)], "there was news after the last page was asked for");
     rig.server([page(4, group(1), 302..=302, false, 312)]);
     assert_eq!(pulls(&mut rig), []);
-    assert_eq!(messages(&rig.take_all()), (5..=302).collect::<Vec<_>>());
+    assert_eq!(messages(&rig.take_all()), (105..=302).collect::<Vec<_>>());
 }
 
 #[test]
@@ -218,18 +219,14 @@ fn a_snapshot_says_from_where_its_groups_go_on() {
     rig.connect();
     let view = ConversationView { last: vec![said(group(1), 40)], ..team(40) };
     let snapshot = Snapshot { at: Useq::new(9), conversations: vec![view], next: None, shown_to: Default::default() };
-    rig.server([
-        welcome("k1", Some(WhyFresh::New)),
-        ServerFrame::Snapshot(snapshot),
-        head(10, group(1), 40, 50),
-        live(10),
-    ]);
-    assert_eq!(pulls(&mut rig), []);
-    rig.server([head(11, group(1), 42, 52)]);
+    rig.server([welcome("k1", Some(WhyFresh::New)), ServerFrame::Snapshot(snapshot), live(9)]);
+    rig.server([head(10, group(1), 42, 52)]);
     // The event of message 40 is not known; its number is at least 40.
     assert_eq!(pulls(&mut rig), [(1, group(1), 40)]);
     rig.server([page(1, group(1), 31..=42, false, 52)]);
-    assert_eq!(messages(&rig.take_all()), [41, 42]);
+    let events = rig.take_all();
+    assert_eq!(messages(&events), [41, 42]);
+    assert!(!events.iter().any(|event| matches!(event, ClientEvent::Changed(_))));
 }
 
 #[test]
@@ -245,6 +242,10 @@ fn a_group_that_the_snapshot_left_out_begins_with_what_was_said_since() {
     // One head for three messages; the page goes further back.
     rig.server([head(10, group(1), 300, 310)]);
     assert_eq!(pulls(&mut rig), [(1, group(1), 110)]);
+    let mut next = restart(&Saved { cursor: Some(cursor("k1", 11)), ..saved(&rig, Saved::default()) });
+    next.server([head(12, group(2), 300, 310)]);
+    assert_eq!(pulls(&mut next), [(1, group(2), 110)], "also for the next start");
+
     let said_at = |cseq, ms| MessageView { ts: Timestamp::from_millis(ms), ..said(group(1), cseq) };
     let messages_of = [(296, 3_000), (297, 7_000), (298, 10_100), (299, 10_200), (300, 1_000)];
     let messages_of = messages_of.map(|(cseq, ms)| said_at(cseq, ms)).to_vec();
@@ -291,6 +292,51 @@ fn places_in_groups_are_void_when_history_was_rewritten() {
     assert_eq!(saved(&next, before).groups, [].into());
     next.server([head(10, group(1), 3, 4)]);
     assert_eq!(pulls(&mut next), [(1, group(1), 3)], "message 4 was shown, and is lost");
+}
+
+#[test]
+fn a_client_that_is_sent_away_when_history_is_rewritten_knows_that_by_the_epoch() {
+    let mut rig = reader();
+    rig.close(Some(4301));
+    rig.connect();
+    rig.take_all();
+    let snapshot = Snapshot { at: Useq::new(9), conversations: Vec::new(), next: None, shown_to: Default::default() };
+    rig.server([welcome("k7", Some(WhyFresh::New)), ServerFrame::Snapshot(snapshot), live(9)]);
+    assert!(rig.take_all().iter().any(|event| matches!(event, ClientEvent::Reset { why: WhyFresh::Epoch, .. })));
+    rig.server([head(10, group(1), 3, 4)]);
+    assert_eq!(pulls(&mut rig), [(1, group(1), 3)]);
+}
+
+#[test]
+fn a_head_without_a_new_message_brings_what_has_changed() {
+    let mut rig = reader();
+    rig.server([head(11, group(1), 4, 7)]);
+    assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
+    let deleted = MessageView { body: None, rev: 1, deleted: true, ..said(group(1), 4) };
+    let more = PageMore::Since { more: false, eseq: Eseq::new(7) };
+    let answer = Answer::Page { conversation: group(1), messages: vec![deleted.clone()], more };
+    rig.server([ServerFrame::Answer { id: 2, answer }]);
+    assert_eq!(rig.take_all()[1..], [ClientEvent::Changed(deleted)]);
+}
+
+#[test]
+fn pages_leave_room_for_a_whole_window_while_the_application_takes_nothing() {
+    let mut rig = reader();
+    rig.server([head(11, group(1), 9_000, 9_002)]);
+    while let [(id, _, since)] = pulls(&mut rig)[..] {
+        rig.server([page(id, group(1), since - 1..=since + 98, true, since + 100)]);
+    }
+    rig.server((12..12 + 512).map(event));
+    assert!(rig.session.wants_text());
+}
+
+#[test]
+fn groups_that_do_not_answer_keep_no_other_one_waiting() {
+    let mut rig = Rig::live(0);
+    rig.server((1..=3).map(|n| head(n, group(n.into()), 5, 5)));
+    assert_eq!(pulls(&mut rig).len(), 2);
+    rig.pass(Duration::from_millis(250));
+    assert_eq!(pulls(&mut rig), [(3, group(3), 4)]);
 }
 
 #[test]

@@ -90,16 +90,20 @@ fn a_pipeline_that_is_refused_as_a_whole_counts_as_one_failure() {
 }
 
 #[test]
-fn slow_down_holds_all_sends_for_the_time_it_names() {
+fn slow_down_holds_its_target_and_all_sends_once_another_gets_it_too() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     rig.forget();
     rig.refuse(1, ErrorCode::SlowDown, Some(900));
     rig.send(2, "carol");
+    assert_eq!(rig.sends(), [(2, 2, None)]);
+    rig.forget();
+    rig.refuse(2, ErrorCode::SlowDown, Some(900));
+    rig.send(3, "dave");
     rig.pass(Duration::from_millis(899));
     assert_eq!(rig.sends(), []);
     rig.pass(Duration::from_millis(1));
-    assert_eq!(rig.sends(), [(2, 1, None), (3, 2, None)]);
+    assert_eq!(rig.sends(), [(3, 1, None), (4, 2, None), (5, 3, None)]);
 }
 
 #[test]
