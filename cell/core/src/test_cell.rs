@@ -166,13 +166,14 @@ impl TestCell {
     /// Sweeps everything once.
     pub(crate) fn sweep(&mut self) {
         let mut from = Vec::new();
-        loop {
+        for _ in 0..1_000 {
             let Reply::Swept { next } = self.apply(Sweep { from, entities_max: 100 }) else { panic!("not swept") };
             if next.is_empty() {
                 return;
             }
             from = next;
         }
+        panic!("the sweep does not end");
     }
 
     /// What the cell owns, as `START-END EPOCH`.

@@ -14,16 +14,39 @@ use crate::{Error, dedupe};
 pub(super) fn sweep_conversation(tables: &mut Tables, id: ConversationId, budget: &mut Budget) -> Result<bool, Error> {
     let before = expect_row(tables.conversations.get(&id)?, "conversation")?;
     let mut conversation = Conversation::clone(&before);
-    let mut is_done = true;
-    for place in 0..conversation.participants.len() {
-        is_done &= sweep_sender(tables, id, &mut conversation, place, budget)?;
-    }
-    is_done &= sweep_old(tables, id, &mut conversation, budget)?;
+    let is_done =
+        sweep_senders(tables, id, &mut conversation, budget)? && sweep_old(tables, id, &mut conversation, budget)?;
     if conversation != *before {
         tables.decisions.push(conversation.entries);
         *expect_row(tables.conversations.get_mut(&id)?, "conversation")? = conversation;
     }
     Ok(is_done)
+}
+
+/// Those first whose messages may be the oldest: once one has to stay, nobody with only later ones is looked at. A group can have more
+/// senders than a budget has rows, so looks that change nothing must not use it up.
+fn sweep_senders(
+    tables: &mut Tables,
+    id: ConversationId,
+    conversation: &mut Conversation,
+    budget: &mut Budget,
+) -> Result<bool, Error> {
+    let keep = tables.cell.settings.dedupe_keep_entries;
+    let mut places: Vec<_> = (0..conversation.participants.len()).collect();
+    places.sort_by_key(|place| conversation.participants[*place].forgotten);
+    // Every message after this one is within the window.
+    let mut old_upto = conversation.head;
+    for place in places {
+        let sender = &conversation.participants[place];
+        if sender.forgotten >= old_upto && (1..=keep).contains(&sender.entries) {
+            continue;
+        }
+        if !sweep_sender(tables, id, conversation, place, budget)? {
+            return Ok(false);
+        }
+        old_upto = old_upto.min(conversation.participants[place].forgotten);
+    }
+    Ok(true)
 }
 
 /// Walks the messages from where the last sweep stopped, up to the sender's first one that has to stay.
@@ -90,7 +113,7 @@ fn next_of_sender(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::SendMessage;
+    use crate::record::{Recipient, SendMessage};
     use crate::test_cell::*;
     use crate::view::Setting;
     use crate::{Command, Reply};
@@ -130,6 +153,25 @@ mod tests {
         assert_eq!(sent_again(1), cell.apply(Command::Send(old)));
         assert_eq!(sent_again(253), cell.apply(Command::Send(last)));
         assert_eq!(sent(254), cell.apply(Command::Send(first)));
+    }
+
+    #[test]
+    fn a_group_with_more_senders_than_a_sweep_reads_rows_is_swept() {
+        let mut cell = TestCell::new();
+        let id = cell.group_of(1_200);
+        let remembered = |cell: &TestCell| cell.state.tables.conversations.get(&id).unwrap().unwrap().entries;
+        for _ in 0..2 {
+            for n in 1..1_200 {
+                let message = cell.message(&format!("u{n}"), "alice", "here");
+                cell.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+            }
+            cell.wait(DAY * 20);
+            cell.sweep();
+            assert_eq!(remembered(&cell), 1_199);
+        }
+        cell.wait(DAY * 20);
+        cell.sweep();
+        assert_eq!(remembered(&cell), 0);
     }
 
     #[test]

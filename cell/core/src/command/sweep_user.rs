@@ -35,8 +35,11 @@ pub(super) fn sweep_user(
         tables.mailboxes.remove(&MailboxBlockKey { user: key, block: user.first_block });
         user.first_block += 1;
     }
-    let is_done = user.first_block == first_kept;
-    scrub(tables, key, &mut user)?;
+    let blocks = (MailboxBlockKey::of(key, user.head).block + 1).saturating_sub(user.first_block);
+    let is_done = user.first_block == first_kept && (user.withdrawn.is_empty() || budget.overdraw(blocks));
+    if is_done {
+        scrub(tables, key, &mut user)?;
+    }
     if user.floor == user.head && user.floor > before.floor {
         // Perhaps nothing comes after these for years, and their block stays.
         remove_bodies(tables, MailboxBlockKey::of(key, user.head))?;
@@ -137,6 +140,30 @@ mod tests {
         assert_eq!(cell.mailbox("bob").len(), 1_000);
         assert_eq!(cell.mailbox_after("bob", 1_000), None);
         assert_eq!(cell.mailbox_after("bob", 1_001).unwrap()[0], "1002: message 1001 1000");
+    }
+
+    #[test]
+    fn a_sweep_looks_through_few_long_mailboxes_for_what_was_deleted() {
+        let mut cell = TestCell::new();
+        cell.send_many("alice", "bob", 17_000);
+        let (conversation, cseq) = (direct("alice", "bob"), cell_types::Cseq::new(1));
+        cell.apply(crate::record::Amend {
+            by: user("alice"),
+            conversation,
+            cseq,
+            change: crate::record::AmendKind::Delete,
+        });
+        let unscrubbed = |cell: &TestCell| {
+            let has_more =
+                |id: &&str| !cell.state.tables.users.get(&user(id).key()).unwrap().unwrap().withdrawn.is_empty();
+            ["alice", "bob"].into_iter().filter(has_more).count()
+        };
+        assert_eq!(unscrubbed(&cell), 2);
+        cell.set(crate::view::Setting::DedupeKeepEntries(20_000));
+        cell.apply(crate::record::Sweep { from: Vec::new(), entities_max: 100 });
+        assert_eq!(unscrubbed(&cell), 1);
+        cell.sweep();
+        assert_eq!(unscrubbed(&cell), 0);
     }
 
     #[test]
