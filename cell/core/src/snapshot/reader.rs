@@ -10,6 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::Chunk;
 use crate::cell::Position;
 use crate::store::Disk;
+use crate::store::codec::check_sum;
 use crate::store::disk::{FILE_FORMAT, Part};
 use crate::{Error, LogPosition};
 
@@ -54,6 +55,7 @@ impl SnapshotReader {
     }
 
     /// The rows after a key (none: from the beginning), about `bytes_max` of them but at least one if there is any.
+    /// [`Error::Corrupt`] if a row of a user or conversation is damaged: in another replica it would stop both at the same entry.
     pub fn chunk(&self, after: Option<&[u8]>, bytes_max: usize) -> Result<Chunk, Error> {
         let (first, mut key) = match after {
             None => (Part::Cell, &[][..]),
@@ -67,6 +69,7 @@ impl SnapshotReader {
             if part < first {
                 continue;
             }
+            let before = rows.len();
             let is_end = self.disk.scan(part, key, |key, value| {
                 bytes += key.len() + value.len();
                 let fits = bytes <= bytes_max || rows.is_empty();
@@ -75,6 +78,9 @@ impl SnapshotReader {
                 }
                 fits
             })?;
+            if part == Part::Rows {
+                rows[before..].iter().try_for_each(|(key, value)| check_sum(&key[1..], value))?;
+            }
             if !is_end {
                 return Ok(Chunk::new(self.header.id, after, rows, false));
             }

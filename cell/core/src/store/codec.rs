@@ -56,11 +56,7 @@ pub(crate) fn decode<R: Row>(key: &[u8], bytes: &[u8]) -> Result<R, Error> {
 pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Error> {
     let corrupt = |why| corrupt::<R>(key, why);
     let (format, _) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
-    let body_len = bytes.len().checked_sub(CHECKSUM_LEN).ok_or_else(|| corrupt("too short"))?;
-    let (body, sum) = bytes.split_at(body_len);
-    if checksum(key, body) != sum {
-        return Err(corrupt("its checksum is wrong"));
-    }
+    let body = summed(key, bytes).ok_or_else(|| corrupt("its checksum is wrong"))?;
     if *format > ROW_FORMAT {
         return Err(Error::NewerFormat { found: u32::from(*format), known: u32::from(ROW_FORMAT) });
     }
@@ -73,6 +69,17 @@ pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8],
     } else {
         body.get(1..).ok_or_else(|| corrupt("too short"))
     }
+}
+
+/// Whether a row of any kind is as it was written.
+pub(crate) fn check_sum(key: &[u8], bytes: &[u8]) -> Result<(), Error> {
+    summed(key, bytes).map(drop).ok_or_else(|| Error::Corrupt(format!("row {}: its checksum is wrong", hex(key))))
+}
+
+/// What is before a checksum that is right.
+fn summed<'a>(key: &[u8], bytes: &'a [u8]) -> Option<&'a [u8]> {
+    let (body, sum) = bytes.split_last_chunk::<CHECKSUM_LEN>()?;
+    (checksum(key, body) == *sum).then_some(body)
 }
 
 fn corrupt<R: Row>(key: &[u8], why: &str) -> Error {

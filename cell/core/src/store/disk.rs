@@ -385,5 +385,6 @@ mod tests {
         let state = State::open(memory.database()).unwrap();
         let opened = state.open_session(&"alice".parse().unwrap(), None);
         assert!(matches!(opened, Err(Error::Corrupt(why)) if why.contains("row")));
+        assert!(matches!(state.snapshot().unwrap().chunk(None, usize::MAX), Err(Error::Corrupt(_))));
     }
 }

@@ -62,8 +62,9 @@ async fn install(running: &Running, vote: Vote, snapshot: u64) -> Result<Respons
     let (incoming, _nothing_else_comes_in) = running.receiver.finish(snapshot).await.map_err(failed)?;
     let meta = snapshot_meta(&incoming.header).map_err(failed)?;
     let snapshot = openraft::alias::SnapshotOf::<TypeConfig, Snapshot> { meta, snapshot: Snapshot::Received(incoming) };
-    let installed = running.raft.install_full_snapshot(vote, snapshot).await;
-    installed.map(Response::SnapshotInstalled).map_err(failed)
+    let installed = running.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
+    running.receiver.remove_unused().await.map_err(failed)?;
+    Ok(Response::SnapshotInstalled(installed))
 }
 
 /// Only a replica with a node id has a memory that counts.

@@ -69,6 +69,12 @@ impl Duties {
         if !is_founded {
             return self.found().await;
         }
+        if self.running.machine.take_unreadable() {
+            match self.inner.hand_over(None).await {
+                Ok(()) => return,
+                Err(error) => tracing::warn!(%error, "no other replica leads, whose snapshot may be whole"),
+            }
+        }
         self.report_boots().await;
         self.step().await;
         self.compare_digest().await;

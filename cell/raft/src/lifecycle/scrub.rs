@@ -8,7 +8,7 @@ use crate::runtime::run_blocking;
 use crate::volume::{core_error, guarded};
 
 /// Between two rounds.
-const PERIOD: Duration = Duration::from_secs(3600);
+const PERIOD: Duration = Duration::from_secs(if cfg!(test) { 60 } else { 3600 });
 
 /// One chunk in this time is 8 MiB/s: a gigabyte in two minutes, unnoticed beside the load.
 const CHUNK_PERIOD: Duration = Duration::from_millis(125);
@@ -23,7 +23,7 @@ pub(super) async fn run(running: Arc<Running>) {
     }
 }
 
-/// Every row of the last checkpoint is read; the core checks each.
+/// Every row of the last checkpoint is read; the core checks those of users and conversations.
 async fn round(running: &Running) -> std::io::Result<()> {
     let reader = Arc::new(running.machine.read(cell_core::State::snapshot).map_err(core_error)?);
     let mut after = None;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::{Machine, Shared, Slot, Snapshot};
@@ -75,14 +76,32 @@ impl Limits {
 
 /// Writes checkpoints as they fall due, tells openraft, purges the log. Runs until it is dropped.
 pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeConfig, Machine>) {
+    // Apart: openraft hears only after it has applied all that waits, and meanwhile further checkpoints fall due.
+    let written = Notify::new();
+    tokio::select! {
+        biased;
+        () = write(&machine, &written) => {}
+        () = purge(&machine, &log, &raft, &written) => {}
+    }
+}
+
+/// Ends with a fault, which is raised then.
+async fn write(machine: &Machine, written: &Notify) {
     loop {
         machine.until_due().await;
         if machine.write_checkpoint(machine.leisure()).await.is_err() {
-            // The fault is raised; the replica stops.
             return;
         }
+        written.notify_one();
+    }
+}
+
+/// Ends with openraft.
+async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, Machine>, written: &Notify) {
+    loop {
+        written.notified().await;
         let Some(durable) = machine.durable() else { continue };
-        if !tell(&raft, durable).await {
+        if !tell(raft, durable).await {
             return;
         }
         // Only a leader sends snapshots. Its successor sends its own, and nobody asks for the log behind this one any more.

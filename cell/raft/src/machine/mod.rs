@@ -28,6 +28,8 @@ struct Shared {
     slot: Mutex<Slot>,
     /// The snapshot that a follower is receiving.
     pin: Mutex<Option<snapshot::Pin>>,
+    /// A snapshot could not be read since the leader's upkeep looked.
+    is_unreadable: AtomicBool,
     /// One checkpoint at a time.
     writing: tokio::sync::Mutex<()>,
     /// Something is there for the checkpoint driver to look at.
@@ -64,6 +66,7 @@ impl Machine {
         let shared = Shared {
             slot,
             pin: Mutex::new(None),
+            is_unreadable: AtomicBool::new(false),
             writing: tokio::sync::Mutex::new(()),
             dirty: Notify::new(),
             is_writing: AtomicBool::new(false),

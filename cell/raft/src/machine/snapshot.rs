@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cell_core::{LogPosition, SnapshotHeader, SnapshotReader, SnapshotWriter, State};
@@ -74,6 +75,17 @@ impl Machine {
         }
     }
 
+    /// No fault yet: the cell lacks the replica that the snapshot is for, and may need this one's vote until it has that back.
+    pub(crate) fn note_unreadable(&self, error: &io::Error) {
+        tracing::error!(%error, "failed to read a snapshot; another replica is to lead and send its own");
+        self.shared.is_unreadable.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether that has happened since the last call.
+    pub(crate) fn take_unreadable(&self) -> bool {
+        self.shared.is_unreadable.swap(false, Ordering::Relaxed)
+    }
+
     /// The log after this entry is needed by a follower that receives a snapshot.
     pub(super) fn pinned_at(&self) -> Option<LogPosition> {
         self.pinned()?.header().applied
@@ -120,6 +132,7 @@ impl Machine {
             let generation = slot.generation + 1;
             std::mem::replace(&mut *slot, Slot { state, generation, unwritten: None })
         };
+        self.unpin_all();
         run_blocking(move || drop(replaced)).await;
         self.shared.sink.applied(vec![cell_core::Effect::CellChanged, cell_core::Effect::KeyringChanged]);
         Ok(())

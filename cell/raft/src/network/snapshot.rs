@@ -40,7 +40,10 @@ pub(super) async fn send(
                 Ok((chunk.next.clone(), Bytes::from(chunk.encode())))
             })
         });
-        let (next, bytes) = chunk.await.map_err(|e| Error::Refused(Refusal::Failed(e.to_string())))?;
+        let (next, bytes) = chunk.await.map_err(|error| {
+            machine.note_unreadable(&error);
+            Error::Refused(Refusal::Failed(error.to_string()))
+        })?;
         link.request(to, &Request::SnapshotChunk(bytes), SNAPSHOT_CHUNK_TIMEOUT).await?;
         // From here on it is worth resuming; a follower that is away altogether gets the newest when it is back.
         machine.pin(reader);
@@ -107,6 +110,12 @@ impl Receiver {
         let header = writer.header().clone();
         let database = run_blocking(move || guarded(|| writer.finish().map_err(core_error))).await?;
         Ok((Incoming { database, header }, slot))
+    }
+
+    /// Removes a snapshot that was not installed, because this replica had got so far by itself. Under the guard of [`Self::finish`].
+    pub(crate) async fn remove_unused(&self) -> io::Result<()> {
+        let volume = self.volume.clone();
+        run_blocking(move || if volume.exists(INCOMING_FILE)? { volume.remove(INCOMING_FILE) } else { Ok(()) }).await
     }
 }
 

@@ -310,6 +310,7 @@ impl Slot {
         // Small, so that a test needs little to exceed them.
         options.checkpoint_bytes = 2 << 20;
         options.log_tail_bytes = 1 << 20;
+        options.state_cache_bytes = 1 << 20;
         let seams = Seams {
             volume: Arc::new(self.volume.clone()),
             peers,

@@ -73,6 +73,67 @@ fn a_replica_that_was_away_for_long_gets_a_snapshot_and_resumes_it_after_a_cut()
     });
 }
 
+/// Flips a bit in the long bodies of a replica's state file.
+fn rot(world: &World, n: usize) {
+    world.slots[n].volume.damage("state.redb", |bytes| {
+        let parts = bytes.chunks_exact_mut(1_024).filter(|part| part.iter().all(|byte| *byte == b'x'));
+        parts.for_each(|part| part[0] ^= 1);
+    });
+}
+
+#[test]
+fn the_scrub_finds_a_row_that_nobody_reads() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        write_much(&mut world).await;
+        let rotten = (world.leader().await + 1) % 3;
+        let node = world.status(rotten).node;
+        rot(&world, rotten);
+        tokio::time::sleep(Duration::from_secs(70)).await;
+        world.until(rotten, "it is rebuilt", |status| status.is_ready() && status.node != node).await;
+        world.agree().await;
+    });
+}
+
+#[test]
+fn a_leader_with_a_damaged_row_has_another_replica_send_the_snapshot() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let leader = world.leader().await;
+        let away = (leader + 1) % 3;
+        world.kill(away);
+        world.slots[away].volume.wipe();
+        write_much(&mut world).await;
+        rot(&world, leader);
+        world.start(away).await;
+        world.until(away, "it is a voter again", |status| status.is_ready()).await;
+        assert_eq!(world.leader().await, (leader + 2) % 3);
+        assert!(world.replica(away).read(chunks).unwrap() > 1, "all its rows are whole");
+    });
+}
+
+#[test]
+fn a_snapshot_that_came_twice_leaves_no_file() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let leader = world.leader().await;
+        let away = (leader + 1) % 3;
+        world.kill(away);
+        write_much(&mut world).await;
+        world.replica(leader).checkpoint().await;
+        // All but the answer to its last frame.
+        let frames = 2 * world.replica(leader).read(chunks).unwrap() + 3;
+        world.net.break_bulk_after(Some(frames));
+        world.start(away).await;
+        world.until(away, "it has installed", |status| status.purged > 0).await;
+        world.net.break_bulk_after(None);
+        world.send().await;
+        world.agree().await;
+        assert!(world.net.bulk_carried() > 2 * frames);
+        assert!(!world.slots[away].volume.names().iter().any(|name| name == crate::volume::INCOMING_FILE));
+    });
+}
+
 fn chunks(state: &cell_core::State) -> usize {
     let reader = state.snapshot().unwrap();
     let next = |after: Option<Vec<u8>>| reader.chunk(after.as_deref(), 1 << 20).unwrap().next;
