@@ -143,7 +143,7 @@ impl Users for ReplicaUsers {
     }
 
     async fn dead_pushes(&self, user: UserId) -> Result<Vec<DeadPush>, Refusal> {
-        let dead = self.read(|state| Ok(Ok(state.dead_pushes(&user)?))).await?;
+        let dead = self.read(|state| state.dead_pushes(&user)).await?;
         let push = |dead: cell_core::view::DeadPush| {
             let cell_core::view::DeadPush { device, conversation, at, why, .. } = dead;
             DeadPush { device, conversation, at, why: why.into() }

@@ -206,13 +206,16 @@ mod tests {
         register(&mut cell, "phone", Some("a"));
         cell.send("alice", "bob", "hello");
         settle(&mut cell, SettledPush { dead: (2..30).map(dead).collect(), ..settled(30) });
-        let kept = cell.state.dead_pushes(&user("bob")).unwrap();
+        let kept = cell.state.dead_pushes(&user("bob")).unwrap().unwrap();
         assert_eq!((kept.len(), kept[0].useq), (DEAD_MAX, Useq::new(14)));
         settle(&mut cell, SettledPush { dead: vec![dead(2)], ..settled(30) });
         cell.take_effects();
         assert_eq!(cell.apply(ReplayPushes { user: user("bob") }), Reply::Done);
         assert_eq!(cell.take_effects(), ["bob is to be pushed to"]);
-        assert_eq!((due(&cell), cell.state.dead_pushes(&user("bob")).unwrap().len()), (vec!["phone 1".to_owned()], 0));
+        assert_eq!(
+            (due(&cell), cell.state.dead_pushes(&user("bob")).unwrap().unwrap().len()),
+            (vec!["phone 1".to_owned()], 0)
+        );
     }
 
     #[test]

@@ -7,7 +7,7 @@ use cell_types::{ConversationId, Useq, UserId, UserKey};
 use crate::row::{ActivityKey, GroupViewKey, MemberKey, PushKey};
 use crate::tables::expect_row;
 use crate::view::{DeadPush, MailboxKind, MailboxPage, PushNews, PushesDue, With};
-use crate::{Error, State};
+use crate::{Error, Rejection, State};
 
 /// Older entries than these are no news any more to a device that has been told of none of them.
 const ENTRIES_MAX: u64 = 256;
@@ -47,9 +47,9 @@ impl State {
     }
 
     /// Pushes to this user that were given up, oldest first.
-    pub fn dead_pushes(&self, user: &UserId) -> Result<Vec<DeadPush>, Error> {
+    pub fn dead_pushes(&self, user: &UserId) -> Result<Result<Vec<DeadPush>, Rejection>, Error> {
         let row = self.tables.pushes.get(&PushKey(user.key()))?;
-        Ok(row.map_or_else(Vec::new, |row| row.dead.clone()))
+        Ok(self.tables.check_owner(user.placement()).map(|()| row.map_or_else(Vec::new, |row| row.dead.clone())))
     }
 
     /// The newest message of each conversation that has one after this entry, oldest first.

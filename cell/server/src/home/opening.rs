@@ -66,8 +66,11 @@ impl Home {
             self.not_now(place, open.attempt);
             return;
         }
-        if self.is_revoked(&open) {
-            return self.refuse_revoked(place, open.attempt);
+        // Only a yes counts: a frozen range says nothing of tokens, and may be served again a moment later.
+        match self.replica.query(|state| state.admits(&open.user, &open.device, open.issued_at)) {
+            Some(Ok(true)) => {}
+            Some(Ok(false)) => return self.refuse_revoked(place, open.attempt),
+            Some(Err(_)) | None => return self.not_now(place, open.attempt),
         }
         let cursor = match open.from {
             OpenFrom::Nothing | OpenFrom::ForeignCursor => None,
