@@ -5,7 +5,7 @@
 //! that cannot give them now it counts as taken at once, so that nothing else waits; the group is asked until it can, also by the
 //! next start.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cell_protocol::{ConversationView, ErrorFrame, MessageView};
@@ -33,6 +33,8 @@ pub(super) const UNANSWERED_MAX: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Pulls {
     shown: BTreeMap<ConversationId, GroupPlace>,
+    /// Groups whose last event that was shown is known. A page of any other one begins before that, with messages that are as they were.
+    exact: BTreeSet<ConversationId>,
     /// Groups of which something is missing; the one that has waited longest is first.
     behind: VecDeque<Behind>,
     /// Heads whose messages wait for the application, each with the number of the last of them in the feed.
@@ -69,8 +71,12 @@ impl Pulls {
         owed: BTreeMap<ConversationId, Cseq>,
         left_out_since: Option<Timestamp>,
     ) -> Self {
-        let owing = |(group, head)| Behind { owed: head, ..Behind::new(group, head, Vec::new()) };
-        Self { shown, behind: owed.into_iter().map(owing).collect(), left_out_since, ..Self::default() }
+        let mut pulls = Self { shown, left_out_since, ..Self::default() };
+        for (group, head) in owed {
+            pulls.begin(group, (head, Eseq::ZERO));
+            pulls.behind.push_back(Behind { owed: head, ..Behind::new(group, head, Vec::new()) });
+        }
+        pulls
     }
 
     /// A snapshot comes: what was missing is void, also for the store. `left_out_since`: when it was made, if it is not complete.
@@ -88,6 +94,9 @@ impl Pulls {
             return None;
         }
         let shown = self.shown.entry(view.id).or_default();
+        if view.head > shown.cseq {
+            self.exact.remove(&view.id);
+        }
         *shown = shown.max(GroupPlace { cseq: view.head, eseq: Eseq::ZERO });
         Some(*shown)
     }
@@ -133,10 +142,9 @@ impl Pulls {
         true
     }
 
-    /// A group has messages up to here.
-    pub(super) fn head(&mut self, conversation: ConversationId, (cseq, eseq): (Cseq, Eseq), at: Mark) {
-        // A group of which nothing was shown begins with this message: what came before is history. Unless the snapshot left it out:
-        // then this head may stand for several that were said since.
+    /// How far a group was shown. One of which nothing was begins with the message of this head: what came before is history. Unless
+    /// the snapshot left it out: then this head may stand for several that were said since.
+    fn begin(&mut self, conversation: ConversationId, (cseq, eseq): (Cseq, Eseq)) -> GroupPlace {
         let is_left_out = self.left_out_since.is_some() && !self.shown.contains_key(&conversation);
         if is_left_out {
             self.left_out.insert(conversation, cseq);
@@ -146,7 +154,12 @@ impl Pulls {
             cseq: Cseq::new(cseq.get().saturating_sub(back)),
             eseq: Eseq::new(eseq.get().saturating_sub(back)),
         };
-        let shown = self.shown.entry(conversation).or_insert(before);
+        *self.shown.entry(conversation).or_insert(before)
+    }
+
+    /// A group has messages and events up to here.
+    pub(super) fn head(&mut self, conversation: ConversationId, (cseq, eseq): (Cseq, Eseq), at: Mark) {
+        let shown = self.begin(conversation, (cseq, eseq));
         if cseq <= shown.cseq && eseq <= shown.known_eseq() {
             return;
         }
@@ -182,8 +195,7 @@ impl Pulls {
             |message: &MessageView| begins.is_some_and(|(first, since)| message.cseq < *first && message.ts < since);
         let shown = self.shown.entry(from).or_default();
         let last = messages.last().map_or(shown.cseq, |last| last.cseq.max(shown.cseq));
-        // Unless the group's last event is known, the page begins before it, with messages that are as they were.
-        let is_exact = shown.eseq == shown.known_eseq();
+        let is_exact = self.exact.contains(&from);
         let news = |message: MessageView| {
             if message.cseq > shown.cseq {
                 return (!is_history(&message)).then_some(ClientEvent::Message(message));
@@ -210,6 +222,7 @@ impl Pulls {
     pub(super) fn finish(&mut self, conversation: ConversationId, last: u64) {
         self.left_out.remove(&conversation);
         let Some(place) = self.position(conversation) else { return };
+        self.exact.insert(conversation);
         let behind = &mut self.behind[place];
         let covered = behind.heads.drain(..behind.covered);
         self.coming.extend(covered.map(|head| (head, last)));
@@ -235,7 +248,10 @@ impl Pulls {
             // The user has left it, most likely.
             return self.behind.remove(place)?.void();
         }
+        // A change is owed like the next message: the store knows no events, and asking once too often costs little.
+        let next = self.shown(from).cseq.next();
         let behind = &mut self.behind[place];
+        behind.head = behind.head.max(next);
         let at_least = Duration::from_millis(error.and_then(|error| error.retry_ms).unwrap_or(0));
         behind.due = now.saturating_add(behind.backoff.next(rng).max(at_least));
         (behind.is_asked, behind.covered) = (false, 0);

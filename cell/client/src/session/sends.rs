@@ -29,7 +29,7 @@ pub(super) struct Sends {
     holds: BTreeMap<SendTarget, Hold>,
     /// The server asked to slow down.
     slow: Hold,
-    /// For which target it did so last, until a send to that one is accepted.
+    /// For which target it did so last: that one waits its time, whatever is accepted meanwhile.
     slowed: Option<SendTarget>,
 }
 
@@ -174,8 +174,10 @@ impl Sends {
     /// The send was accepted: its target works.
     pub(super) fn accepted(&mut self, mid: MessageId) -> Option<Entry> {
         let entry = self.remove(mid)?;
-        self.holds.remove(&entry.send.to);
-        self.slowed.take_if(|slowed| *slowed == entry.send.to);
+        match self.holds.get_mut(&entry.send.to).filter(|_| self.slowed.as_ref() == Some(&entry.send.to)) {
+            Some(hold) => hold.backoff.reset(),
+            None => drop(self.holds.remove(&entry.send.to)),
+        }
         self.slow.backoff.reset();
         Some(entry)
     }
@@ -201,9 +203,12 @@ impl Sends {
         entry.is_refused = true;
         let at_least = Duration::from_millis(error.retry_ms.unwrap_or(0));
         let is_slow = !self.slow.is_over(now.elapsed);
+        let slowed = if error.code == ErrorCode::SlowDown { self.slowed.replace(to.clone()) } else { None };
+        let other = slowed.filter(|slowed| *slowed != to).and_then(|other| self.holds.get(&other));
+        let is_second = other.is_some_and(|hold| !hold.is_over(now.elapsed));
         match error.code {
             // It may be meant for one conversation or cell only: all wait once a second target gets it.
-            ErrorCode::SlowDown if self.slowed.replace(to.clone()).is_some_and(|before| before != to) || is_slow => {
+            ErrorCode::SlowDown if is_second || is_slow => {
                 self.slow.extend(now.elapsed, at_least, Round::of(is_slow), rng);
             }
             // What becomes of its predecessor decides about it: one that is gone is not named again.

@@ -167,6 +167,22 @@ fn a_group_that_could_not_answer_is_asked_by_the_next_start() {
 }
 
 #[test]
+fn a_change_that_a_group_could_not_give_is_asked_for_by_the_next_start() {
+    let mut rig = reader();
+    rig.server([head(11, group(1), 4, 7)]);
+    rig.take_all();
+    rig.refuse(2, ErrorCode::Unavailable, None);
+    rig.pass(Duration::from_secs(1));
+    assert_eq!(pulls(&mut restart(&saved(&rig, Saved::default()))), [(1, group(1), 6)]);
+}
+
+#[test]
+fn a_group_that_owes_its_first_message_does_not_begin_with_all_its_history() {
+    let saved = Saved { cursor: Some(cursor("k1", 11)), owed: [(group(1), Cseq::new(900))].into(), ..Saved::default() };
+    assert_eq!(pulls(&mut restart(&saved)), [(1, group(1), 899)]);
+}
+
+#[test]
 fn a_group_that_one_has_left_since_owes_nothing() {
     let mut rig = refused(ErrorCode::Unavailable, None);
     rig.pass(Duration::from_secs(1));
@@ -223,7 +239,8 @@ fn a_snapshot_says_from_where_its_groups_go_on() {
     rig.server([head(10, group(1), 42, 52)]);
     // The event of message 40 is not known; its number is at least 40.
     assert_eq!(pulls(&mut rig), [(1, group(1), 40)]);
-    rig.server([page(1, group(1), 31..=42, false, 52)]);
+    rig.server([page(1, group(1), 31..=35, true, 45)]);
+    rig.server([page(2, group(1), 36..=42, false, 52)]);
     let events = rig.take_all();
     assert_eq!(messages(&events), [41, 42]);
     assert!(!events.iter().any(|event| matches!(event, ClientEvent::Changed(_))));
