@@ -30,6 +30,9 @@ const DIGEST_PERIOD: Duration = Duration::from_secs(10);
 /// A clock that is this long too far ahead is no hiccup.
 const CLOCK_GRACE: Duration = Duration::from_secs(3);
 
+/// A leader whose snapshot is damaged hands over so often at most: another one's may be, too, and each time writes wait.
+const GIVE_WAY_PERIOD: Duration = Duration::from_secs(60);
+
 struct Duties {
     inner: Arc<Inner>,
     base: Arc<Base>,
@@ -37,6 +40,7 @@ struct Duties {
     /// When this leader saw each registered node first: before that nobody can have been silent.
     known_since: BTreeMap<NodeId, Instant>,
     ahead_since: Option<Instant>,
+    gave_way: Option<Instant>,
     compared: Instant,
     /// Applied index after the last comparison.
     compared_at: u64,
@@ -47,7 +51,8 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
     let mut timer = interval(PERIOD);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (known_since, compared) = (BTreeMap::new(), Instant::now());
-    let mut duties = Duties { inner, base, running, known_since, ahead_since: None, compared, compared_at: 0 };
+    let mut duties =
+        Duties { inner, base, running, known_since, ahead_since: None, gave_way: None, compared, compared_at: 0 };
     let mut was_leader = false;
     loop {
         timer.tick().await;
@@ -69,7 +74,9 @@ impl Duties {
         if !is_founded {
             return self.found().await;
         }
-        if self.running.machine.take_unreadable() {
+        let may_give_way = self.gave_way.is_none_or(|at| at.elapsed() >= GIVE_WAY_PERIOD);
+        if self.running.machine.take_unreadable() && may_give_way {
+            self.gave_way = Some(Instant::now());
             match self.inner.hand_over(None).await {
                 Ok(()) => return,
                 Err(error) => tracing::warn!(%error, "no other replica leads, whose snapshot may be whole"),

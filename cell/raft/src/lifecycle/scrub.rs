@@ -14,13 +14,26 @@ const PERIOD: Duration = Duration::from_secs(if cfg!(test) { 60 } else { 3600 })
 const CHUNK_PERIOD: Duration = Duration::from_millis(125);
 const CHUNK_BYTES: usize = 1 << 20;
 
+/// A voter that was silent for longer may be gone.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// Damage that nobody has met ends this replica only when the cell can spare it: until then it serves all other rows.
 pub(super) async fn run(running: Arc<Running>) {
     loop {
         tokio::time::sleep(PERIOD).await;
-        if let Err(error) = round(&running).await {
+        let Err(error) = round(&running).await else { continue };
+        if error.kind() != std::io::ErrorKind::InvalidData || can_be_spared(&running) {
             return running.faults.raise_io("the scrub found the state file damaged", &error);
         }
+        tracing::error!(%error, "the state file is damaged; this replica goes on while the cell lacks another voter to rebuild it");
     }
+}
+
+/// The other voters that are there are a majority.
+fn can_be_spared(running: &Running) -> bool {
+    let voters = running.voters();
+    let heard = voters.iter().filter(|node| **node != running.node).filter_map(|node| running.heard.of(*node));
+    heard.filter(|heard| heard.at.elapsed() <= SILENCE_MAX).count() > voters.len() / 2
 }
 
 /// Every row of the last checkpoint is read; the core checks those of users and conversations.

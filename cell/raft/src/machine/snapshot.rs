@@ -133,6 +133,7 @@ impl Machine {
             std::mem::replace(&mut *slot, Slot { state, generation, unwritten: None })
         };
         self.unpin_all();
+        self.take_unreadable();
         run_blocking(move || drop(replaced)).await;
         self.shared.sink.applied(vec![cell_core::Effect::CellChanged, cell_core::Effect::KeyringChanged]);
         Ok(())

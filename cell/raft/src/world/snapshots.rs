@@ -82,13 +82,17 @@ fn rot(world: &World, n: usize) {
 }
 
 #[test]
-fn the_scrub_finds_a_row_that_nobody_reads() {
+fn the_scrub_finds_a_row_that_nobody_reads_and_ends_its_replica_when_that_can_be_spared() {
     run(|| async {
         let mut world = World::founded(3).await;
         write_much(&mut world).await;
         let rotten = (world.leader().await + 1) % 3;
-        let node = world.status(rotten).node;
+        let (node, away) = (world.status(rotten).node, (rotten + 1) % 3);
+        world.kill(away);
         rot(&world, rotten);
+        tokio::time::sleep(Duration::from_secs(70)).await;
+        assert!(world.status(rotten).is_ready(), "the cell needs its vote");
+        world.start(away).await;
         tokio::time::sleep(Duration::from_secs(70)).await;
         world.until(rotten, "it is rebuilt", |status| status.is_ready() && status.node != node).await;
         world.agree().await;
