@@ -56,11 +56,10 @@ impl Home {
             Entered::Outdated => return,
         }
         drop(inner);
-        let home = self.clone();
-        spawn(async move { home.finish_open(place, open).await });
+        spawn(self.clone().finish_open(place, outlet.clone(), open));
     }
 
-    async fn finish_open(self: Arc<Self>, place: Place, open: Open) {
+    async fn finish_open(self: Arc<Self>, place: Place, outlet: Arc<dyn Outlet>, open: Open) {
         if let Err(error) = self.confirm().await {
             tracing::debug!(%error, "a session could not be opened now");
             self.not_now(place, open.attempt);
@@ -91,6 +90,9 @@ impl Home {
         };
         let written = self.written_ack(&open);
         match plan(&open, opening) {
+            Plan::Open { opened, .. } if opened.fresh.is_some() && outlet.is_crowded() => {
+                self.not_now(place, open.attempt)
+            }
             Plan::Open { opened, sent, acked } => {
                 {
                     let mut inner = self.lock();

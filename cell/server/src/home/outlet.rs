@@ -10,4 +10,9 @@ pub struct LinkId(pub u64);
 pub trait Outlet: Send + Sync + 'static {
     /// Never blocks. What is queued is bounded by the windows and the unanswered commands of the sessions.
     fn push(&self, message: FromHome);
+
+    /// So much is queued that mailboxes and snapshots are to wait. Whoever says so calls [`super::Home::catch_up_link`] when it is over.
+    fn is_crowded(&self) -> bool {
+        false
+    }
 }

@@ -126,7 +126,7 @@ impl Subscription {
         if is_planted(Planted::WindowIgnored) {
             return true;
         }
-        self.unacked_events < WINDOW_EVENTS_MAX && self.unacked_bytes < WINDOW_BYTES_MAX
+        self.unacked_events < WINDOW_EVENTS_MAX && self.unacked_bytes < WINDOW_BYTES_MAX && !self.outlet.is_crowded()
     }
 
     /// How many entries, and about how many bytes, may be sent now.
@@ -203,6 +203,21 @@ pub(super) mod tests {
         assert!(session.hears(Useq::new(11)));
         session.sends(Useq::new(11), 100);
         assert!(!session.hears(Useq::new(13)), "12 was not sent yet");
+        assert!(session.wants_more());
+    }
+
+    #[test]
+    fn an_entry_waits_in_the_mailbox_while_the_way_is_crowded() {
+        struct Crowded;
+        impl Outlet for Crowded {
+            fn push(&self, _message: FromHome) {}
+            fn is_crowded(&self) -> bool {
+                true
+            }
+        }
+        let mut session = Subscription { outlet: Arc::new(Crowded), ..open() };
+        assert!(!session.hears(Useq::new(11)) && !session.wants_more());
+        session.outlet = Arc::new(Nowhere);
         assert!(session.wants_more());
     }
 

@@ -13,6 +13,9 @@ use super::weight::Weigh;
 /// are: better than memory for a window of every session.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
+/// From here on what can wait elsewhere does. One entry of a log can be for thousands of sessions, and all of a link come back together.
+const CROWDED_BYTES: usize = WAITING_BYTES_MAX / 4;
+
 /// What nobody waits for goes alone after this time: acks would else be half of what wakes a busy home. It is short against the
 /// time in which a client uses up its window.
 const COMPANY_WITHIN: Duration = Duration::from_millis(20);
@@ -22,6 +25,8 @@ const COMPANY_WITHIN: Duration = Duration::from_millis(20);
 pub(super) struct Queue<T> {
     waiting: Mutex<Waiting<T>>,
     filled: Notify,
+    /// It was crowded, and has been taken.
+    cleared: Notify,
 }
 
 #[derive(Debug)]
@@ -36,7 +41,7 @@ struct Waiting<T> {
 impl<T> Default for Queue<T> {
     fn default() -> Self {
         let waiting = Waiting { items: Vec::new(), bytes: 0, is_overfull: false, due: None };
-        Self { waiting: Mutex::new(waiting), filled: Notify::new() }
+        Self { waiting: Mutex::new(waiting), filled: Notify::new(), cleared: Notify::new() }
     }
 }
 
@@ -64,6 +69,16 @@ impl<T: Weigh> Queue<T> {
         }
     }
 
+    /// Whether what can wait should, until [`Self::cleared`].
+    pub(super) fn is_crowded(&self) -> bool {
+        self.waiting.lock().expect("no panic happens under this lock").bytes > CROWDED_BYTES
+    }
+
+    /// Ends once after each time that it was crowded.
+    pub(super) async fn cleared(&self) {
+        self.cleared.notified().await;
+    }
+
     /// Waits until something is due and takes all that is there. `None` once too much has come up.
     pub(super) async fn take(&self) -> Option<Vec<T>> {
         loop {
@@ -73,6 +88,9 @@ impl<T: Weigh> Queue<T> {
                     return None;
                 }
                 if waiting.due.is_some_and(|due| due <= Instant::now()) {
+                    if waiting.bytes > CROWDED_BYTES {
+                        self.cleared.notify_one();
+                    }
                     (waiting.bytes, waiting.due) = (0, None);
                     return Some(std::mem::take(&mut waiting.items));
                 }
@@ -114,6 +132,18 @@ mod tests {
         assert_eq!(queue.take().await, Some(vec![1, 2]));
         queue.push(3);
         assert_eq!(queue.take().await, Some(vec![3]));
+    }
+
+    #[tokio::test]
+    async fn a_queue_says_when_it_is_crowded_no_more() {
+        use futures_util::FutureExt;
+        for (bytes, is_crowded) in [(CROWDED_BYTES, false), (CROWDED_BYTES + 1, true)] {
+            let queue = Queue::default();
+            queue.push(bytes);
+            assert_eq!((queue.is_crowded(), queue.cleared().now_or_never()), (is_crowded, None));
+            assert_eq!(queue.take().await, Some(vec![bytes]));
+            assert_eq!((queue.is_crowded(), queue.cleared().now_or_never().is_some()), (false, is_crowded));
+        }
     }
 
     #[tokio::test(start_paused = true)]

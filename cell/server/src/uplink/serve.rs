@@ -31,6 +31,10 @@ impl Outlet for RemoteOutlet {
     fn push(&self, message: FromHome) {
         self.0.push(Down::Session(message));
     }
+
+    fn is_crowded(&self) -> bool {
+        self.0.is_crowded()
+    }
 }
 
 impl SessionServer {
@@ -76,13 +80,22 @@ impl SessionServer {
             let read = frames::read(&mut incoming, |message| server.home.take(link, &outlet, message));
             tokio::select! {
                 () = read => {}
-                () = frames::write(queue, outgoing) => {}
+                () = frames::write(queue.clone(), outgoing) => {}
+                () = server.refill(link, &queue) => {}
                 () = server.deposed() => {}
             }
             server.links().remove(&link);
             server.home.drop_link(link);
             tracing::debug!(%from, link = link.0, "a gateway's link ended");
         });
+    }
+
+    /// Never ends.
+    async fn refill(&self, link: LinkId, queue: &Queue<Down>) {
+        loop {
+            queue.cleared().await;
+            self.home.catch_up_link(link);
+        }
     }
 
     /// Tells every gateway that has to do with this cell where one of its ranges is about to go.
