@@ -14,13 +14,11 @@ use cell_types::small_world::catch_up_period;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::messages::{CHUNKS_MAX, MESSAGE_BYTES, Parts, messages, weigh};
 use super::moment::{Aim, LONG_ROUND, Rounds};
 use super::rate::CHUNK_BYTES;
 use super::tools::Tools;
 use crate::calls::{Line, Told};
-
-/// Chunks that are sent at once. One may end with a row of 1 MiB, and a frame between processes has 8.
-const CHUNKS_MAX: usize = 4;
 
 /// Rows that changed are looked up under the lock, so many at a time; and as many more for each millisecond that this process was
 /// busy with others after the last look, or a busy range would change faster than it is looked at.
@@ -72,9 +70,6 @@ pub(super) struct Ready {
     /// Thousandths of a mailbox entry per second.
     pub(super) load: u64,
 }
-
-/// What one message brings: chunks of rows, each with how far the copy is by it.
-pub(super) type Parts = Vec<(Vec<StagedRow>, CopyProgress)>;
 
 /// Rows of one message, in chunks, and whether they are the last ones.
 type Batch = (Vec<Vec<StagedRow>>, bool);
@@ -409,36 +404,6 @@ fn rows_per_look(busy: Duration) -> usize {
     (ROWS_PER_LOOK as u128 * (1 + busy.as_millis())).min(ROWS_PER_LOOK_MAX as u128) as usize
 }
 
-fn weigh((key, value): &StagedRow) -> usize {
-    key.len() + value.as_ref().map_or(0, Bytes::len)
-}
-
-/// Rows that changed, in messages that every frame and log entry has room for; only the last one brings the copy up to `as_of`.
-pub(super) fn messages(rows: Vec<StagedRow>, progress: &CopyProgress, as_of: u64) -> Vec<Parts> {
-    let (mut chunks, mut bytes) = (vec![Vec::new()], 0);
-    for row in rows {
-        if bytes >= CHUNK_BYTES {
-            chunks.push(Vec::new());
-            bytes = 0;
-        }
-        bytes += weigh(&row);
-        chunks.last_mut().expect("there is always one").push(row);
-    }
-    let (count, mut progress) = (chunks.len(), progress.clone());
-    let mut messages = Vec::new();
-    for (place, rows) in chunks.into_iter().enumerate() {
-        progress.next += 1;
-        if place + 1 == count {
-            progress.as_of = as_of;
-        }
-        if place % CHUNKS_MAX == 0 {
-            messages.push(Parts::new());
-        }
-        messages.last_mut().expect("one was just made").push((rows, progress.clone()));
-    }
-    messages
-}
-
 /// A checkpoint that has everything up to an entry.
 async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
     let replica = &tools.caller.replica;
@@ -465,6 +430,9 @@ async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, step_b
             chunks.push(rows);
             if is_last {
                 return Ok((chunks, true));
+            }
+            if chunks.iter().flatten().map(weigh).sum::<usize>() >= MESSAGE_BYTES {
+                break;
             }
         }
         Ok((chunks, false))

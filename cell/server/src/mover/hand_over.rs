@@ -10,7 +10,8 @@ use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::copy::{Ready, messages};
+use super::copy::Ready;
+use super::messages::messages;
 use super::tools::Tools;
 use crate::calls::{Failed, Line, Told};
 

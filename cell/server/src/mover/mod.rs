@@ -5,6 +5,7 @@ mod copy;
 mod drive;
 mod hand_over;
 mod leftovers;
+mod messages;
 mod moment;
 mod progress;
 mod rate;

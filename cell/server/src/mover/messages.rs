@@ -1,0 +1,63 @@
+//! Rows of a range, cut into what goes to its target at once. Pure.
+
+use bytes::Bytes;
+use cell_core::transfer::{CopyProgress, StagedRow};
+
+use super::rate::CHUNK_BYTES;
+
+/// Chunks that are sent at once.
+pub(super) const CHUNKS_MAX: usize = 4;
+
+/// No further chunk follows so many bytes: one may end with a group's row of some MiB, and a frame between processes has 8.
+pub(super) const MESSAGE_BYTES: usize = CHUNKS_MAX * CHUNK_BYTES;
+
+/// What one message brings: chunks of rows, each with how far the copy is by it.
+pub(super) type Parts = Vec<(Vec<StagedRow>, CopyProgress)>;
+
+pub(super) fn weigh((key, value): &StagedRow) -> usize {
+    key.len() + value.as_ref().map_or(0, Bytes::len)
+}
+
+/// Rows that changed, in messages that every frame and log entry has room for; only the last one brings the copy up to `as_of`.
+pub(super) fn messages(rows: Vec<StagedRow>, progress: &CopyProgress, as_of: u64) -> Vec<Parts> {
+    let (mut chunks, mut bytes) = (vec![Vec::new()], 0);
+    for row in rows {
+        if bytes >= CHUNK_BYTES {
+            chunks.push(Vec::new());
+            bytes = 0;
+        }
+        bytes += weigh(&row);
+        chunks.last_mut().expect("there is always one").push(row);
+    }
+    let (count, mut progress) = (chunks.len(), progress.clone());
+    let (mut messages, mut bytes) = (Vec::new(), MESSAGE_BYTES);
+    for (place, rows) in chunks.into_iter().enumerate() {
+        progress.next += 1;
+        if place + 1 == count {
+            progress.as_of = as_of;
+        }
+        if bytes >= MESSAGE_BYTES {
+            messages.push(Parts::new());
+            bytes = 0;
+        }
+        bytes += rows.iter().map(weigh).sum::<usize>();
+        messages.last_mut().expect("one was just made").push((rows, progress.clone()));
+    }
+    messages
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_has_four_chunks_or_ends_with_a_long_row() {
+        let chunks = |count, len| {
+            let rows = vec![(Bytes::new(), Some(Bytes::from(vec![0; len]))); count];
+            messages(rows, &CopyProgress::default(), 1).iter().map(Vec::len).collect::<Vec<_>>()
+        };
+        assert_eq!(chunks(0, 0), [1]);
+        assert_eq!(chunks(5 * 64, 4 << 10), [4, 1]);
+        assert_eq!(chunks(3, 3 << 20), [1, 1, 1]);
+    }
+}
