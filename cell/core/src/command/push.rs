@@ -165,6 +165,17 @@ mod tests {
     }
 
     #[test]
+    fn a_message_behind_long_ones_is_news() {
+        let mut cell = TestCell::new();
+        register(&mut cell, "phone", Some("a"));
+        for _ in 0..20 {
+            cell.send("alice", "bob", &"x".repeat(60_000));
+        }
+        cell.send("carol", "bob", "hello");
+        assert_eq!(due(&cell), ["phone 20,1"]);
+    }
+
+    #[test]
     fn a_muted_conversation_is_no_news() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));

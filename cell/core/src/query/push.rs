@@ -12,9 +12,6 @@ use crate::{Error, Rejection, State};
 /// Older entries than these are no news any more to a device that has been told of none of them.
 const ENTRIES_MAX: u64 = 256;
 
-/// Bytes of them that are looked at.
-const BYTES_MAX: usize = 1 << 20;
-
 /// Conversations whose unread messages are counted: the number on an icon is no exact science.
 const COUNTED_MAX: usize = 50;
 
@@ -55,7 +52,7 @@ impl State {
     /// The newest message of each conversation that has one after this entry, oldest first.
     fn news(&self, user: UserKey, after: Useq) -> Result<Vec<PushNews>, Error> {
         let mut news: BTreeMap<ConversationId, PushNews> = BTreeMap::new();
-        let MailboxPage::Entries(entries) = self.mailbox_of(user, after, ENTRIES_MAX as usize, BYTES_MAX)? else {
+        let MailboxPage::Entries(entries) = self.mailbox_of(user, after, ENTRIES_MAX as usize, usize::MAX)? else {
             return Ok(Vec::new());
         };
         for (useq, entry) in entries {
