@@ -2,6 +2,7 @@
 
 use cell_types::Timestamp;
 
+use super::budget::Budget;
 use super::receipts::{Settled, settle};
 use crate::record::{Acknowledge, DeviceAck};
 use crate::row::{Device, User};
@@ -11,10 +12,14 @@ use crate::{Effect, Error, Reply};
 /// Devices of a user: more than people have, few enough for one row.
 const DEVICES_MAX: usize = 32;
 
+/// Blocks of mailboxes that are read for receipts: three times what a cell at full load has acked in a round, and some tens of
+/// milliseconds. Devices that come back together after weeks have far more.
+const BLOCKS_MAX: u32 = if cfg!(test) { 128 } else { 4_096 };
+
 /// Users that this cell does not own (any more) are left out: their home hears from the device again.
 pub(super) fn acknowledge(tables: &mut Tables, effects: &mut Vec<Effect>, acks: &Acknowledge) -> Result<Reply, Error> {
     let now = tables.position.log_time;
-    let mut again = Vec::new();
+    let (mut again, mut budget) = (Vec::new(), Budget(BLOCKS_MAX));
     for (place, ack) in acks.devices.iter().enumerate() {
         let key = ack.user.key();
         if !tables.owns(key.placement) {
@@ -25,7 +30,7 @@ pub(super) fn acknowledge(tables: &mut Tables, effects: &mut Vec<Effect>, acks: 
         let user = tables.user_mut(key, &ack.user)?;
         let acked = take(user, ack, now);
         tables.decisions.push(acked);
-        if settle(tables, effects, key)? == Settled::InPart {
+        if settle(tables, effects, key, &mut budget)? == Settled::InPart {
             again.push(place);
         }
     }
@@ -103,6 +108,22 @@ mod tests {
         assert_eq!(known.len(), 32);
         assert!(known.iter().any(|(id, _)| id == "d00") && known.iter().any(|(id, _)| id == "new"));
         assert!(!known.iter().any(|(id, _)| id == "d01"));
+    }
+
+    #[test]
+    fn long_acks_that_come_together_take_several_entries() {
+        let mut cell = TestCell::new();
+        let readers = ["bob", "carol", "dave", "erin"];
+        readers.iter().for_each(|reader| cell.send_many("alice", reader, 1_000));
+        let ack = |id| super::DeviceAck {
+            user: user(id),
+            device: "phone".parse().unwrap(),
+            acked: cell_types::Useq::new(1_001),
+        };
+        let acks = super::Acknowledge { devices: readers.map(ack).into() };
+        assert_eq!(cell.apply(acks.clone()), crate::Reply::Acknowledged { again: vec![3] });
+        assert_eq!(devices(&cell, "erin"), [("phone".to_owned(), 1_001)]);
+        assert_eq!(cell.apply(acks), crate::Reply::Acknowledged { again: Vec::new() });
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cell_types::{ConversationId, ConversationKind, Cseq, Useq, UserId, UserKey};
 
+use super::budget::Budget;
 use super::deliver::{Watermark, deliver_watermark};
 use crate::row::{DeliveredMarkKey, MailboxBlockKey, Mark};
 use crate::tables::{Tables, expect_row};
@@ -21,12 +22,22 @@ pub(super) enum Settled {
 }
 
 /// Tells the senders of what was acked that the user has it. Nothing for receipts, nor for one's own messages.
-pub(super) fn settle(tables: &mut Tables, effects: &mut Vec<Effect>, key: UserKey) -> Result<Settled, Error> {
+pub(super) fn settle(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    key: UserKey,
+    budget: &mut Budget,
+) -> Result<Settled, Error> {
     let user = expect_row(tables.users.get(&key)?, "user")?;
     let from = user.receipted.max(user.floor);
     let upto = user.acked.min(Useq::new(from.get() + ENTRIES_MAX));
     if upto <= user.receipted {
         return Ok(Settled::All);
+    }
+    if !budget
+        .overdraw(MailboxBlockKey::of(key, upto).block.saturating_sub(MailboxBlockKey::of(key, from.next()).block))
+    {
+        return Ok(Settled::InPart);
     }
     let delivered = newest_from_others(tables, key, &user.id, from, upto)?;
     expect_row(tables.users.get_mut(&key)?, "user")?.receipted = upto;

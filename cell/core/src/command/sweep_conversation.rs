@@ -1,21 +1,24 @@
 //! A conversation's housekeeping: forgets the message ids that are past the dedupe window, and then what is past retention.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
+use cell_types::{ConversationId, UserId};
 
 use super::budget::Budget;
 use super::sweep_old::sweep_old;
 use crate::row::{Conversation, MessageBlockKey};
 use crate::tables::{Tables, expect_row};
+use crate::view::Message;
 use crate::{Error, dedupe};
 
 /// False if the budget did not suffice.
 pub(super) fn sweep_conversation(tables: &mut Tables, id: ConversationId, budget: &mut Budget) -> Result<bool, Error> {
     let before = expect_row(tables.conversations.get(&id)?, "conversation")?;
     let mut conversation = Conversation::clone(&before);
-    let is_done =
-        sweep_senders(tables, id, &mut conversation, budget)? && sweep_old(tables, id, &mut conversation, budget)?;
+    let is_done = forget_old(tables, id, &mut conversation, budget)?
+        && forget_surplus(tables, id, &mut conversation, budget)?
+        && sweep_old(tables, id, &mut conversation, budget)?;
     if conversation != *before {
         tables.decisions.push(conversation.entries);
         *expect_row(tables.conversations.get_mut(&id)?, "conversation")? = conversation;
@@ -23,96 +26,105 @@ pub(super) fn sweep_conversation(tables: &mut Tables, id: ConversationId, budget
     Ok(is_done)
 }
 
-/// Those first whose messages may be the oldest: once one has to stay, nobody with only later ones is looked at. A group can have more
-/// senders than a budget has rows, so looks that change nothing must not use it up.
-fn sweep_senders(
+/// Walks the messages from where the last sweep stopped, up to the first one within the window. Once for all senders: a group can have
+/// more of them than a budget has rows.
+fn forget_old(
     tables: &mut Tables,
     id: ConversationId,
     conversation: &mut Conversation,
     budget: &mut Budget,
 ) -> Result<bool, Error> {
-    let keep = tables.cell.settings.dedupe_keep_entries;
-    let mut places: Vec<_> = (0..conversation.participants.len()).collect();
-    places.sort_by_key(|place| conversation.participants[*place].forgotten);
-    // Every message after this one is within the window.
-    let mut old_upto = conversation.head;
-    for place in places {
-        let sender = &conversation.participants[place];
-        if sender.forgotten >= old_upto && (1..=keep).contains(&sender.entries) {
-            continue;
-        }
-        if !sweep_sender(tables, id, conversation, place, budget)? {
-            return Ok(false);
-        }
-        old_upto = old_upto.min(conversation.participants[place].forgotten);
-    }
-    Ok(true)
-}
-
-/// Walks the messages from where the last sweep stopped, up to the sender's first one that has to stay.
-fn sweep_sender(
-    tables: &mut Tables,
-    id: ConversationId,
-    conversation: &mut Conversation,
-    place: usize,
-    budget: &mut Budget,
-) -> Result<bool, Error> {
-    let keep = tables.cell.settings.dedupe_keep_entries;
     let time = tables.position.log_time.minus(Duration::from_millis(tables.cell.settings.dedupe_keep_millis));
-    while conversation.participants[place].entries > 0 {
-        let Some(oldest) = next_of_sender(tables, id, conversation, place, budget)? else { return Ok(false) };
-        let sender = &mut conversation.participants[place];
-        sender.forgotten = Cseq::new(oldest.cseq.get() - 1);
-        if oldest.ts >= time && sender.entries <= keep {
-            return Ok(true);
+    let remembered = conversation.participants.iter().filter(|sender| sender.entries > 0);
+    let mut reached = remembered.map(|sender| sender.forgotten).min().unwrap_or(conversation.head);
+    let mut places = None;
+    let is_done = 'walk: loop {
+        if reached == conversation.head {
+            break true;
         }
         if !budget.spend() {
-            return Ok(false);
+            break false;
         }
-        sender.forgotten = oldest.cseq;
-        if let Some(mid) = oldest.mid {
-            dedupe::forget(&mut tables.dedupe, id, conversation, place, (mid, oldest.cseq))?;
+        let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, reached.next()))?, "message")?;
+        expect_row(block.get(reached.next()), "message")?;
+        for message in block.from(reached.next()) {
+            if message.ts >= time {
+                break 'walk true;
+            }
+            if !budget.spend() {
+                break 'walk false;
+            }
+            let places = places.get_or_insert_with(|| places_by_user(conversation));
+            forget(tables, id, conversation, *expect_row(places.get(&message.sender), "sender")?, message)?;
+            reached = message.cseq;
+        }
+    };
+    let head = conversation.head;
+    for sender in &mut conversation.participants {
+        // Where nothing is remembered there is nothing to walk over.
+        sender.forgotten = if sender.entries == 0 { head } else { sender.forgotten.max(reached) };
+    }
+    Ok(is_done)
+}
+
+fn places_by_user(conversation: &Conversation) -> BTreeMap<UserId, usize> {
+    conversation.participants.iter().enumerate().map(|(place, sender)| (sender.user.clone(), place)).collect()
+}
+
+/// Forgets the oldest messages of those who have sent more than are remembered of one sender.
+fn forget_surplus(
+    tables: &mut Tables,
+    id: ConversationId,
+    conversation: &mut Conversation,
+    budget: &mut Budget,
+) -> Result<bool, Error> {
+    let keep = tables.cell.settings.dedupe_keep_entries;
+    for place in 0..conversation.participants.len() {
+        while conversation.participants[place].entries > keep {
+            let first = conversation.participants[place].forgotten.next();
+            if first > conversation.head {
+                return Err(Error::Corrupt(format!(
+                    "conversation {id} remembers more messages of a member than there are"
+                )));
+            }
+            let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, first))?, "message")?;
+            expect_row(block.get(first), "message")?;
+            if !budget.spend() {
+                return Ok(false);
+            }
+            for message in block.from(first) {
+                let sender = &conversation.participants[place];
+                if sender.entries > keep {
+                    if message.sender == sender.user {
+                        budget.spend();
+                        forget(tables, id, conversation, place, message)?;
+                    }
+                    conversation.participants[place].forgotten = message.cseq;
+                }
+            }
         }
     }
-    // Nothing of this sender's is remembered, so that there is nothing to walk over.
-    conversation.participants[place].forgotten = conversation.head;
     Ok(true)
 }
 
-struct Oldest {
-    cseq: Cseq,
-    ts: Timestamp,
-    mid: Option<MessageId>,
-}
-
-/// The sender's first message after what was forgotten. `None` if the budget is spent; the place reached is kept.
-fn next_of_sender(
-    tables: &Tables,
+/// Unless that is done already.
+fn forget(
+    tables: &mut Tables,
     id: ConversationId,
     conversation: &mut Conversation,
     place: usize,
-    budget: &mut Budget,
-) -> Result<Option<Oldest>, Error> {
-    let head = conversation.head;
-    let sender = &mut conversation.participants[place];
-    while sender.forgotten < head {
-        if !budget.spend() {
-            return Ok(None);
-        }
-        let first = sender.forgotten.next();
-        let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, first))?, "message")?;
-        let rest = block.from(first);
-        if let Some(found) = rest.iter().find(|message| message.sender == sender.user) {
-            return Ok(Some(Oldest { cseq: found.cseq, ts: found.ts, mid: found.mid }));
-        }
-        sender.forgotten = expect_row(rest.last(), "message")?.cseq;
-    }
-    Err(Error::Corrupt(format!("conversation {id} remembers more messages of a member than there are")))
+    message: &Message,
+) -> Result<(), Error> {
+    let Some(mid) = message.mid.filter(|_| message.cseq > conversation.participants[place].forgotten) else {
+        return Ok(());
+    };
+    dedupe::forget(&mut tables.dedupe, id, conversation, place, (mid, message.cseq))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use cell_types::Cseq;
+
     use crate::record::{Recipient, SendMessage};
     use crate::test_cell::*;
     use crate::view::Setting;

@@ -23,7 +23,7 @@ pub(super) fn sweep_user(
     // The user's row may be gone only if the file is corrupt; other rows of the user say that it was there.
     let before = expect_row(tables.users.get(&key)?, "user")?;
     if before.receipted < before.acked {
-        settle(tables, effects, key)?;
+        settle(tables, effects, key, budget)?;
     }
     let before = expect_row(tables.users.get(&key)?, "user")?;
     let mut user = User::clone(&before);

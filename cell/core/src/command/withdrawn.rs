@@ -10,8 +10,11 @@ use crate::row::{MailboxBlockKey, MemberKey, User, Withdrawn};
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, MailboxKind, Message};
 
-/// Deleted messages whose bodies a mailbox may still hold. Past it they are taken out at once, which reads the whole mailbox.
+/// Deleted messages whose bodies any mailbox may still hold. Past it they are taken out at once, which reads the whole mailbox.
 pub(crate) const WITHDRAWN_MAX: usize = 64;
+
+/// And up to so many more, by the user's key: members of a group get the same deletions, and would all be read in one entry.
+const WITHDRAWN_SPREAD: u64 = 128;
 
 /// Snapshots are made of the mailbox, so the messages that they show follow. A deleted body is hidden wherever else it is.
 pub(super) fn follow(
@@ -67,7 +70,7 @@ fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn
 pub(super) fn withdraw(tables: &mut Tables, at: MemberKey, cseq: Cseq, withdrawn: Withdrawn) -> Result<(), Error> {
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.push((at.conversation, cseq, withdrawn));
-    if user.withdrawn.len() > WITHDRAWN_MAX {
+    if user.withdrawn.len() > WITHDRAWN_MAX + (at.user.placement.get() % WITHDRAWN_SPREAD) as usize {
         let mut user = User::clone(user);
         scrub(tables, at.user, &mut user)?;
         *expect_row(tables.users.get_mut(&at.user)?, "user")? = user;
@@ -130,5 +133,28 @@ impl User {
         };
         let of_this = self.withdrawn.iter().filter(|(in_, of, _)| (*in_, *of) == (conversation, cseq));
         of_this.map(|(.., withdrawn)| *withdrawn).max()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Command;
+    use crate::record::{Amend, AmendKind, Recipient, SendMessage};
+    use crate::test_cell::*;
+
+    #[test]
+    fn deletions_in_a_group_have_few_mailboxes_searched_at_a_time() {
+        let mut cell = TestCell::new();
+        let conversation = cell.group_of(50);
+        let mut searched = Vec::new();
+        for cseq in (1..=200).map(Cseq::new) {
+            let message = cell.message("alice", "alice", "spam");
+            cell.apply(Command::Send(SendMessage { to: Recipient::Conversation(conversation), ..message }));
+            cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
+            let row = |n| cell.state.tables.users.get(&user(&format!("u{n}")).key()).unwrap().unwrap();
+            searched.push((1..50).filter(|n| row(*n).withdrawn.is_empty()).count());
+        }
+        assert!(searched.iter().sum::<usize>() >= 49 && searched.iter().all(|count| *count < 10), "{searched:?}");
     }
 }
