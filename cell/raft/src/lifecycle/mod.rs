@@ -192,12 +192,15 @@ async fn get_node(
         status.node = Some(node);
     });
     let voters = known_voters(inner, base, machine).map_err(io)?;
+    // A leader that has ended may do so again: the others have the first chance.
+    let gives_way = !inner.options.is_alone() && base.store.was_leader(node).map_err(io)?;
+    let pause = if gives_way { inner.options.election.1 } else { Duration::ZERO };
     let last_log = base.store.last_log().max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
     let confirming = boot::confirm(&inner.links, base, node, (&inner.options.replica, &voters), last_log);
     let confirmed = tokio::select! {
         // Orders are answered while it waits.
         error = answer_orders(inner, base, orders) => return Err(io(error)),
-        confirmed = confirming => confirmed,
+        (confirmed, ()) = async { tokio::join!(confirming, tokio::time::sleep(pause)) } => confirmed,
     };
     match confirmed {
         Confirmation::Confirmed => {

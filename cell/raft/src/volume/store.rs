@@ -119,6 +119,11 @@ impl Store {
         self.entries.sizes()
     }
 
+    /// Whether it was this node that led when the replica ended.
+    pub(crate) fn was_leader(&self, node: NodeId) -> io::Result<bool> {
+        Ok(self.get::<Vote>("vote")?.is_some_and(|vote| vote.committed && vote.leader_id.node_id == node.get()))
+    }
+
     pub(crate) fn set_vote(&self, vote: &Vote) -> io::Result<()> {
         self.put("vote", vote)
     }

@@ -178,6 +178,23 @@ fn a_restarted_voter_elects_nobody_while_a_lease_that_it_gave_may_last() {
 }
 
 #[test]
+fn a_leader_that_is_started_again_soon_finds_another_one() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        for _ in 0..10 {
+            world.send().await;
+            world.agree().await;
+            sleep(Duration::from_secs(1)).await;
+            let leader = world.leader().await;
+            world.kill(leader);
+            sleep(Duration::from_millis(200)).await;
+            world.start(leader).await;
+            assert_ne!(world.leader().await, leader);
+        }
+    });
+}
+
+#[test]
 fn a_leader_ends_at_once_though_a_follower_is_silent() {
     run(|| async {
         let mut world = World::founded(3).await;
