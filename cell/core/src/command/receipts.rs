@@ -34,9 +34,8 @@ pub(super) fn settle(
     if upto <= user.receipted {
         return Ok(Settled::All);
     }
-    if !budget
-        .overdraw(MailboxBlockKey::of(key, upto).block.saturating_sub(MailboxBlockKey::of(key, from.next()).block))
-    {
+    let [first, last] = [from.next(), upto].map(|useq| MailboxBlockKey::of(key, useq).block);
+    if !budget.overdraw(last.saturating_sub(first)) {
         return Ok(Settled::InPart);
     }
     let delivered = newest_from_others(tables, key, &user.id, from, upto)?;

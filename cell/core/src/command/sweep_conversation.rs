@@ -1,13 +1,14 @@
 //! A conversation's housekeeping: forgets the message ids that are past the dedupe window, and then what is past retention.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use cell_types::{ConversationId, UserId};
+use cell_types::{ConversationId, Cseq, UserId};
 
 use super::budget::Budget;
 use super::sweep_old::sweep_old;
-use crate::row::{Conversation, MessageBlockKey};
+use crate::row::{Conversation, MessageBlock, MessageBlockKey};
 use crate::tables::{Tables, expect_row};
 use crate::view::Message;
 use crate::{Error, dedupe};
@@ -45,9 +46,7 @@ fn forget_old(
         if !budget.spend() {
             break false;
         }
-        let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, reached.next()))?, "message")?;
-        expect_row(block.get(reached.next()), "message")?;
-        for message in block.from(reached.next()) {
+        for message in block_with(tables, id, reached.next())?.from(reached.next()) {
             if message.ts >= time {
                 break 'walk true;
             }
@@ -81,30 +80,34 @@ fn forget_surplus(
     let keep = tables.cell.settings.dedupe_keep_entries;
     for place in 0..conversation.participants.len() {
         while conversation.participants[place].entries > keep {
-            let first = conversation.participants[place].forgotten.next();
-            if first > conversation.head {
-                return Err(Error::Corrupt(format!(
-                    "conversation {id} remembers more messages of a member than there are"
-                )));
+            let forgotten = conversation.participants[place].forgotten;
+            if forgotten >= conversation.head {
+                let what = format!("conversation {id} remembers more messages of a member than there are");
+                return Err(Error::Corrupt(what));
             }
-            let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, first))?, "message")?;
-            expect_row(block.get(first), "message")?;
             if !budget.spend() {
                 return Ok(false);
             }
-            for message in block.from(first) {
+            for message in block_with(tables, id, forgotten.next())?.from(forgotten.next()) {
                 let sender = &conversation.participants[place];
-                if sender.entries > keep {
-                    if message.sender == sender.user {
-                        budget.spend();
-                        forget(tables, id, conversation, place, message)?;
-                    }
-                    conversation.participants[place].forgotten = message.cseq;
+                if sender.entries <= keep {
+                    break;
                 }
+                if message.sender == sender.user {
+                    budget.spend();
+                    forget(tables, id, conversation, place, message)?;
+                }
+                conversation.participants[place].forgotten = message.cseq;
             }
         }
     }
     Ok(true)
+}
+
+/// The block that has a message: a walk through one without it would never end.
+fn block_with(tables: &Tables, id: ConversationId, cseq: Cseq) -> Result<Arc<MessageBlock>, Error> {
+    let block = tables.messages.get(&MessageBlockKey::of(id, cseq))?;
+    expect_row(block.filter(|block| block.get(cseq).is_some()), "message")
 }
 
 /// Unless that is done already.

@@ -14,7 +14,7 @@ use super::apply::stored_membership;
 use super::{Machine, Slot};
 use crate::runtime::run_blocking;
 use crate::types::{SnapshotMeta, TypeConfig, log_id};
-use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database};
+use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
 
 /// How long an interrupted transfer may be resumed: the log behind its snapshot stays as long.
 const PIN_MAX: Duration = Duration::from_secs(600);
@@ -145,9 +145,7 @@ impl Machine {
     async fn copy(&self, reader: Arc<SnapshotReader>) -> io::Result<Incoming> {
         let volume = self.shared.volume.clone();
         let copy = move || {
-            if volume.exists(INCOMING_FILE)? {
-                volume.remove(INCOMING_FILE)?;
-            }
+            remove_if_there(&*volume, INCOMING_FILE)?;
             let header = reader.header().clone();
             let database = open_database(&*volume, INCOMING_FILE, COPY_CACHE_BYTES, |_| Ok(()))?;
             let mut writer = SnapshotWriter::create(database, header.clone()).map_err(core_error)?;

@@ -13,7 +13,7 @@ use crate::machine::{Incoming, Machine};
 use crate::runtime::run_blocking;
 use crate::seams::Volume;
 use crate::types::{TypeConfig, Vote};
-use crate::volume::{INCOMING_FILE, core_error, guarded, open_database};
+use crate::volume::{INCOMING_FILE, core_error, guarded, open_database, remove_if_there};
 
 /// Small against memory and against a frame; large against a round trip.
 const CHUNK_BYTES_MAX: usize = 1 << 20;
@@ -115,7 +115,7 @@ impl Receiver {
     /// Removes a snapshot that was not installed, because this replica had got so far by itself. Under the guard of [`Self::finish`].
     pub(crate) async fn remove_unused(&self) -> io::Result<()> {
         let volume = self.volume.clone();
-        run_blocking(move || if volume.exists(INCOMING_FILE)? { volume.remove(INCOMING_FILE) } else { Ok(()) }).await
+        run_blocking(move || remove_if_there(&*volume, INCOMING_FILE)).await
     }
 }
 

@@ -11,9 +11,7 @@ const PREFIX: &str = "set-aside-";
 pub(crate) fn set_aside(volume: &dyn Volume) -> io::Result<String> {
     let number = numbers(volume)?.max().unwrap_or(0) + 1;
     // A half-received snapshot proves nothing.
-    if volume.exists(INCOMING_FILE)? {
-        volume.remove(INCOMING_FILE)?;
-    }
+    remove_if_there(volume, INCOMING_FILE)?;
     // The log goes last: while it is there, an interrupted setting-aside is begun again.
     for name in [STATE_FILE, ENTRIES_FILE, LOG_FILE] {
         if volume.exists(name)? {
@@ -22,11 +20,13 @@ pub(crate) fn set_aside(volume: &dyn Volume) -> io::Result<String> {
     }
     // A marker has said what it had to say.
     for name in [CORRUPT_MARKER, DIVERGED_MARKER] {
-        if volume.exists(name)? {
-            volume.remove(name)?;
-        }
+        remove_if_there(volume, name)?;
     }
     Ok(format!("{PREFIX}{number}"))
+}
+
+pub(crate) fn remove_if_there(volume: &dyn Volume, name: &str) -> io::Result<()> {
+    if volume.exists(name)? { volume.remove(name) } else { Ok(()) }
 }
 
 /// The cell has this replica back: what was set aside is of no more use.

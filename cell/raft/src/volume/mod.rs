@@ -11,7 +11,7 @@ mod open;
 mod recover;
 mod store;
 
-pub(crate) use aside::{mark, remove_set_aside, set_aside};
+pub(crate) use aside::{mark, remove_if_there, remove_set_aside, set_aside};
 pub(crate) use database::storage_error;
 pub use database::{guarded, open_database};
 pub(crate) use open::{Opened, core_error, open};

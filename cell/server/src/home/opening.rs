@@ -19,7 +19,7 @@ use super::table::{Entered, Place};
 impl Home {
     pub(super) fn open(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, open: Open) {
         // Before it could take the place of a session whose token is good.
-        if self.is_revoked(&open) {
+        if self.admits(&open) == Some(false) {
             return outlet.push(FromHome::Revoked { session: open.session });
         }
         let place: Place = (link, open.session);
@@ -66,10 +66,10 @@ impl Home {
             return;
         }
         // Only a yes counts: a frozen range says nothing of tokens, and may be served again a moment later.
-        match self.replica.query(|state| state.admits(&open.user, &open.device, open.issued_at)) {
-            Some(Ok(true)) => {}
-            Some(Ok(false)) => return self.refuse_revoked(place, open.attempt),
-            Some(Err(_)) | None => return self.not_now(place, open.attempt),
+        match self.admits(&open) {
+            Some(true) => {}
+            Some(false) => return self.refuse_revoked(place, open.attempt),
+            None => return self.not_now(place, open.attempt),
         }
         let cursor = match open.from {
             OpenFrom::Nothing | OpenFrom::ForeignCursor => None,

@@ -7,10 +7,10 @@ use super::service::Home;
 use super::table::{Place, Table};
 
 impl Home {
-    /// Whether the session's token counts no more, as far as this replica knows. What was revoked once stays so.
-    pub(super) fn is_revoked(&self, open: &Open) -> bool {
-        let admits = self.replica.query(|state| state.admits(&open.user, &open.device, open.issued_at));
-        matches!(admits, Some(Ok(false)))
+    /// Whether the session's token counts, as far as this replica knows; `None` if it does not serve the user now. What was revoked once
+    /// stays so.
+    pub(super) fn admits(&self, open: &Open) -> Option<bool> {
+        self.replica.query(|state| state.admits(&open.user, &open.device, open.issued_at))?.ok()
     }
 
     /// Ends this opening; a later one of the same session has its own answer.
