@@ -1,7 +1,9 @@
 //! Message bodies: checked once before they enter the outbox, by the very code that the server checks them with.
 
 use bytes::Bytes;
-use cell_protocol::{ClientFrame, ClientMessage, Command, MessageView, Target, parse_client, write_client};
+use cell_protocol::{
+    ClientFrame, ClientMessage, Command, MessageView, Target, parse_client, smuggles_json, write_client,
+};
 use cell_types::{Body, MessageId, UserId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,14 +19,16 @@ pub fn to_body<T: Serialize + ?Sized>(value: &T) -> Result<Body, Error> {
     check(Body::from_checked(Bytes::from(json)))
 }
 
-/// Reads a message's body; `None` when it was deleted or is no such value.
+/// Reads a message's body; `None` when it was deleted or is no such value, and for one that [`smuggles_json`].
 pub fn from_body<T: DeserializeOwned>(message: &MessageView) -> Option<T> {
     message.body.as_ref().and_then(parse_body)
 }
 
 /// The same for a body alone, such as that of an edit.
 pub fn parse_body<T: DeserializeOwned>(body: &Body) -> Option<T> {
-    serde_json::from_slice(body.as_bytes()).ok()
+    let json = body.as_bytes();
+    let is_safe = json.starts_with(b"\"") || !smuggles_json(json);
+    is_safe.then(|| serde_json::from_slice(json).ok())?
 }
 
 /// A body that the server would refuse must not enter the outbox, so it is read as the server will.
@@ -46,6 +50,12 @@ mod tests {
     fn any_json_within_the_limits_is_a_body() {
         assert_eq!(to_body("hé\n").unwrap().as_bytes(), "\"hé\\n\"".as_bytes());
         assert_eq!(to_body(&serde_json::json!({"text": "hi"})).unwrap().as_bytes(), br#"{"text":"hi"}"#);
+    }
+
+    #[test]
+    fn json_in_a_string_is_not_unpacked() {
+        let body = Body::from_checked(r#"{"$serde_json::private::RawValue":"[1]"}"#.into());
+        assert_eq!(parse_body::<serde_json::Value>(&body), None);
     }
 
     #[test]

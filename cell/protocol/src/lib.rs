@@ -19,6 +19,7 @@ pub mod write_server;
 mod body;
 mod json;
 mod object;
+mod smuggled;
 mod value;
 mod wire;
 
@@ -36,5 +37,6 @@ pub use server::{
     Answer, ConversationView, Event, EventKind, Limits, MemberView, MessageView, OwnView, PageMore, PeerView,
     PresenceView, ReceiptView, ServerFrame, Snapshot, Welcome, WhyFresh,
 };
+pub use smuggled::smuggles_json;
 pub use write_client::write_client;
 pub use write_server::write_server;

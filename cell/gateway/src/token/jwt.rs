@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cell_types::{Timestamp, UserId};
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, Validation};
@@ -42,6 +44,11 @@ impl JwtRules {
     }
 
     pub(super) fn verify(&self, token: &str, now: Timestamp, grace: Duration) -> Verdict {
+        // The library reads a header's other fields as values, before anything is known of who made it.
+        let first = URL_SAFE_NO_PAD.decode(token.split('.').next().unwrap_or_default());
+        if first.is_ok_and(|header| cell_protocol::smuggles_json(&header)) {
+            return Verdict::Refused("its header holds JSON in a string");
+        }
         let header = match jsonwebtoken::decode_header(token) {
             Ok(header) => header,
             Err(error) => return Verdict::Refused(reason(error.kind())),
@@ -122,8 +129,6 @@ fn reason(kind: &ErrorKind) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use base64::Engine;
-    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use jsonwebtoken::{EncodingKey, Header};
     use serde_json::{Value, json};
 
@@ -159,6 +164,18 @@ mod tests {
 
     fn is_refused(verdict: &Verdict) -> bool {
         matches!(verdict, Verdict::Refused(_))
+    }
+
+    #[test]
+    fn a_header_that_nests_without_end_is_refused_unread() {
+        let mut inner = "[".repeat(127);
+        for _ in 0..28 {
+            let quoted = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
+            inner = format!(r#"{}{{"$serde_json::private::RawValue":"{quoted}""#, "[".repeat(126));
+        }
+        let header = format!(r#"{{"alg":"HS256","x":{{"$serde_json::private::RawValue":{}}}}}"#, json!(inner));
+        let token = format!("{}.e30.e30", URL_SAFE_NO_PAD.encode(header));
+        assert_eq!(rules().verify(&token, at(EXP), GRACE), Verdict::Refused("its header holds JSON in a string"));
     }
 
     #[test]

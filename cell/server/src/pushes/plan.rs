@@ -1,12 +1,13 @@
 //! What a device is told, and when. Pure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cell_core::view::{PushDevice, PushNews, PushesDue, With};
 use cell_push::{Notification, Text};
 use cell_types::Timestamp;
 use cell_types::push::DAY_MINUTES;
-use serde_json::Value;
+use serde_json::value::RawValue;
 
 /// Conversations that a device is told of at one time; the newest count.
 const CONVERSATIONS_MAX: usize = 5;
@@ -51,10 +52,10 @@ fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Time
 }
 
 fn text(news: &PushNews) -> Text {
-    let said = news.message.as_ref().and_then(|message| {
-        let body = serde_json::from_slice(message.body.as_ref()?.as_bytes()).ok()?;
-        Some((message.sender.to_string(), words(body)?))
-    });
+    let said = news
+        .message
+        .as_ref()
+        .and_then(|message| Some((message.sender.to_string(), words(message.body.as_ref()?.as_bytes())?)));
     match (&news.with, said) {
         (With::Group { name, .. }, Some((sender, words))) => {
             Text { title: name.clone(), body: format!("{sender}: {words}") }
@@ -66,13 +67,12 @@ fn text(news: &PushNews) -> Text {
     }
 }
 
-/// A body is any JSON. Text is text, and so is the `text` of an object.
-fn words(body: Value) -> Option<String> {
-    match body {
-        Value::String(text) => Some(text),
-        Value::Object(mut fields) => fields.remove("text").and_then(words).filter(|text| !text.is_empty()),
-        _ => None,
-    }
+/// A body is any JSON. Text is text, and so is the `text` of an object. Never read as a `Value`: see [`cell_protocol::smuggles_json`].
+fn words(body: &[u8]) -> Option<String> {
+    serde_json::from_slice(body).ok().or_else(|| {
+        let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(body).ok()?;
+        words(fields.get("text")?.get().as_bytes()).filter(|text| !text.is_empty())
+    })
 }
 
 #[cfg(test)]
@@ -128,6 +128,11 @@ mod tests {
             [text("hello"), text("hi"), text(NO_TEXT)]
         );
         assert_eq!(told_texts(plan(&due, &device(3, false, None), MIDNIGHT)), [None, None, None]);
+    }
+
+    #[test]
+    fn json_in_a_string_of_a_body_is_not_unpacked() {
+        assert_eq!(words(br#"{"$serde_json::private::RawValue":"\"inside\""}"#), None);
     }
 
     #[test]
