@@ -22,7 +22,7 @@ mod volume;
 
 pub use options::Options;
 pub use replica::{EffectSink, Error, FoundingRecord, Replica, Seams, Unavailable};
-pub use status::{Lifecycle, MemberStatus, Role, Status};
+pub use status::{Holdings, Lifecycle, MemberStatus, Role, Status};
 pub use volume::{guarded, open_database};
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::network::{self, Links};
 use crate::options::Options;
 use crate::runtime::spawn;
 use crate::seams::{Channel, Clock, Connection, Entropy, Peers, Volume};
-use crate::status::{Lifecycle, Status};
+use crate::status::{Holdings, Lifecycle, Status};
 use crate::types::Metrics;
 
 /// A command without an answer by then has an unknown outcome; longer than any election.
@@ -209,6 +209,12 @@ impl Replica {
     /// Reads the applied state, briefly, under its lock. `None` while the replica is not running.
     pub fn read<T>(&self, read: impl FnOnce(&State) -> T) -> Option<T> {
         self.inner.running().map(|running| running.machine.read(read))
+    }
+
+    /// By the applied state; by the last checkpoint while the start is not confirmed, which it never is when the peers' volumes are
+    /// lost. `None` before the founding.
+    pub fn holdings(&self) -> Option<Holdings> {
+        self.read(Holdings::of).unwrap_or_else(|| self.inner.base()?.holdings.clone())
     }
 
     /// As [`Self::read`], of what may turn out to be damaged: then the replica stops by itself and says so, and there

@@ -70,6 +70,20 @@ pub struct Status {
     pub fatal: Option<String>,
 }
 
+/// What a replica knows of its founded cell.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Holdings {
+    pub ranges: Vec<cell_core::view::OwnedRange>,
+    /// How many voters the cell is to have.
+    pub voters: u32,
+}
+
+impl Holdings {
+    pub(crate) fn of(state: &cell_core::State) -> Option<Self> {
+        state.identity().map(|_| Self { ranges: state.ranges().to_vec(), voters: state.settings().voters })
+    }
+}
+
 /// Another member, as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {

@@ -51,15 +51,10 @@ impl Admin for ReplicaAdmin {
 
     async fn status(&self) -> Status {
         let status = self.replica.status().borrow().clone();
-        let (ranges, voters_wanted, transfers) = self
-            .replica
-            .read(|state| {
-                let founded = state.identity().is_some();
-                let voters = founded.then(|| state.settings().voters);
-                let voters = voters.and_then(|voters| ReplicaCount::try_from(voters).ok());
-                (state.ranges().to_vec(), voters, state.transfers().clone())
-            })
-            .unwrap_or_default();
+        let holdings = self.replica.holdings();
+        let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
+        let ranges = holdings.map(|holdings| holdings.ranges).unwrap_or_default();
+        let transfers = self.replica.read(|state| state.transfers().clone()).unwrap_or_default();
         let leads = status.role == cell_raft::Role::Leader;
         Status {
             identity: self.identity.clone(),

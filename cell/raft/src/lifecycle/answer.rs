@@ -88,6 +88,11 @@ async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64)
     if reported.is_some_and(|reported| reported >= said.boot) && committed == Some(said.volume) {
         return Ok(Response::Boot(BootAnswer::RolledBack));
     }
+    // A start counts on only once it is confirmed, and then asks no more: this is a copy from while it waited.
+    let known = base.store.known_boot(node).map_err(failed)?;
+    if known.is_some_and(|known| known.volume == said.volume && known.start == said.start && known.boot > said.boot) {
+        return Ok(Response::Boot(BootAnswer::RolledBack));
+    }
     compare(inner, &base, node, said).await.map(Response::Boot).map_err(failed)
 }
 

@@ -13,6 +13,7 @@ use futures_util::stream::FuturesUnordered;
 
 use super::Base;
 use crate::network::{ASK_TIMEOUT, BootAnswer, Links, Request, Response};
+use crate::options::Options;
 use crate::runtime::run_blocking;
 use crate::volume::{KnownBoot, Store};
 
@@ -27,46 +28,47 @@ pub(super) enum Confirmation {
 }
 
 /// Asks until a majority of `voters`, this replica included, has confirmed this start, or one knows better, or a majority
-/// knows another volume: one alone may be the stranger itself.
+/// knows another volume: one alone may be the stranger itself. Every peer is asked once at least: this volume may be from before
+/// the others had a vote.
 pub(super) async fn confirm(
     links: &Links,
     base: &Base,
     node: NodeId,
-    (own, voters): (&ReplicaName, &BTreeSet<ReplicaName>),
+    (options, voters): (&Options, &BTreeSet<ReplicaName>),
     last_log: u64,
 ) -> Confirmation {
-    let others: Vec<_> = voters.iter().filter(|voter| *voter != own).cloned().collect();
+    let own = &options.replica;
+    let others: BTreeSet<_> = voters.iter().chain(&options.peers).filter(|peer| *peer != own).collect();
     let needed = (voters.len() / 2 + 1).saturating_sub(usize::from(voters.contains(own)));
     let (mut confirmed, mut estranged) = (BTreeSet::new(), BTreeSet::new());
     loop {
+        let volume = base.store.identity.volume;
+        let question = Request::CheckBoot { node, volume, boot: base.boot(), start: base.start, last_log };
+        let question = &question;
+        let mut asked: FuturesUnordered<_> = others
+            .iter()
+            .filter(|peer| !confirmed.contains(**peer))
+            .map(|peer| async move { (*peer, links.ask(peer, question, ASK_TIMEOUT).await) })
+            .collect();
+        let mut heard = Vec::new();
+        while let Some((peer, answer)) = asked.next().await {
+            match answer {
+                Ok(Response::Boot(BootAnswer::RolledBack)) => return Confirmation::RolledBack,
+                _ if !voters.contains(peer) => {}
+                Ok(Response::Boot(BootAnswer::Stranger)) => drop(estranged.insert(peer.clone())),
+                // The whole round is heard out: one that knows better outweighs any number that do not.
+                Ok(Response::Boot(BootAnswer::Confirmed)) => heard.push(peer.clone()),
+                Ok(_) | Err(_) => {}
+            }
+        }
+        confirmed.extend(heard);
         if confirmed.len() >= needed {
             return Confirmation::Confirmed;
         }
         if estranged.len() > voters.len() / 2 {
             return Confirmation::Stranger;
         }
-        let volume = base.store.identity.volume;
-        let question = Request::CheckBoot { node, volume, boot: base.boot(), start: base.start, last_log };
-        let question = &question;
-        let mut asked: FuturesUnordered<_> = others
-            .iter()
-            .filter(|voter| !confirmed.contains(*voter))
-            .map(|voter| async move { (voter, links.ask(voter, question, ASK_TIMEOUT).await) })
-            .collect();
-        let mut heard = Vec::new();
-        while let Some((voter, answer)) = asked.next().await {
-            match answer {
-                Ok(Response::Boot(BootAnswer::RolledBack)) => return Confirmation::RolledBack,
-                Ok(Response::Boot(BootAnswer::Stranger)) => drop(estranged.insert(voter.clone())),
-                // The whole round is heard out: one that knows better outweighs any number that do not.
-                Ok(Response::Boot(BootAnswer::Confirmed)) => heard.push(voter.clone()),
-                Ok(_) | Err(_) => {}
-            }
-        }
-        confirmed.extend(heard);
-        if confirmed.len() < needed && estranged.len() <= voters.len() / 2 {
-            tokio::time::sleep(ROUND_PAUSE).await;
-        }
+        tokio::time::sleep(ROUND_PAUSE).await;
     }
 }
 

@@ -26,7 +26,7 @@ use crate::fault::{Fault, Faults};
 use crate::machine::{Limits, Machine};
 use crate::replica::Inner;
 use crate::runtime::run_blocking;
-use crate::status::{Lifecycle, Status};
+use crate::status::{Holdings, Lifecycle, Status};
 use crate::volume::{self, CORRUPT_MARKER, DIVERGED_MARKER, Opened, Store, guarded};
 use boot::Confirmation;
 pub(crate) use joining::FoundOrder;
@@ -49,6 +49,8 @@ pub(crate) struct Base {
     pub(crate) start: u64,
     /// The cell's nodes as of the last checkpoint.
     registry: Vec<Registered>,
+    /// Likewise; none before the founding.
+    pub(crate) holdings: Option<Holdings>,
 }
 
 impl Base {
@@ -105,7 +107,7 @@ async fn run_once(
     orders: &mut mpsc::Receiver<FoundOrder>,
     stop: &mut watch::Receiver<bool>,
 ) -> End {
-    inner.status.send_modify(|status| status.lifecycle = Lifecycle::Starting);
+    inner.status.send_modify(|status| (status.lifecycle, status.voter) = (Lifecycle::Starting, false));
     let (base, state) = match open(inner).await {
         Ok(opened) => opened,
         Err(error) => return verdict(inner, &error),
@@ -153,7 +155,8 @@ async fn open(inner: &Inner) -> Result<(Arc<Base>, cell_core::State), volume::Er
         let Opened { store, state } = volume::open(&*volume, &*entropy, &options)?;
         let (boot, start) = store.begin_start(entropy.u64())?;
         let registry = state.registry().to_vec();
-        Ok((Arc::new(Base { store: Arc::new(store), boot: AtomicU64::new(boot.get()), start, registry }), state))
+        let (store, boot, holdings) = (Arc::new(store), AtomicU64::new(boot.get()), Holdings::of(&state));
+        Ok((Arc::new(Base { store, boot, start, registry, holdings }), state))
     })
     .await
 }
@@ -191,12 +194,15 @@ async fn get_node(
         status.lifecycle = Lifecycle::Confirming;
         status.node = Some(node);
     });
-    let voters = known_voters(inner, base, machine).map_err(io)?;
+    let voters = match known_voters(inner, base, machine).await {
+        Ok(voters) => voters,
+        Err(error) => return Err(ended(inner, Fault::of_io("failed to read who votes", &error)).await),
+    };
     // A leader that has ended may do so again: the others have the first chance.
     let gives_way = !inner.options.is_alone() && base.store.was_leader(node).map_err(io)?;
     let pause = if gives_way { inner.options.election.1 } else { Duration::ZERO };
     let last_log = base.store.last_log().max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
-    let confirming = boot::confirm(&inner.links, base, node, (&inner.options.replica, &voters), last_log);
+    let confirming = boot::confirm(&inner.links, base, node, (&inner.options, &voters), last_log);
     let confirmed = tokio::select! {
         // Orders are answered while it waits.
         error = answer_orders(inner, base, orders) => return Err(io(error)),
@@ -251,10 +257,14 @@ async fn answer_orders(inner: &Inner, base: &Arc<Base>, orders: &mut mpsc::Recei
     std::future::pending().await
 }
 
-/// The slots that vote, as far as this volume knows: by its state, else by its founding, else all peers.
-fn known_voters(inner: &Inner, base: &Base, machine: &Machine) -> std::io::Result<BTreeSet<ReplicaName>> {
-    if let Some((_, bytes)) = machine.read(|state| state.applied().1) {
-        let membership = crate::codec::decode_membership(&bytes)?;
+/// The slots that vote, as far as this volume knows: by its log, else by its state, else by its founding, else all peers. Those of
+/// the last checkpoint may have left since, and would be waited for in vain.
+async fn known_voters(inner: &Inner, base: &Base, machine: &Machine) -> std::io::Result<BTreeSet<ReplicaName>> {
+    let (applied, stored) = machine.read(|state| state.applied());
+    let (store, first) = (base.store.clone(), applied.map_or(0, |at| at.index + 1));
+    let logged = run_blocking(move || guarded(|| store.last_membership(first))).await?;
+    let stored = stored.map(|(_, bytes)| crate::codec::decode_membership(&bytes)).transpose()?;
+    if let Some(membership) = logged.or(stored) {
         let voters = membership.voter_ids().filter_map(|id| membership.get_node(&id).map(|m| m.replica.clone()));
         return Ok(voters.collect());
     }

@@ -66,7 +66,7 @@ impl Running {
     ) -> Result<Arc<Self>, Fault> {
         let log = {
             let (store, faults, bytes) = (base.store.clone(), faults.clone(), inner.options.log_cache_bytes);
-            Log::open(store, faults, bytes).await.map_err(|e| Fault::Corrupt(e.to_string()))?
+            Log::open(store, faults, bytes).await.map_err(|e| Fault::of_io("failed to open the log", &e))?
         };
         let config = inner.options.raft_config().map_err(|e| Fault::Raft(e.to_string()))?;
         let (is_over, end) = watch::channel(false);

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cell_types::{BootCount, CellName, ClusterId, Incarnation, NodeId, ReplicaName, VolumeId};
+use openraft::EntryPayload;
 use redb::{Database, ReadableDatabase, TableDefinition, WriteTransaction};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ use crate::codec::{decode_row, encode_row};
 use crate::options::Options;
 use crate::replica::FoundingRecord;
 use crate::seams::Volume;
-use crate::types::{Entry, LogId, Vote};
+use crate::types::{Entry, LogId, Membership, Vote};
 
 /// Named rows ([`crate::codec::encode_row`]).
 pub(super) const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
@@ -112,6 +113,19 @@ impl Store {
     /// The entries of a range that are kept.
     pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
         self.entries.read(range)
+    }
+
+    /// The last one in the entries from `first` on, committed or not.
+    pub(crate) fn last_membership(&self, first: u64) -> io::Result<Option<Membership>> {
+        for index in (first..self.entries.end()).rev() {
+            // One at a time: they may be many megabytes.
+            if let Some(Entry { payload: EntryPayload::Membership(membership), .. }) =
+                self.entries(index..index + 1)?.pop()
+            {
+                return Ok(Some(membership));
+            }
+        }
+        Ok(None)
     }
 
     /// The index of the first entry that is kept, and the bytes of each.

@@ -109,6 +109,50 @@ fn a_volume_that_was_put_back_from_minutes_ago_is_unmasked_although_the_process_
 }
 
 #[test]
+fn a_copy_from_while_a_start_waited_is_unmasked_by_a_peer_that_waits_too() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        (0..3).for_each(|n| world.kill(n));
+        world.start(1).await;
+        world.until(1, "it waits", |status| status.lifecycle == Lifecycle::Confirming).await;
+        let earlier = world.slots[1].volume.copy();
+        world.start(0).await;
+        tokio::time::sleep(Duration::from_secs(130)).await;
+        world.send().await;
+        (0..2).for_each(|n| world.kill(n));
+        world.slots[1].volume.put_back(earlier);
+        world.start(0).await;
+        world.start(1).await;
+        world.until(1, "it says so", |status| status.messages.iter().any(|m| m.contains("rolled back"))).await;
+    });
+}
+
+#[test]
+fn a_copy_from_when_a_replica_was_the_only_voter_does_not_lead_alone() {
+    run(|| async {
+        let mut world = World::new(3);
+        for n in 0..3 {
+            world.start(n).await;
+        }
+        world.found(1).await;
+        world.send().await;
+        let earlier = world.slots[0].volume.copy();
+        world.commit(cell_core::Command::ChangeSetting(cell_core::view::Setting::Voters(3))).await;
+        world.until(0, "all vote", |status| status.voters.len() == 3).await;
+        tokio::time::sleep(Duration::from_secs(130)).await;
+        (0..3).for_each(|n| world.kill(n));
+        world.slots[0].volume.put_back(earlier);
+        world.start(1).await;
+        world.start(0).await;
+        let is_unmasked = |status: &crate::Status| {
+            assert_ne!(status.lifecycle, Lifecycle::Running);
+            status.messages.iter().any(|m| m.contains("rolled back"))
+        };
+        world.until(0, "it says so", is_unmasked).await;
+    });
+}
+
+#[test]
 fn a_volume_that_lacks_what_it_acknowledged_a_moment_ago_is_unmasked_by_the_leader() {
     run(|| async {
         let mut world = World::founded(3).await;

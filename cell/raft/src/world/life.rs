@@ -298,12 +298,18 @@ fn a_cell_grows_and_shrinks_with_its_setting() {
         }
         world.send().await;
         world.agree().await;
+        world.replica(world.leader().await).checkpoint().await;
         world.commit(cell_core::Command::ChangeSetting(cell_core::view::Setting::Voters(1))).await;
         let leader = world.leader().await;
         world.until(leader, "it is alone", |status| status.voters.len() == 1).await;
         world.send().await;
         let other = (leader + 1) % 3;
         world.until(other, "it is refused", |status| status.messages.iter().any(|m| m.contains("refuses"))).await;
+
+        // Its last checkpoint knows three voters.
+        (0..3).for_each(|n| world.kill(n));
+        world.start(leader).await;
+        world.send().await;
     });
 }
 

@@ -17,6 +17,8 @@ async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()
     let left = cluster.leader().await?.name;
     let lost = ["c0-0", "c0-1", "c0-2"].into_iter().filter(|replica| *replica != left).collect::<Vec<_>>();
     cluster.wipe_together(&lost).await?;
+    // Nobody is left to confirm its next start.
+    cluster.ask_to_end(left.as_str()).await?;
     cluster
         .wait_for("it says what is lost", HEAL_LIMIT, |status| {
             status.conditions.iter().any(|condition| condition.reason == "QuorumLost").then_some(())
