@@ -70,6 +70,9 @@ pub const PAGE_BACKLOG_MAX: usize = 256 << 10;
 /// While more bytes than this wait for the client, nothing is read from it: so its commands cannot make more.
 pub const BACKLOG_MAX: usize = 1 << 20;
 
+/// No more wait for a client whose acks come by requests of their own, unless it acks what it has not read.
+pub const UNREAD_MAX: usize = 4 * cell_protocol::limits::WINDOW_BYTES_MAX;
+
 /// Bytes of frames that came together with a `hello` and wait for its `welcome`: one WebSocket message and the next.
 pub const HELD_LEN_MAX: usize = 2 * cell_protocol::limits::FRAME_LEN_MAX;
 

@@ -3,11 +3,12 @@
 use std::io::Write as _;
 
 use cell_protocol::{
-    ClientFrame, ClientMessage, CloseCode, ErrorFrame, ParseError, Posted, ServerFrame, Snapshot, write_server,
+    ClientFrame, ClientMessage, CloseCode, ErrorCode, ErrorFrame, ParseError, Posted, ServerFrame, Snapshot,
+    write_server,
 };
 use cell_types::{HistoryEpoch, Useq};
 
-use super::limits::{VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
+use super::limits::{UNAVAILABLE_RETRY_MS, VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
 
 #[derive(Debug)]
 pub(super) enum Manner {
@@ -169,11 +170,23 @@ impl Visit {
         self.bytes
     }
 
+    /// Each command gets an answer: this one if it has no other.
+    fn give_up(&mut self) {
+        std::mem::take(&mut self.held).into_iter().for_each(|posted| drop(self.enters(posted)));
+        for place in self.places.iter_mut().filter(|place| place.answer.is_empty() && !place.is_silent) {
+            let message = "the request was ended before this was answered, by a newer one or by the server: repeat it";
+            let (code, retry_ms) = (ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS));
+            let error = ErrorFrame { id: place.id, code, retry_ms, message: message.to_owned() };
+            append(&ServerFrame::Error(error), &mut place.answer);
+        }
+    }
+
     /// The answer, also when the session was closed before everything was there: the client's next request goes on.
     pub(super) fn reply(&mut self, close: Option<CloseCode>) -> Reply {
         if let Some(error) = &self.error {
             return refusal(error, close);
         }
+        self.give_up();
         let mut body = b"{\"frames\":[".to_vec();
         body.append(&mut self.welcome);
         self.places.iter_mut().for_each(|place| body.append(&mut place.answer));

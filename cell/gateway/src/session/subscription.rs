@@ -7,7 +7,7 @@ use cell_protocol::{CloseCode, ErrorCode, Event, Limits, ServerFrame, Welcome};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{HistoryEpoch, PlacementKey, Useq};
 
-use super::limits::{ANSWER_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS};
+use super::limits::{ANSWER_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS, UNREAD_MAX};
 use super::manner::Manner;
 use super::{Phase, Session, Turn};
 use crate::counters::count;
@@ -294,6 +294,9 @@ impl Session {
 
     /// A home has it from another request of this device. That may be the home before, so the present one is told all the same.
     pub(super) fn acknowledged(&mut self, turn: &mut Turn<'_>, upto: Useq) {
+        if self.backlog(turn) > UNREAD_MAX {
+            return self.close(turn, CloseCode::Overload);
+        }
         if let Phase::Open(at) = &mut self.phase {
             at.take_ack(upto.min(at.sent));
         }

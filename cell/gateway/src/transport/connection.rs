@@ -34,6 +34,9 @@ const CLOSING_MS: u64 = 3_000;
 /// Bytes that are read and thrown away while closing: what a client had sent before it knew, a few messages.
 const DISCARDED_MAX: usize = 4 * cell_protocol::limits::FRAME_LEN_MAX;
 
+/// A head and its body.
+const REQUEST_LEN_MAX: usize = http::HEAD_LEN_MAX + cell_protocol::limits::FRAME_LEN_MAX;
+
 /// Reads in a row before other connections get their turn.
 const READS_MAX: u32 = 8;
 
@@ -116,7 +119,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return false;
         };
         let is_late = *deadline_ms <= now.monotonic_ms;
-        if self.outgoing.len() > 0 {
+        // Also when all is written: TLS may still hold the end of it.
+        if !*is_first {
             let mut written = 0;
             let result = self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written);
             count(&self.shared.counters().bytes_out, written as u64);
@@ -129,8 +133,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 Poll::Pending | Poll::Ready(Err(_)) => return self.done(),
             }
         }
-        match poll_read(cx, &mut self.stream, |bytes| received.extend_from_slice(bytes)) {
-            Poll::Pending if looks_again_ms.is_some_and(|at| at <= now.monotonic_ms) => {}
+        // Requests that are here are answered before more are read.
+        let looks_again = looks_again_ms.is_some_and(|at| at <= now.monotonic_ms);
+        let read = if looks_again || received.len() > REQUEST_LEN_MAX {
+            Poll::Pending
+        } else {
+            poll_read(cx, &mut self.stream, |bytes| received.extend_from_slice(bytes))
+        };
+        match read {
+            Poll::Pending if looks_again => {}
             // What came in time counts, though this process may have slept since.
             Poll::Pending if !is_late => return false,
             Poll::Ready(Ok(read)) if read > 0 => count(&self.shared.counters().bytes_in, read as u64),
@@ -299,7 +310,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let Stage::Closing { deadline_ms, is_shut, discarded } = &mut self.stage else { return false };
         drop(self.mailbox.take());
         let mut written = 0;
-        let mut is_over = *deadline_ms <= now.monotonic_ms;
+        let mut is_over = false;
         if !*is_shut {
             match self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written) {
                 Poll::Pending => {}
@@ -312,6 +323,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             }
             count(&self.shared.counters().bytes_out, written as u64);
         }
+        // The answer to a request is of no use in part. A session's client resumes.
+        if written > 0 && self.session.is_none() {
+            *deadline_ms = now.monotonic_ms + CLOSING_MS;
+        }
+        is_over |= *deadline_ms <= now.monotonic_ms;
         let mut has_more = false;
         if *discarded < DISCARDED_MAX {
             match poll_read(cx, &mut self.stream, |_| {}) {

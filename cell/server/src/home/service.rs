@@ -305,6 +305,10 @@ impl Home {
         };
         if let Some(upto) = word.acked {
             if !connection.was_sent(upto) {
+                // The next home may have sent it.
+                if !is_here {
+                    return Err(elsewhere("its user is at home somewhere else"));
+                }
                 let message = format!("event {upto} was not sent to this device");
                 return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false });
             }

@@ -3,7 +3,7 @@
 use cell_protocol::{Hello, Poll, parse_commands, parse_poll};
 
 use super::*;
-use crate::session::limits::{ANSWER_MS, VISIT_EVENTS_MAX};
+use crate::session::limits::{ANSWER_MS, UNREAD_MAX, VISIT_EVENTS_MAX};
 
 impl Rig {
     /// A session that begins with this request.
@@ -169,6 +169,33 @@ fn a_newer_poll_ends_the_older_one_without_an_error() {
     rig.home(resumed(1, 5));
     rig.home(FromHome::Replaced { session: ID });
     assert_eq!(rig.reply(), frames(&["live 5"]));
+}
+
+#[test]
+fn a_poll_that_is_ended_early_answers_each_of_its_commands() {
+    for is_welcome in [false, true] {
+        let mut rig = Rig::polling(Some(5), &format!("[{}]", send(9, "bob")), 0);
+        if is_welcome {
+            rig.home(resumed(1, 6));
+        }
+        rig.home(FromHome::Replaced { session: ID });
+        assert_eq!(rig.reply(), frames(&["err 9 unavailable"]));
+    }
+}
+
+#[test]
+fn a_stream_is_ended_whose_client_acks_what_it_has_not_read() {
+    let hello = Hello { version: 1, device: "phone".parse().unwrap(), token: good_token(), resume: None };
+    let mut rig = Rig::called(Call::Listen(hello));
+    rig.home(fresh(1, 0, 0));
+    let mut sent = 0;
+    while rig.closed().is_none() {
+        assert!(rig.outputs.frames.len() <= UNREAD_MAX, "it is sent ever more");
+        rig.home(events(sent + 1..=sent + 512));
+        sent += 512;
+        rig.home(FromHome::Acknowledged { session: ID, upto: Useq::new(sent) });
+    }
+    assert_eq!(rig.closed(), Some(CloseCode::Overload));
 }
 
 #[test]

@@ -143,3 +143,48 @@ async fn a_client_that_goes_while_it_polls_leaves_nothing_behind() {
     assert_eq!(world.home.heard(|message| matches!(message, ToHome::Open(_))), 1);
     assert_eq!(world.home.heard(|message| matches!(message, ToHome::Close { .. })), 1);
 }
+
+/// Asks for a page of history.
+fn page_request(header: &str) -> String {
+    let body = json!({"cmds": [{"t": "hist", "id": 1, "conv": conversation().to_string()}]}).to_string();
+    let (token, len) = (good_jwt("alice"), body.len());
+    format!(
+        "POST /v1/cmd?dev=phone HTTP/1.1\r\n{header}Authorization: Bearer {token}\r\nContent-Length: {len}\r\n\r\n{body}"
+    )
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_an_answer_does_not_stay_in_a_stream_that_buffers() {
+    let world = World::with(Options::default(), keyring(), 4_000);
+    let (socket, server) = tokio::io::duplex(1_024);
+    world.gateway.serve(tokio::io::BufWriter::new(server), "192.0.2.1:5000".parse().unwrap());
+    let mut browser = Browser { socket, received: Vec::new() };
+    browser.write(&page_request("")).await;
+    assert_eq!(kinds(&browser.answer().await), ["page"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_answer_of_a_connection_takes_as_long_as_it_is_read() {
+    let world = World::with(Options::default(), keyring(), 20_000);
+    let mut browser = Browser { socket: world.dial(1_024), received: Vec::new() };
+    browser.write(&page_request("Connection: close\r\n")).await;
+    while !browser.is_hung_up().await {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    assert_eq!(kinds(&browser.answer().await), ["page"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_are_read_no_faster_than_they_are_answered() {
+    const REQUEST: &str = "OPTIONS /v1/cmd HTTP/1.1\r\n\r\n";
+    let world = World::new();
+    let mut browser = Browser { socket: world.dial(1 << 20), received: Vec::new() };
+    browser.write(&REQUEST.repeat(30_000)).await;
+    // No more answers fit: a few thousand.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let read = world.gateway.counters().bytes_in;
+    assert!(read < 400_000, "{read} bytes were read");
+    for _ in 0..30_000 {
+        assert!(browser.until("\r\n\r\n").await.starts_with("HTTP/1.1 204 "));
+    }
+}
