@@ -11,6 +11,7 @@ use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_push::Pusher;
 use cell_raft::runtime::spawn;
 use cell_raft::seams::Clock;
+use futures_util::StreamExt;
 use tokio::net::TcpListener;
 
 use crate::admin::ReplicaAdmin;
@@ -122,7 +123,7 @@ async fn serve(options: Options) -> anyhow::Result<()> {
 
     let scrape = Scrape::new(&assembly.meters, &assembly);
     let drain = ops::drain::route(assembly.clone(), admin_token.clone());
-    spawn(report("the operators' port", ops::serve(ports.metrics, health.clone(), scrape, drain)));
+    spawn(ops::serve(ports.metrics, health.clone(), scrape, drain));
     spawn(report("the planner's port", serve_admin(ports.admin, &options, admin_token, &assembly)));
     if let Some(set) = options.token_jwks.clone() {
         let replica = replica.clone();
@@ -200,7 +201,14 @@ fn serve_admin(
     let users = cell_admin::users_service(ReplicaUsers::new(identity.clone(), assembly), token.clone());
     let admin = ReplicaAdmin::new(identity, options.replica.clone(), assembly);
     let service = cell_admin::service(admin, token);
-    let incoming = tonic::transport::server::TcpIncoming::from(listener);
+    // The library would try again at once.
+    let incoming = tonic::transport::server::TcpIncoming::from(listener).then(|accepted| async move {
+        if let Err(error) = &accepted {
+            tracing::warn!(%error, "failed to accept a planner's connection");
+            tokio::time::sleep(clients::ACCEPT_PAUSE).await;
+        }
+        accepted
+    });
     tonic::transport::Server::builder().add_service(service).add_service(users).serve_with_incoming(incoming)
 }
 

@@ -18,7 +18,7 @@ use cell_types::{ConversationId, Cseq, MemberChange, MemberRole, MessageId, Push
 
 use super::convert;
 use super::missed::Word;
-use super::outlet::Outlet;
+use super::outlet::{Outlet, until_there_is_room};
 use super::refusal::{elsewhere, rejected, revoked, too_fast, unavailable};
 use super::service::Home;
 
@@ -45,11 +45,11 @@ impl Home {
         command: HomeCommand,
     ) {
         tracing::debug!(%trace, "command taken");
-        let outlet = outlet.clone();
+        let back = outlet.clone();
         let answer = move |result: Result<Answer, HomeError>| {
             // A write is answered right after it was applied.
             tracing::debug!(%trace, is_ok = result.is_ok(), "command done");
-            outlet.push(FromHome::Answered { session, request, result });
+            back.push(FromHome::Answered { session, request, result });
         };
         match command {
             HomeCommand::Send { to, mid, body, after, re } => {
@@ -103,7 +103,7 @@ impl Home {
                 }
                 self.write(Command::RegisterPush(RegisterPush { user, device, registration }), answer);
             }
-            HomeCommand::History { conversation, page, limit } => self.read(answer, move |state| {
+            HomeCommand::History { conversation, page, limit } => self.read(outlet, answer, move |state| {
                 let history =
                     state.history(&user, conversation, convert::history_page(page), limit as usize, PAGE_BYTES_MAX);
                 Ok(history?.map(|history| convert::history(conversation, page, history)).map_err(rejected))
@@ -124,15 +124,15 @@ impl Home {
             HomeCommand::ChangeRole { conversation, user: of, role } => {
                 self.change_members((user, conversation, None), MemberChange::Role, (vec![of], Some(role)), answer);
             }
-            HomeCommand::Members { conversation, after } => self.read(answer, move |state| {
+            HomeCommand::Members { conversation, after } => self.read(outlet, answer, move |state| {
                 let page = state.members(&user, conversation, after)?;
                 Ok(page.map(|page| convert::members(conversation, page)).map_err(rejected))
             }),
-            HomeCommand::Receipts { conversation, cseq, after } => self.read(answer, move |state| {
+            HomeCommand::Receipts { conversation, cseq, after } => self.read(outlet, answer, move |state| {
                 let page = state.receipts(&user, conversation, cseq, after)?;
                 Ok(page.map(|page| convert::receipts(conversation, page)).map_err(rejected))
             }),
-            HomeCommand::Admit { device, issued_at } => self.read(answer, move |state| {
+            HomeCommand::Admit { device, issued_at } => self.read(outlet, answer, move |state| {
                 Ok(match state.admits(&user, &device, issued_at)? {
                     Ok(true) => Ok(Answer::Done),
                     Ok(false) => Err(revoked()),
@@ -142,7 +142,7 @@ impl Home {
             HomeCommand::SetTimer { conversation, ttl } => {
                 self.write(Command::SetTimer(SetTimer { by: user, conversation, ttl }), answer);
             }
-            HomeCommand::Conversations { after, limit } => self.read(answer, move |state| {
+            HomeCommand::Conversations { after, limit } => self.read(outlet, answer, move |state| {
                 let page = state.conversations(&user, after, limit as usize, PAGE_BYTES_MAX)?;
                 Ok(page
                     .map(|page| {
@@ -231,14 +231,19 @@ impl Home {
 
     fn read(
         self: &Arc<Self>,
+        outlet: &Arc<dyn Outlet>,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
         query: impl FnOnce(&State) -> Result<Result<Answer, HomeError>, cell_core::Error> + Send + 'static,
     ) {
-        let home = self.clone();
+        let (home, outlet) = (self.clone(), outlet.clone());
         spawn(async move {
             if let Err(error) = home.confirm().await {
                 answer(Err(unavailable(&error)));
                 return;
+            }
+            // Reads are confirmed together, and some dozen full pages are more than a link holds.
+            if !until_there_is_room(&*outlet).await {
+                return answer(Err(unavailable(&Unavailable::Overloaded)));
             }
             answer(home.replica.query(query).unwrap_or_else(|| Err(elsewhere(STOPPED))));
         });

@@ -1,6 +1,15 @@
 //! The way back from a home to the sessions of one gateway.
 
+use std::time::Duration;
+
 use cell_gateway::home::FromHome;
+use tokio::time::{sleep, timeout};
+
+/// Between looks at a crowded outlet: what it holds then takes a fast network about as long.
+const LOOK_AGAIN: Duration = Duration::from_millis(10);
+
+/// A link that is crowded for so long has ended, or its gateway is about to give the command up.
+const CROWDED_MAX: Duration = Duration::from_secs(8);
 
 /// One gateway's connection to this home: unique for the life of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -15,4 +24,14 @@ pub trait Outlet: Send + Sync + 'static {
     fn is_crowded(&self) -> bool {
         false
     }
+}
+
+/// Waits while the outlet is crowded; false if it stays so.
+pub(super) async fn until_there_is_room(outlet: &dyn Outlet) -> bool {
+    let room = async {
+        while outlet.is_crowded() {
+            sleep(LOOK_AGAIN).await;
+        }
+    };
+    timeout(CROWDED_MAX, room).await.is_ok()
 }

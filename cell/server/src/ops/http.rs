@@ -1,15 +1,26 @@
 //! `/livez`, `/readyz` and `/metrics`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::serve::Listener;
+use cell_raft::runtime::spawn;
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use tokio::net::TcpListener;
 
 use super::scrape::Scrape;
+
+/// Anybody may reach this port: a request's head has so many bytes and so much time at most. The number of connections is not
+/// limited, or whoever holds them all would have the probes fail.
+const HEAD_LEN_MAX: usize = 8 << 10;
+const HEAD_WITHIN: Duration = Duration::from_secs(5);
 
 /// What the probes ask.
 pub trait Health: Send + Sync + 'static {
@@ -26,12 +37,7 @@ struct Ops {
 }
 
 /// Serves the operators' port until the process ends.
-pub async fn serve(
-    listener: TcpListener,
-    health: Arc<dyn Health>,
-    scrape: Scrape,
-    drain: Router,
-) -> std::io::Result<()> {
+pub async fn serve(listener: TcpListener, health: Arc<dyn Health>, scrape: Scrape, drain: Router) {
     let ops = Arc::new(Ops { health, scrape });
     let router = Router::new()
         .route("/livez", get(async |State(ops): State<Arc<Ops>>| verdict(ops.health.live())))
@@ -39,7 +45,21 @@ pub async fn serve(
         .route("/metrics", get(metrics))
         .with_state(ops)
         .merge(drain);
-    axum::serve(listener, router).await
+    accept(listener, router).await;
+}
+
+async fn accept(mut listener: impl Listener, router: Router) {
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(HEAD_LEN_MAX);
+    loop {
+        let (stream, _) = listener.accept().await;
+        let connection = http.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router.clone()));
+        spawn(async move {
+            if let Err(error) = connection.await {
+                tracing::debug!(%error, "a connection to the operators' port has ended");
+            }
+        });
+    }
 }
 
 fn verdict(verdict: Result<(), String>) -> Response {
@@ -56,5 +76,23 @@ async fn metrics(State(ops): State<Arc<Ops>>) -> Response {
         Err(error) => {
             (StatusCode::INTERNAL_SERVER_ERROR, format!("failed to write the metrics: {error}\n")).into_response()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_that_never_ends_is_not_waited_for() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        tokio::spawn(accept(listener, Router::new()));
+        client.write_all(b"GET /livez HTTP/1.1\r\n").await.unwrap();
+        let closed = tokio::time::timeout(4 * HEAD_WITHIN, client.read_to_end(&mut Vec::new())).await.is_ok();
+        assert!(closed);
     }
 }

@@ -14,7 +14,7 @@ use tokio_rustls::TlsAcceptor;
 use super::tls::SecureStream;
 
 /// Pause after a failed `accept`, which fails at once while descriptors are short.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Connections taken in a row. When all clients of another replica come at once, what is done for these must not keep this replica
 /// from telling the others that it leads: they would elect another leader, and everybody would begin anew.

@@ -25,6 +25,8 @@ pub(super) enum Down {
 }
 
 impl Weigh for Down {
+    const IS_PACED: bool = true;
+
     fn weight(&self) -> usize {
         match self {
             Self::Session(message) => message.weight(),

@@ -21,6 +21,10 @@ const SILENCE_MAX: Duration = Duration::from_secs(6);
 /// A frame is closed when it holds this much; one page of history is the largest message.
 const FRAME_LEN_SOFT_MAX: usize = 1 << 20;
 
+/// A frame of so many bytes waits until the connection has few others left to write.
+const LARGE_FRAME_LEN: usize = 64 << 10;
+const AHEAD_OF_LARGE_MAX: usize = 8;
+
 /// Messages of one frame.
 const MESSAGES_PER_FRAME_MAX: usize = 4_096;
 
@@ -36,6 +40,11 @@ pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mp
             Err(_) => Vec::new(),
         };
         for frame in encode(&messages) {
+            // What waits in the connection does not count as crowding, and its hundreds of places are meant for small frames.
+            let free = frames.max_capacity().saturating_sub(AHEAD_OF_LARGE_MAX);
+            if T::IS_PACED && frame.len() >= LARGE_FRAME_LEN && frames.reserve_many(free).await.is_err() {
+                return;
+            }
             if frames.send(frame).await.is_err() {
                 return;
             }
@@ -89,7 +98,12 @@ fn encode<T: Serialize>(messages: &[T]) -> Vec<Bytes> {
 
 #[cfg(test)]
 mod tests {
+    use cell_gateway::home::{FromHome, SessionId};
+    use cell_protocol::{Event, EventKind};
+    use cell_types::{ConversationId, Cseq, Useq};
+
     use super::*;
+    use crate::uplink::down::Down;
 
     #[tokio::test]
     async fn messages_arrive_in_order_whatever_frames_carried_them() {
@@ -102,6 +116,22 @@ mod tests {
         let mut got: Vec<String> = Vec::new();
         read(&mut receiver, |message| got.push(message)).await;
         assert_eq!(got, sent);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_connection_makes_its_queue_crowded() {
+        let (queue, (sender, receiver)) = (Arc::<Queue<Down>>::default(), mpsc::channel(256));
+        tokio::spawn(write(queue.clone(), sender));
+        let body = cell_types::Body::from_checked(format!("\"{}\"", "x".repeat(LARGE_FRAME_LEN)).into());
+        let conversation = ConversationId::direct(&"a".parse().unwrap(), &"b".parse().unwrap());
+        let kind = EventKind::Edited { conversation, cseq: Cseq::ZERO, rev: 1, body, ts: Default::default() };
+        let events = vec![Event { useq: Useq::ZERO, covers: 1, kind }];
+        let large = FromHome::Events { session: SessionId(1), events };
+        while !queue.is_crowded() {
+            queue.push(Down::Session(large.clone()));
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        assert_eq!(receiver.len(), AHEAD_OF_LARGE_MAX + 1);
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,6 +8,9 @@ const ENVELOPE_LEN: usize = 256;
 
 /// What a queue has to know of an item.
 pub(super) trait Weigh {
+    /// Whoever makes these makes fewer while their queue is crowded.
+    const IS_PACED: bool = false;
+
     /// In bytes, about.
     fn weight(&self) -> usize;
 
@@ -20,7 +23,9 @@ pub(super) trait Weigh {
 impl Weigh for ToHome {
     fn weight(&self) -> usize {
         let body = match self {
-            Self::Command { command: HomeCommand::Send { body, .. }, .. } => body.as_bytes().len(),
+            Self::Command { command: HomeCommand::Send { body, .. } | HomeCommand::Edit { body, .. }, .. } => {
+                body.as_bytes().len()
+            }
             Self::Open(open) => size_of_val(&open.unacked[..]),
             _ => 0,
         };
@@ -50,12 +55,14 @@ impl Weigh for FromHome {
 fn event(event: &Event) -> usize {
     match &event.kind {
         EventKind::Message(of) => message(of),
+        EventKind::Edited { body, .. } => ENVELOPE_LEN + body.as_bytes().len(),
         _ => ENVELOPE_LEN,
     }
 }
 
 fn message(message: &MessageView) -> usize {
-    ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
+    let reactions = message.reactions.iter().map(|(user, key)| user.as_str().len() + key.as_str().len());
+    ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len()) + reactions.sum::<usize>()
 }
 
 fn conversations(conversations: &[ConversationView]) -> usize {
