@@ -6,7 +6,7 @@ mod model;
 use std::future::Future;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Cseq, DeviceId, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status as Rpc};
 
@@ -16,7 +16,9 @@ use crate::service::{TokenCheck, check_identity, malformed};
 use crate::wire::users_server::{Users as WireUsers, UsersServer};
 use crate::{Refusal, Token, wire};
 
-pub use model::{DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest};
+pub use model::{
+    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest, Undelivered,
+};
 
 /// What a replica answers. Token and identity have been checked before any of these is called; all may be repeated.
 pub trait Users: Send + Sync + 'static {
@@ -36,6 +38,13 @@ pub trait Users: Send + Sync + 'static {
         user: UserId,
         after: Option<ConversationId>,
     ) -> impl Future<Output = Result<Person, Refusal>> + Send;
+
+    /// Conversations with events that the user's home has not taken, from a key to the end of its range.
+    fn list_undelivered(
+        &self,
+        user: UserId,
+        from: PlacementKey,
+    ) -> impl Future<Output = Result<Undelivered, Refusal>> + Send;
 
     /// What a user can read in a conversation; of a group that the user has left, what the user said there.
     fn list_messages(
@@ -129,6 +138,15 @@ impl<U: Users> WireUsers for Checked<U> {
         self.check(fence)?;
         let after = typed(after.map(|after| parse("after", &after)).transpose())?;
         answer(self.0.describe_user(typed(parse("user", &user))?, after).await)
+    }
+
+    async fn list_undelivered(
+        &self,
+        request: Request<wire::ListUndeliveredRequest>,
+    ) -> Result<Response<wire::ListUndeliveredResponse>, Rpc> {
+        let wire::ListUndeliveredRequest { fence, user, from } = request.into_inner();
+        self.check(fence)?;
+        answer(self.0.list_undelivered(typed(parse("user", &user))?, PlacementKey::new(from)).await)
     }
 
     async fn list_messages(&self, request: Request<wire::PageRequest>) -> Result<Response<wire::PageResponse>, Rpc> {

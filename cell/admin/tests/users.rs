@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use cell_admin::client::Error;
 use cell_admin::users::{
-    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest,
+    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest, Undelivered,
 };
 use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Refusal, Users};
-use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Incarnation, Timestamp, UserId};
+use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Incarnation, PlacementKey, Timestamp, UserId};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 
@@ -76,6 +76,10 @@ impl Users for Recorder {
         Ok(person())
     }
 
+    async fn list_undelivered(&self, _: UserId, from: PlacementKey) -> Result<Undelivered, Refusal> {
+        Ok(Undelivered { conversations: vec![conversation()], next: Some(from) })
+    }
+
     async fn list_messages(&self, _: UserId, _: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {
         Ok(Page { frame: format!("messages after {after:?}"), next: after })
     }
@@ -126,6 +130,8 @@ async fn questions_and_answers_arrive_as_they_were_sent() {
     let phone = "phone".parse().unwrap();
     assert_eq!(client.revoke_tokens(&alice(), Some(&phone)).await.unwrap(), Timestamp::from_millis(7));
     assert_eq!(client.describe_user(&alice(), Some(conversation())).await.unwrap(), person());
+    let undelivered = client.list_undelivered(&alice(), PlacementKey::new(7)).await.unwrap();
+    assert_eq!(undelivered, Undelivered { conversations: vec![conversation()], next: Some(PlacementKey::new(7)) });
     let messages = client.list_messages(&alice(), conversation(), Some(3)).await.unwrap();
     assert_eq!(messages, Page { frame: "messages after Some(3)".into(), next: Some(3) });
     let members = client.list_members(&alice(), conversation(), None).await.unwrap();

@@ -1,7 +1,7 @@
 //! What an administrator may ask of this replica about one user.
 
 use cell_admin::users::{
-    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest,
+    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest, Undelivered,
 };
 use cell_admin::{CellIdentity, Refusal, Users};
 use cell_core::record::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, ReplayPushes, RevokeTokens};
@@ -10,7 +10,7 @@ use cell_core::{Command, Erased, Error, Rejection, Reply, Said, State};
 use cell_gateway::home::HomePage;
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
-use cell_types::{ConversationId, Cseq, DeviceId, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 
 use crate::admin::unavailable;
 use crate::assembly::Assembly;
@@ -91,6 +91,11 @@ impl Users for ReplicaUsers {
         let cell_core::Person { devices, shown_to, conversations, next } =
             self.read(|state| state.person(&user, after)).await?;
         Ok(Person { devices, shown_to, conversations: conversations.into_iter().map(conversation).collect(), next })
+    }
+
+    async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Refusal> {
+        let (conversations, next) = self.read(|state| Ok(state.undelivered(&user, from))).await?;
+        Ok(Undelivered { conversations, next })
     }
 
     async fn list_messages(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {

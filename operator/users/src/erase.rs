@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
-use cell_admin::users::{ErasedPart, Person, PersonsConversation, Rest};
-use cell_types::{ConversationId, Cseq, UserId};
+use anyhow::{Context, bail};
+use cell_admin::users::{ErasedPart, Person, PersonsConversation, Rest, Undelivered};
+use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use operator_show::amount::counted;
 use operator_show::progress::Progress;
 use tokio::time::sleep;
@@ -51,6 +51,8 @@ impl<C: Cells> Erasure<'_, C> {
         self.homes.ask(user.placement(), async |home| home.revoke_tokens(user, None).await).await?;
         for _ in 0..ROUNDS_MAX {
             sleep(SETTLED_AFTER).await;
+            // First: what is delivered in between is known at home then. What the home knows goes even if a cell is down.
+            let asked_all = self.undelivered().await;
             let mut after = None;
             loop {
                 let Person { conversations, next, .. } = self.describe(after).await?;
@@ -65,12 +67,27 @@ impl<C: Cells> Erasure<'_, C> {
                 }
             }
             self.homes.ask(user.placement(), async |home| home.erase_user(user, &[]).await).await?;
+            asked_all.context("not every cell has said what it has of the user; run it again when that is mended")?;
             let Person { devices, conversations, .. } = self.describe(None).await?;
             if devices.is_empty() && conversations.is_empty() {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// The conversations that the user's home may not have heard of.
+    async fn undelivered(&mut self) -> anyhow::Result<()> {
+        let (user, mut rest) = (self.user, Some(PlacementKey::new(0)));
+        while let Some(from) = rest {
+            let Undelivered { conversations, next } =
+                self.homes.ask(from, async |owner| owner.list_undelivered(user, from).await).await?;
+            for conversation in conversations {
+                self.conversation(conversation).await?;
+            }
+            rest = next;
+        }
+        Ok(())
     }
 
     async fn describe(&mut self, after: Option<ConversationId>) -> anyhow::Result<Person> {

@@ -277,6 +277,24 @@ pub struct DescribeUserResponse {
     pub presence: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListUndeliveredRequest {
+    #[prost(message, optional, tag = "1")]
+    pub fence: ::core::option::Option<Fence>,
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    /// From this key to the end of the range that has it.
+    #[prost(uint64, tag = "3")]
+    pub from: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListUndeliveredResponse {
+    #[prost(string, repeated, tag = "1")]
+    pub conversations: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Where the next range begins; absent after the last one.
+    #[prost(uint64, optional, tag = "2")]
+    pub next: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Device {
     #[prost(string, tag = "1")]
     pub device: ::prost::alloc::string::String,
@@ -1516,6 +1534,32 @@ pub mod users_client {
                 .insert(GrpcMethod::new("chatcells.admin.v1.Users", "DescribeUser"));
             self.inner.unary(req, path, codec).await
         }
+        /// Conversations of one range with events that the user's home has not taken yet: it may not know of them. By the range's owner;
+        /// changes nothing.
+        pub async fn list_undelivered(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListUndeliveredRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListUndeliveredResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/chatcells.admin.v1.Users/ListUndelivered",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ListUndelivered"));
+            self.inner.unary(req, path, codec).await
+        }
         /// What a user can read in a conversation; of a group that the user has left, what the user said there. By the conversation's home;
         /// changes nothing.
         pub async fn list_messages(
@@ -1686,6 +1730,15 @@ pub mod users_server {
             request: tonic::Request<super::DescribeUserRequest>,
         ) -> std::result::Result<
             tonic::Response<super::DescribeUserResponse>,
+            tonic::Status,
+        >;
+        /// Conversations of one range with events that the user's home has not taken yet: it may not know of them. By the range's owner;
+        /// changes nothing.
+        async fn list_undelivered(
+            &self,
+            request: tonic::Request<super::ListUndeliveredRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListUndeliveredResponse>,
             tonic::Status,
         >;
         /// What a user can read in a conversation; of a group that the user has left, what the user said there. By the conversation's home;
@@ -1879,6 +1932,51 @@ pub mod users_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DescribeUserSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/chatcells.admin.v1.Users/ListUndelivered" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListUndeliveredSvc<T: Users>(pub Arc<T>);
+                    impl<
+                        T: Users,
+                    > tonic::server::UnaryService<super::ListUndeliveredRequest>
+                    for ListUndeliveredSvc<T> {
+                        type Response = super::ListUndeliveredResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListUndeliveredRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Users>::list_undelivered(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListUndeliveredSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,9 +1,9 @@
 //! An administrator's side.
 
-use cell_types::{ConversationId, Cseq, DeviceId, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 use tonic::{Response, Status};
 
-use super::model::{DeadPush, ErasedConversation, ErasedPart, Page, Person};
+use super::model::{DeadPush, ErasedConversation, ErasedPart, Page, Person, Undelivered};
 use crate::client::{CHANGE_TIMEOUT, Client, Error};
 use crate::convert;
 use crate::wire;
@@ -33,6 +33,14 @@ impl Client {
         let (fence, after) = (Some((&self.fence).into()), after.map(|after| after.to_string()));
         let message = wire::DescribeUserRequest { fence, user: user.to_string(), after };
         let answer = self.users.clone().describe_user(self.request(message, CHANGE_TIMEOUT)).await;
+        answer.map_err(|rpc| Error::from(&rpc))?.into_inner().try_into().map_err(malformed)
+    }
+
+    /// Conversations with events that the user's home has not taken, from a key to the end of its range. For the owner of that key.
+    pub async fn list_undelivered(&self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Error> {
+        let (fence, user) = (Some((&self.fence).into()), user.to_string());
+        let message = wire::ListUndeliveredRequest { fence, user, from: from.get() };
+        let answer = self.users.clone().list_undelivered(self.request(message, CHANGE_TIMEOUT)).await;
         answer.map_err(|rpc| Error::from(&rpc))?.into_inner().try_into().map_err(malformed)
     }
 

@@ -1,6 +1,6 @@
 //! Questions about one user and their answers, in typed terms.
 
-use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Timestamp, UserId};
+use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, PlacementKey, Timestamp, UserId};
 
 use crate::convert::{Error, parse};
 use crate::wire;
@@ -42,6 +42,14 @@ pub enum PersonsCompany {
     Left,
 }
 
+/// Conversations of one range that a user's home may not know of yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Undelivered {
+    pub conversations: Vec<ConversationId>,
+    /// Where the next range begins.
+    pub next: Option<PlacementKey>,
+}
+
 /// A page of a conversation's messages or members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
@@ -79,6 +87,25 @@ pub struct ErasedConversation {
 impl From<Page> for wire::PageResponse {
     fn from(Page { frame, next }: Page) -> Self {
         Self { frame, next }
+    }
+}
+
+impl From<Undelivered> for wire::ListUndeliveredResponse {
+    fn from(Undelivered { conversations, next }: Undelivered) -> Self {
+        Self {
+            conversations: conversations.iter().map(ToString::to_string).collect(),
+            next: next.map(PlacementKey::get),
+        }
+    }
+}
+
+impl TryFrom<wire::ListUndeliveredResponse> for Undelivered {
+    type Error = Error;
+
+    fn try_from(listed: wire::ListUndeliveredResponse) -> Result<Self, Error> {
+        let conversations =
+            listed.conversations.iter().map(|id| parse("conversation", id)).collect::<Result<_, _>>()?;
+        Ok(Self { conversations, next: listed.next.map(PlacementKey::new) })
     }
 }
 

@@ -1,10 +1,13 @@
-//! What a user's home knows of the user, for administrators.
+//! What a user's home knows of the user, and what it has yet to hear, for administrators.
 
-use cell_types::{Audience, ConversationId, ConversationKind, Cseq, DeviceId, Timestamp, UserId, UserKey};
+use cell_types::{
+    Audience, ConversationId, ConversationKind, Cseq, DeviceId, PlacementKey, Timestamp, UserId, UserKey,
+};
 
-use crate::row::{GroupViewKey, Member, MemberKey, PersonalViewKey};
+use crate::row::{GroupViewKey, Member, MemberKey, OutboxKey, PersonalDueKey, PersonalViewKey};
+use crate::store::RowKey;
 use crate::view::{OwnSettings, With};
-use crate::{Error, Rejection, State};
+use crate::{DueKey, Error, Rejection, State};
 
 /// Conversations of a page.
 const PAGE_LEN: usize = 200;
@@ -63,6 +66,27 @@ impl State {
         let next = conversations.last().filter(|_| has_more).map(|last| last.id);
         let shown_to = row.map_or_else(Audience::default, |row| row.shown_to);
         Ok(Ok(Person { devices, shown_to, conversations, next }))
+    }
+
+    /// Conversations with events or decisions that the user's home has not taken, from a key to the end of its range; and where the next range begins.
+    /// Looks at the name of everything that is due.
+    pub fn undelivered(
+        &self,
+        user: &UserId,
+        from: PlacementKey,
+    ) -> Result<(Vec<ConversationId>, Option<PlacementKey>), Rejection> {
+        self.tables.check_owner(from)?;
+        let (range, _) = self.ranges().iter().find(|(range, _)| range.contains(from)).ok_or(Rejection::NotOwner)?;
+        let (member, keys) = (user.key(), from..=range.last());
+        let named = |key: &DueKey| {
+            let events = OutboxKey::from_bytes(&key.0).map(|key| (key.member, key.conversation));
+            events.or_else(|| PersonalDueKey::from_bytes(&key.0).map(|key| (key.member, key.conversation)))
+        };
+        let waiting = self.tables.due.rows().iter().filter_map(named);
+        let mut waiting: Vec<_> =
+            waiting.filter_map(|(to, id)| (to == member && keys.contains(&id.home())).then_some(id)).collect();
+        waiting.dedup();
+        Ok((waiting, u64::try_from(range.end()).ok().map(PlacementKey::new)))
     }
 
     /// Direct conversations that are there only because the user blocks somebody who has never written, nor been written to.

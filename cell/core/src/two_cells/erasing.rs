@@ -7,8 +7,14 @@ use crate::{Erased, Person};
 fn erase(two: &mut Two, who: &str) -> (u32, u32) {
     let (id, mut gone) = (user(who), (0, 0));
     let home = id.placement();
-    let conversations = person(two, who).conversations;
-    for conversation in conversations.iter().map(|known| known.id) {
+    let (mut conversations, mut next) = (Vec::new(), Some(PlacementKey::new(0)));
+    while let Some(from) = next {
+        let undelivered;
+        (undelivered, next) = two.home(from).state.undelivered(&id, from).unwrap();
+        conversations.extend(undelivered);
+    }
+    conversations.extend(person(two, who).conversations.iter().map(|known| known.id));
+    for conversation in conversations {
         let mut after = Cseq::ZERO;
         let upto = loop {
             let erase = EraseConversation { user: id.clone(), conversation, after };
@@ -46,6 +52,17 @@ fn react(two: &mut Two, by: &str, with: &str, on: u64) {
     let change = AmendKind::React { reaction: "👍".parse().unwrap(), on: true };
     let (by, conversation, cseq) = (user(by), direct(by, with), Cseq::new(on));
     two.home(conversation.home()).apply(Amend { by, conversation, cseq, change });
+}
+
+#[test]
+fn what_the_users_home_has_not_heard_of_goes_too() {
+    let mut two = Two::new();
+    (0..8).for_each(|n| drop(two.send("alice", &format!("u{n}"), "a secret of alice")));
+    assert!(person(&mut two, "alice").conversations.len() < 8);
+    assert_eq!(erase(&mut two, "alice"), (8, 0));
+    two.deliver(0);
+    assert_eq!(person(&mut two, "alice").conversations, []);
+    assert!(!holds(&mut two, "a secret of alice"));
 }
 
 #[test]
