@@ -26,10 +26,10 @@ pub use said::Said;
 /// What surrounds a body in a frame: names of fields, ids, numbers.
 const MESSAGE_OVERHEAD: usize = 256;
 
-/// Bytes of a message in a frame, rather too many than too few (a quote in a user id is escaped).
+/// Bytes of a message in a frame, rather too many than too few (a quote in a user id or a reaction is escaped).
 fn frame_bytes(message: &Message) -> usize {
     let body = message.body.as_ref().map_or(0, |body| body.as_bytes().len());
-    let reaction = |(user, reaction): &(UserId, Reaction)| 2 * user.as_str().len() + reaction.as_str().len() + 8;
+    let reaction = |(user, reaction): &(UserId, Reaction)| 2 * (user.as_str().len() + reaction.as_str().len()) + 8;
     body + 2 * message.sender.as_str().len() + message.reactions.iter().map(reaction).sum::<usize>() + MESSAGE_OVERHEAD
 }
 

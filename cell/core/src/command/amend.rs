@@ -35,7 +35,17 @@ pub(super) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amen
     let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, amend.cseq))?, "message")?;
     let amendment = match judge(&block, amend, role, tables.position.log_time)? {
         Ok(amendment) => amendment,
-        Err(reply) => return Ok(reply),
+        Err(reply) => {
+            // Else its repeat would be taken for a new one, after another edit.
+            if let (AmendKind::Edit { mid, .. }, Reply::Amended { revision }) = (&amend.change, &reply)
+                && block.edit(*mid).is_none()
+            {
+                drop(block);
+                let block = tables.messages.get_mut(&MessageBlockKey::of(id, amend.cseq))?;
+                expect_row(block, "message")?.remember_edit(*mid, *revision);
+            }
+            return Ok(reply);
+        }
     };
     drop(block);
     // What one said, one may still take back.
@@ -192,6 +202,19 @@ mod tests {
         assert_eq!(amend(&mut cell, "alice", 1, edit(10, "hullo")), revised(2));
         assert_eq!(amend(&mut cell, "alice", 1, edit(9, "hello")), revised(1));
         assert_eq!(cell.messages("alice", "bob"), ["1 hullo"]);
+
+        assert_eq!(amend(&mut cell, "alice", 1, edit(11, "hullo")), revised(2), "it changes nothing");
+        amend(&mut cell, "alice", 1, edit(12, "bye"));
+        assert_eq!(amend(&mut cell, "alice", 1, edit(11, "hullo")), revised(2));
+        assert_eq!(cell.messages("alice", "bob"), ["1 bye"]);
+    }
+
+    #[test]
+    fn a_page_of_changes_ends_after_many_events_though_it_is_not_full() {
+        let mut cell = said();
+        (0..1_100).for_each(|n| drop(amend(&mut cell, "bob", 1, react(n % 2 == 0))));
+        let page = cell.page("bob", "alice", HistoryPage::Since(cell_types::Eseq::ZERO), 9);
+        assert_eq!((page.messages.len(), page.more_after, page.eseq.get()), (1, true, 1_024));
     }
 
     #[test]

@@ -23,6 +23,9 @@ const KNOWN_MAX: usize = 20_000;
 /// What somebody's coming and going takes of the row: past it the user cannot come back.
 const STAYS_MAX: usize = 32;
 
+/// Of all users together: with the longest ids the row then has 4.5 MB at most, and a move can take it in one entry.
+const STAYS_IN_ALL_MAX: usize = 100_000;
+
 /// Somebody who is there already is not added again, and so on: what is so already is no event.
 pub(super) fn change_members(
     tables: &mut Tables,
@@ -95,9 +98,11 @@ fn check(group: &Group, change: &ChangeMembers) -> Result<(), Rejection> {
         MemberChange::Add => {
             let comes_back_too_often =
                 |user: &UserId| group.known(user.key()).is_some_and(|known| known.stays.len() >= STAYS_MAX);
+            let coming = count(&|user| group.member(user.key()).is_none());
             if asker.role < MemberRole::Admin {
                 Err(Rejection::RoleForbids)
-            } else if group.present().count() + count(&|user| group.member(user.key()).is_none()) > MEMBERS_MAX
+            } else if group.present().count() + coming > MEMBERS_MAX
+                || group.members.iter().map(|member| member.stays.len()).sum::<usize>() + coming > STAYS_IN_ALL_MAX
                 || group.members.len() + count(&|user| group.known(user.key()).is_none()) > KNOWN_MAX
                 || change.users.iter().any(comes_back_too_often)
             {
@@ -321,6 +326,22 @@ mod tests {
         let mut add = |users| cell.apply(members("alice", id, MemberChange::Add, users));
         assert_eq!(add(&["bob", "carol"]), rejected(Rejection::LimitReached("members of a group")));
         assert_eq!(add(&["bob", "bob"]), Reply::Done);
+    }
+
+    #[test]
+    fn the_largest_row_of_a_group_fits_an_entry() {
+        let (mut group, late) = (Group::new(String::new(), GroupHistory::Join, 0), Eseq::new(1 << 32));
+        group.enter(&user("alice"), MemberRole::Owner, (late, Cseq::ZERO));
+        for n in 2..KNOWN_MAX {
+            group.enter(&user(&format!("{n:0128}")), MemberRole::Member, (late, Cseq::new(1 << 32)));
+        }
+        let others = group.members.iter_mut().filter(|member| member.role == MemberRole::Member);
+        others.for_each(|member| member.stays = vec![(late, Some(late)); STAYS_IN_ALL_MAX / KNOWN_MAX]);
+        let back: Vec<_> = (2..12).map(|n| format!("{n:0128}")).collect();
+        let back: Vec<_> = back.iter().map(String::as_str).collect();
+        let add = |users| check(&group, &members("alice", ConversationId::FIRST, MemberChange::Add, users)).is_ok();
+        assert_eq!([add(&back[1..]), add(&back)], [true, false]);
+        assert!(postcard::to_stdvec(&group).unwrap().len() < 4_500_000);
     }
 
     #[test]

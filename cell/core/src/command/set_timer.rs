@@ -29,6 +29,9 @@ pub(super) fn set_timer(tables: &mut Tables, effects: &mut Vec<Effect>, set: &Se
     if conversation.ttl == set.ttl {
         return Ok(Reply::Done);
     }
+    if conversation.place_of(&set.by).is_some_and(|place| conversation.is_blocked(place)) {
+        return Ok(Reply::Rejected(Rejection::Blocked));
+    }
     drop(conversation);
     if tables.due.is_full() && adds_to_backlog(tables, id)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
@@ -81,6 +84,14 @@ mod tests {
         let page = cell.page("alice", "bob", crate::view::HistoryPage::Newest, 9);
         let ends: Vec<_> = page.messages.iter().map(|message| message.exp).collect();
         assert_eq!(ends, [None, Some(START.plus(Duration::from_secs(5))), None]);
+    }
+
+    #[test]
+    fn whoever_is_blocked_sets_none() {
+        let mut cell = TestCell::new();
+        cell.send("bob", "alice", "hello");
+        cell.apply(crate::record::Block { by: user("alice"), user: user("bob"), on: true });
+        assert_eq!(cell.apply(set("bob", direct("alice", "bob"), 5_000)), rejected(Rejection::Blocked));
     }
 
     #[test]

@@ -14,6 +14,9 @@ use crate::tables::{Tables, expect_row};
 use crate::view::{History, HistoryPage, Message};
 use crate::{Error, Rejection, State};
 
+/// For one page, while nothing is applied: a thousand rows. Most of them may be of messages that the asker does not see.
+const EVENTS_LOOKED_AT_MAX: u64 = if cfg!(test) { 1_024 } else { 65_536 };
+
 impl State {
     /// At most `limit` messages and about `bytes_max` bytes, but at least one message if there is any.
     pub fn history(
@@ -135,7 +138,8 @@ impl Pager<'_> {
         let mut blocks = Blocks::of(&self.state.tables.events);
         let mut messages = Vec::new();
         let mut eseq = since.max(conversation.floor.eseq).min(conversation.eseq);
-        while eseq < conversation.eseq {
+        let last = conversation.eseq.min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX));
+        while eseq < last {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
                 Event::Message(cseq) | Event::Revised(cseq, _) | Event::Reacted { cseq, .. } => Some(*cseq),
