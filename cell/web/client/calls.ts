@@ -58,7 +58,7 @@ export class Calls {
 
   expire(): void {
     const now = this.#clock.now();
-    for (const call of this.#calls.filter((call) => call.until <= now)) this.#end(call, undefined, new Error("no answer in time"));
+    for (const call of this.#calls) if (call.until <= now) this.#end(call, undefined, new Error("no answer in time"));
   }
 
   /** The client's own are forgotten without a word: nothing was decided about what they were for. */

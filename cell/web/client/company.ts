@@ -81,7 +81,7 @@ export class Company {
 
   /** Without a connection nothing is known. */
   lost(): void {
-    for (const conv of this.#typing.keys()) this.#effects.tell({ kind: "typing", conv });
+    for (const [conv] of this.#typing) this.#effects.tell({ kind: "typing", conv });
     if (this.#present.size) this.#effects.tell({ kind: "presence" });
     this.#typing.clear();
     this.#present.clear();

@@ -1,6 +1,4 @@
 /** Runs a session: feeds it what happens, writes to the store, talks to the server, keeps the time, and tells of changes. */
-import type { Command } from "./calls.ts";
-import type { Answer, Answered } from "./frames.ts";
 import type { State } from "./state.ts";
 import type { Channel, Connect } from "./transport.ts";
 import type { Change, Store } from "./types.ts";
@@ -57,17 +55,6 @@ export class Driver {
     if (session.deadline < Infinity) this.#timer = setTimeout(() => this.run(), wait);
   }
 
-  /** Asks the server, again after a break, until there is an answer or time is up. */
-  ask<T extends Answer["t"]>(command: Command): Promise<Answered<T>> {
-    const { session } = this.#state;
-    const answer = new Promise<Answered<T>>((resolve, reject) => {
-      if (session.isStopped) reject(new Error("the chat has ended"));
-      else session.calls.add(command, (answer, error) => (answer ? resolve(answer as Answered<T>) : reject(error)));
-    });
-    this.run();
-    return answer;
-  }
-
   /** Resolves when everything that is in memory now is in the store. */
   durable(): Promise<void> {
     const durable = new Promise<void>((resolve, reject) => this.#waiting.push({ resolve, reject }));
@@ -97,7 +84,7 @@ export class Driver {
       () =>
         end(() => {
           changes.saved();
-          for (const { resolve } of waiting) resolve();
+          waiting.forEach(({ resolve }) => resolve());
         }),
       (error) =>
         end(() => {

@@ -32,8 +32,8 @@ export class Errands {
 
   /** Starts what is due. */
   run(): void {
-    const { isIncomplete, next, wanted } = this.#mailbox;
-    if (isIncomplete) this.#meet(null);
+    const { strange, next, wanted } = this.#mailbox;
+    if (strange.length) this.#meet(null);
     if (next && this.#archive.size < wanted) this.#more(next);
     for (const id of this.#archive.due) {
       if (this.#running.size >= ERRANDS_MAX) return;
@@ -71,14 +71,14 @@ export class Errands {
   }
 
   /** Events came from conversations that the snapshot did not name. They are among the newest. */
-  #meet(cursor: string | null): void {
+  #meet(cursor: string | null, sought = this.#mailbox.strange): void {
+    const mailbox = this.#mailbox;
     this.#start("strange", { t: "convs", ...(cursor && { cursor }) }, (answer) => {
       const page = answer as ConversationPage | undefined;
-      if (page) this.#mailbox.conversations(page.convs);
-      if (page?.next && this.#mailbox.strange.length) return this.#meet(page.next);
-      // What is still strange is gone again.
-      this.#mailbox.strange = [];
-      this.#mailbox.isIncomplete = false;
+      if (page) mailbox.conversations(page.convs);
+      if (page?.next && mailbox.strange.length) return this.#meet(page.next, sought);
+      // What was not found is gone again. What came meanwhile has moved to the first page.
+      mailbox.strange = mailbox.strange.filter((event) => !sought.includes(event));
     });
   }
 

@@ -160,8 +160,9 @@ export function parse(line: string): ServerFrame {
   if (typeof frame !== "object" || !frame || Array.isArray(frame)) throw new TypeError("not an object");
   const needed = `${NEEDED[frame.t] ?? ""} ${NEEDED[frame.k] ?? ""}`;
   for (const name of needed.split(" ")) {
-    // No number is negative.
-    if (name && (frame[name] == null || frame[name] < 0)) throw new TypeError(`${frame.t} without ${name}`);
+    const value = frame[name];
+    // No number is negative; a text may look like one.
+    if (name && (value == null || (typeof value === "number" && value < 0))) throw new TypeError(`${frame.t} without ${name}`);
   }
   return frame;
 }

@@ -22,8 +22,7 @@ export class Mailbox {
   next: string | null | undefined;
   /** So many conversations were here before the snapshot: the list is not to become shorter. */
   wanted = 0;
-  /** Events came from conversations that no page has named yet: they must be asked for. */
-  isIncomplete = false;
+  /** Events of conversations that no page has named yet: those must be asked for. */
   strange: News[] = [];
   #amendments: Amendment[] = [];
   #news: { conv: string; cseq: number }[] = [];
@@ -50,7 +49,6 @@ export class Mailbox {
     // A snapshot has them, or their events are still to come.
     this.#outbox.settle();
     this.strange = [];
-    this.isIncomplete = false;
     this.#amendments = [];
     this.#news = [];
     this.next = snap.next;
@@ -89,10 +87,7 @@ export class Mailbox {
     if (event.k === "block") return this.#archive.setOwn(`user:${event.user}`, event.on);
     const conv = this.#archive.get(event.conv);
     if (!conv) {
-      if (event.k === "msg" || event.k === "head") {
-        this.strange = [...this.strange.slice(1 - STRANGE_MAX), event];
-        this.isIncomplete = true;
-      }
+      if (event.k === "msg" || event.k === "head") this.strange = [...this.strange.slice(1 - STRANGE_MAX), event];
       return;
     }
     switch (event.k) {
@@ -127,7 +122,7 @@ export class Mailbox {
       this.#archive.setList(id, this.#archive.list(id).filter((message) => message.cseq >= first));
     } else {
       // What changed since is anywhere; of what lies before the list nothing is shown.
-      const first = this.#archive.list(id)[0]?.cseq ?? Infinity;
+      const first = this.#archive.list(id)[0]?.cseq ?? conv.head + 1;
       this.#merge(conv, page.msgs.filter((message) => message.cseq >= first), newsFrom);
     }
     const after = this.#archive.get(id)!;

@@ -58,7 +58,9 @@ function amended(message: Placed, change: Amendment): Placed {
   if (message.deleted) return message;
   if (change.k === "react") {
     const { user, key, on } = change;
-    const { [key]: users = [], ...others } = message.reactions;
+    const { [key]: known, ...others } = message.reactions;
+    // A key may be the name of something that every object has.
+    const users = Array.isArray(known) ? known : [];
     if (users.includes(user) === on) return message;
     const now = on ? [...users, user] : users.filter((one) => one !== user);
     return { ...message, reactions: now.length ? { ...message.reactions, [key]: now } : others };

@@ -5,7 +5,7 @@
  */
 import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
-import type { Answered, Event } from "./frames.ts";
+import type { Answer, Answered, Event } from "./frames.ts";
 import type { State } from "./state.ts";
 import type { Audience, Body, Chat, Member } from "./types.ts";
 
@@ -53,7 +53,7 @@ export class Online implements OnlineCalls {
     const conv = archive.resolve(name);
     const before = archive.list(conv)[0]?.cseq;
     if (!archive.get(conv)?.head || before === 1) return false;
-    const page = await this.#driver.ask<"page">({ t: "hist", conv, limit: 50, ...(before && { before }) });
+    const page = await this.#ask<"page">({ t: "hist", conv, limit: 50, ...(before && { before }) });
     this.#state.session.mailbox.older(conv, page, before);
     this.#driver.run();
     // A list that is full takes no more in.
@@ -64,34 +64,34 @@ export class Online implements OnlineCalls {
     const { mailbox } = this.#state.session;
     const cursor = mailbox.next;
     if (cursor === null) return false;
-    mailbox.more(cursor, await this.#driver.ask<"convs">({ t: "convs", cursor, limit: 50 }));
+    mailbox.more(cursor, await this.#ask<"convs">({ t: "convs", cursor, limit: 50 }));
     this.#driver.run();
     return mailbox.next !== null;
   }
 
   async makeGroup(name: string, users: readonly string[]): Promise<string> {
-    const { conv } = await this.#driver.ask<"ok">({ t: "mk", mid: this.#state.mid(), name, users });
+    const { conv } = await this.#ask<"ok">({ t: "mk", mid: this.#state.mid(), name, users });
     await this.#known(conv!);
     return conv!;
   }
 
   async addMembers(conv: string, users: readonly string[]): Promise<void> {
-    await this.#driver.ask({ t: "add", mid: this.#state.mid(), conv, users });
+    await this.#ask({ t: "add", mid: this.#state.mid(), conv, users });
   }
 
   async removeMembers(conv: string, users: readonly string[]): Promise<void> {
-    await this.#driver.ask({ t: "remove", mid: this.#state.mid(), conv, users });
+    await this.#ask({ t: "remove", mid: this.#state.mid(), conv, users });
   }
 
   async leave(conv: string): Promise<void> {
     // Asked a second time after a lost answer, the server does not find the member any more.
-    await this.#driver.ask({ t: "leave", conv }).catch((error) => {
+    await this.#ask({ t: "leave", conv }).catch((error) => {
       if (error.code !== 404) throw error;
     });
   }
 
   async changeRole(conv: string, user: string, role: Member["role"]): Promise<void> {
-    await this.#driver.ask({ t: "role", conv, user, role });
+    await this.#ask({ t: "role", conv, user, role });
   }
 
   async members(name: string): Promise<readonly Member[]> {
@@ -100,7 +100,7 @@ export class Online implements OnlineCalls {
     const members: Member[] = [];
     let cursor: string | null = null;
     do {
-      const page: Answered<"members"> = await this.#driver.ask({ t: "members", conv, ...(cursor && { cursor }) });
+      const page: Answered<"members"> = await this.#ask({ t: "members", conv, ...(cursor && { cursor }) });
       members.push(...(page.members as Member[]));
       cursor = page.next;
     } while (cursor);
@@ -128,7 +128,7 @@ export class Online implements OnlineCalls {
   }
 
   async block(user: string, on: boolean): Promise<void> {
-    await this.#driver.ask({ t: on ? "block" : "unblock", user });
+    await this.#ask({ t: on ? "block" : "unblock", user });
     this.#apply({ u: 0, k: "block", user, on });
   }
 
@@ -145,13 +145,13 @@ export class Online implements OnlineCalls {
   }
 
   async showPresence(to: Audience): Promise<void> {
-    await this.#driver.ask({ t: "show", presence: to });
+    await this.#ask({ t: "show", presence: to });
     this.#apply({ u: 0, k: "show", presence: to });
   }
 
   async registerPush(subscription: PushSubscriptionJSON | undefined): Promise<void> {
     const registration = { t: "push.reg", provider: "webpush", token: JSON.stringify(subscription), text: true };
-    await this.#driver.ask(subscription ? registration : { t: "push.unreg" });
+    await this.#ask(subscription ? registration : { t: "push.unreg" });
   }
 
   /** What was so already is no event, and this device may not have known. */
@@ -161,7 +161,7 @@ export class Online implements OnlineCalls {
   }
 
   async #about(conv: string, command: Command): Promise<void> {
-    await this.#driver.ask({ ...command, conv: this.#state.archive.resolve(conv) });
+    await this.#ask({ ...command, conv: this.#state.archive.resolve(conv) });
   }
 
   /** The answer to a command may be quicker than its event. */
@@ -177,5 +177,16 @@ export class Online implements OnlineCalls {
       const timer = setTimeout(() => (stop(), resolve()), EVENT_TIME_MAX_MS);
       look();
     });
+  }
+
+  /** Asks the server, again after a break, until there is an answer or time is up. */
+  #ask<T extends Answer["t"]>(command: Command): Promise<Answered<T>> {
+    const { session } = this.#state;
+    const answer = new Promise<Answered<T>>((resolve, reject) => {
+      if (session.isStopped) reject(new Error("the chat has ended"));
+      else session.calls.add(command, (answer, error) => (answer ? resolve(answer as Answered<T>) : reject(error)));
+    });
+    this.#driver.run();
+    return answer;
   }
 }

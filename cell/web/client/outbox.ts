@@ -39,7 +39,8 @@ export class Outbox {
   readonly #effects: Effects;
   /** In their order. */
   readonly #entries = new Map<string, Entry>();
-  readonly #flying = new Map<string, { after: string | undefined }>();
+  /** On their way, each with the `mid` that it named as `after`. */
+  readonly #flying = new Map<string, string | undefined>();
   /** They wait for the one before them to go again. */
   readonly #refused = new Set<string>();
   /** By target, and `""` for all of them: not before this time. */
@@ -47,7 +48,7 @@ export class Outbox {
   #saved: number;
   newest = 0;
 
-  constructor(archive: Archive, effects: Effects, kept: readonly Entry[] = []) {
+  constructor(archive: Archive, effects: Effects, kept: readonly Entry[]) {
     this.#archive = archive;
     this.#effects = effects;
     for (const entry of [...kept].sort((a, b) => a.n - b.n)) {
@@ -65,9 +66,9 @@ export class Outbox {
     return [...this.#entries.values()];
   }
 
-  add(message: Omit<Entry, "n">): Entry {
+  add(message: Omit<Entry, "n">): void {
     if (this.#entries.size >= OUTBOX_LEN_MAX) throw new Error("too many messages wait");
-    return this.#keep({ ...message, n: ++this.newest });
+    this.#keep({ ...message, n: ++this.newest });
   }
 
   remove(mid: string): void {
@@ -122,7 +123,7 @@ export class Outbox {
         continue;
       }
       this.#refused.delete(mid);
-      this.#flying.set(mid, { after: last?.mid });
+      this.#flying.set(mid, last?.mid);
       batch.push({ entry, after: last?.mid });
       before.set(to, { mid, goesNow: true });
     }
@@ -140,7 +141,7 @@ export class Outbox {
 
   /** The server said no: for now, or for good. */
   refused(mid: string, why: Failure, clock: Clock): void {
-    const after = this.#flying.get(mid)?.after;
+    const after = this.#flying.get(mid);
     const entry = this.#land(mid);
     if (!entry) return;
     if (!why.temp) {
@@ -161,7 +162,7 @@ export class Outbox {
 
   /** What was confirmed there up to this number is shown, or is history. Without a target: what was confirmed anywhere. */
   settle(to?: string, upto = Infinity): void {
-    for (const entry of this.#entries.values()) {
+    for (const entry of this.all()) {
       if (entry.cseq && entry.cseq <= upto && (to ?? entry.to) === entry.to) this.remove(entry.mid);
     }
   }
@@ -176,11 +177,10 @@ export class Outbox {
     return this.#entries.get(mid);
   }
 
-  #keep(entry: Entry): Entry {
+  #keep(entry: Entry): void {
     this.#entries.set(entry.mid, entry);
     this.#effects.write(`o/${entry.mid}`, entry);
     this.#archive.touch(entry.to);
-    return entry;
   }
 
   #isHeld(to: string, now: number): boolean {

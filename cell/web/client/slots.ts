@@ -13,9 +13,9 @@ export interface Slot {
   release(): void;
 }
 
-/** Without locks (Node.js, pages without HTTPS) there is one slot, and the latest tab takes it over. */
-export async function takeSlot(name: string): Promise<Slot> {
-  if (!globalThis.navigator?.locks) return { number: 0, release() {} };
+/** Without locks (Node.js, pages without HTTPS) there is none: all use the first one's entries, and the latest tab takes them over. */
+export async function takeSlot(name: string): Promise<Slot | undefined> {
+  if (!globalThis.navigator?.locks) return undefined;
   for (let number = 0; number < SLOTS_MAX; number++) {
     const release = await lock(`${name}/${number}`);
     if (release) return { number, release };
@@ -25,7 +25,6 @@ export async function takeSlot(name: string): Promise<Slot> {
 
 /** Moves the outboxes of closed tabs to the end of this one's. Their ids stay, so a message that had arrived is not sent twice. */
 export async function takeLeftovers(store: Store, name: string, owner: string, own: number): Promise<void> {
-  if (!globalThis.navigator?.locks) return;
   const outbox = (number: number) => store.list(`${owner}/${number}/o/`) as Promise<[string, Entry][]>;
   let last = Math.max(0, ...(await outbox(own)).map(([, entry]) => entry.n));
   for (let number = 0; number < SLOTS_MAX; number++) {

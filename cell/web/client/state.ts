@@ -19,6 +19,9 @@ interface Saved {
   readonly next: string | null | undefined;
   /** Events came from conversations that are not known here. */
   readonly isIncomplete: boolean;
+  /** These come with a `welcome`, and a poll that resumes gets none. */
+  readonly ahead?: number;
+  readonly pushKey?: string | undefined;
 }
 
 export interface Config {
@@ -43,6 +46,7 @@ export class State {
     this.clock = clock;
     this.archive = new Archive(this.effects, entries);
     this.archive.user = saved?.user ?? config.user;
+    this.archive.ahead = saved?.ahead ?? 0;
     this.outbox = new Outbox(this.archive, this.effects, waiting);
     this.view = new View(this.archive, this.outbox);
     // What another tab left unsent may have arrived, and be here already.
@@ -52,7 +56,9 @@ export class State {
     this.#device = config.device ?? saved?.device ?? this.mid();
     this.session = new Session(this, this.#device, config.urls, saved?.cursor);
     this.session.mailbox.next = saved?.next;
-    this.session.mailbox.isIncomplete = saved?.isIncomplete ?? false;
+    // Nobody knows any more which they were: one that no page names has all pages read.
+    if (saved?.isIncomplete) this.session.mailbox.strange = [{ u: 0, k: "head", conv: "", cseq: 0, eseq: 0 }];
+    this.session.pushKey = saved?.pushKey;
     this.#written = saved;
   }
 
@@ -66,11 +72,13 @@ export class State {
    * a crash never leaves it ahead.
    */
   changes(): { entries: Entries; saved: () => void } | undefined {
-    const { cursor, mailbox } = this.session;
-    const { next, isIncomplete } = mailbox;
+    const { cursor, mailbox, pushKey } = this.session;
+    const { user, ahead } = this.archive;
+    const { next } = mailbox;
+    const isIncomplete = mailbox.strange.length > 0;
     const before = this.#written;
-    if (cursor !== before?.cursor || next !== before?.next || isIncomplete !== before?.isIncomplete) {
-      if (cursor) this.effects.write("s", (this.#written = { device: this.#device, user: this.archive.user, cursor, next, isIncomplete }));
+    if (cursor && (cursor !== before?.cursor || next !== before.next || isIncomplete !== before.isIncomplete)) {
+      this.effects.write("s", (this.#written = { device: this.#device, user, cursor, next, isIncomplete, ahead, pushKey }));
     }
     const entries = [...this.effects.writes];
     const { newest } = this.outbox;

@@ -26,9 +26,11 @@ export function pieces(text: string): Piece[] {
 
 /** The full stop after an address belongs to the sentence, and so does a bracket that was opened before it. */
 function withoutPunctuation(address: string): string {
-  let kept = address.replace(/[.,:;!?'*_]+$/, "");
-  while (kept.endsWith(")") && kept.split(")").length > kept.split("(").length) kept = kept.slice(0, -1);
-  return kept;
+  let end = address.length;
+  while (".,:;!?'*_".includes(address[end - 1]!)) end--;
+  // Counted once: an address may be thousands of brackets.
+  for (let surplus = address.split(")").length - address.split("(").length; surplus > 0 && address[end - 1] === ")"; surplus--) end--;
+  return address.slice(0, end);
 }
 
 export function showText(text: string): (Node | string)[] {

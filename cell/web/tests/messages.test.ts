@@ -40,6 +40,15 @@ test("edits, deletes and reactions are applied once", () => {
   assert.deepEqual([gone?.deleted, gone && "body" in gone, gone?.reactions], [true, false, {}]);
 });
 
+test("no reaction and no name is special", () => {
+  const bench = new Bench();
+  bench.live([message(1, "bob", "a")]);
+  const keys = ["-1", "constructor", "__proto__", "toString"];
+  bench.say(...keys.map((key, n) => event(11 + n, "react", { cseq: 1, user: "-7", key, on: true })));
+  assert.equal(bench.disconnects, 0);
+  assert.deepEqual(Object.entries(bench.state.view.messages(BOB)[0]!.reactions), keys.map((key) => [key, ["-7"]]));
+});
+
 test("a page that is older than an edit does not undo it", () => {
   const bench = new Bench();
   bench.live([message(5, "bob", "e")]);

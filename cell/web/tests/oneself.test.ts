@@ -33,6 +33,17 @@ test("a clock that is wrong makes no message end early", () => {
   assert.deepEqual(bench.shown(), []);
 });
 
+test("a poll that resumes after a restart still knows the server's time and its key for pushes", () => {
+  const bench = new Bench();
+  bench.hello();
+  bench.say(welcome({ resumed: false, now: START - MINUTE, vapid: "key" }), { t: "snap", at: 10, convs: [], next: null }, { t: "live", u: 10 });
+  bench.save();
+  const later = new Bench(bench.disk);
+  later.hello();
+  later.say(welcome({ resumed: true, now: undefined }));
+  assert.deepEqual([later.state.archive.ahead, later.state.session.pushKey], [MINUTE + bench.clock.time, "key"]);
+});
+
 test("what ended while the chat was closed is not shown when it opens", () => {
   const bench = new Bench();
   bench.live([message(1, "bob", "secret", { exp: START + MINUTE })]);

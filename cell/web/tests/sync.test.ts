@@ -1,7 +1,7 @@
 /** The mailbox: every event once, in order, never over a gap, and acked only when it is kept. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Bench, BOB, event, message, told, welcome } from "./bench.ts";
+import { Bench, type Frame, BOB, event, message, told, welcome } from "./bench.ts";
 
 test("an event is acked after it was written together with the cursor", () => {
   const bench = new Bench();
@@ -104,6 +104,39 @@ test("a large group tells that there is something, and the client fetches it", (
   bench.say({ t: "page", id: second!.id, conv: "g", msgs: [{ ...said(1), rev: 1, body: "edited" }, said(3)], more: false, eseq: 6 });
   assert.deepEqual(bench.shown("g"), ["1 edited sent", "2 m2 sent", "3 m3 sent"]);
   assert.equal(bench.state.view.conversation("g")?.unread, 3);
+});
+
+test("the first message of a group that grew large in silence is shown", () => {
+  const bench = new Bench();
+  bench.live();
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", name: "all", members: 300, head: 0, read: 0, last: [] });
+  const [first] = bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 0, eseq: 4 });
+  bench.say({ t: "page", id: first!.id, conv: "g", msgs: [], more: false });
+  const [second] = bench.say({ t: "ev", u: 13, k: "head", conv: "g", cseq: 1, eseq: 5 });
+  bench.say({ t: "page", id: second!.id, conv: "g", msgs: [{ ...message(1, "bob", "hey"), conv: "g" }], more: false, eseq: 5 });
+  assert.deepEqual(bench.shown("g"), ["1 hey sent"]);
+});
+
+test("an unknown conversation is found that comes while another is looked for, or before a restart", () => {
+  const said = (u: number, conv: string) => ({ t: "ev", u, k: "msg", conv, cseq: 1, from: conv, ts: 7, body: "hey" });
+  const page = (ask: Frame | undefined, conv: string, next: string | null) => {
+    const last = [{ ...message(1, conv, "hey"), conv }];
+    return { t: "convs", id: ask!.id, convs: [{ conv, kind: "direct", with: conv, head: 1, read: 0, last }], next };
+  };
+  const bench = new Bench();
+  bench.live();
+  const [first] = bench.say(said(11, "carol"));
+  bench.say(said(12, "dave"));
+  bench.save();
+  const later = new Bench(new Map(bench.disk));
+  const [again] = bench.say(page(first, "carol", null));
+  bench.say(page(again, "dave", null));
+  assert.deepEqual(bench.shown("user:dave"), ["1 hey sent"]);
+
+  later.hello();
+  const [second] = later.say(page(later.say(welcome({ resumed: true }), said(13, "erin"), { t: "live", u: 13 })[0], "erin", "more"));
+  later.say(page(second, "carol", null));
+  assert.deepEqual(later.shown("user:carol"), ["1 hey sent"]);
 });
 
 test("a server that asks to leave is left without a wait", () => {
