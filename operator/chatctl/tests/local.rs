@@ -254,6 +254,27 @@ async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_member
 }
 
 #[tokio::test]
+async fn a_script_changes_a_group_between_its_messages_and_says_when_it_fails() {
+    let folder = Folder::new();
+    let _up = folder.up(ONE_REPLICA).await;
+    let mut bob = Person::joins(&folder, "bob", "alice").await;
+    let mut carol = Person::joins(&folder, "carol", "alice").await;
+    let script = async |lines: &str| {
+        let mut alice = folder.chatctl(&["chat", "alice"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+        alice.stdin.take().unwrap().write_all(lines.as_bytes()).await.unwrap();
+        alice.wait().await.unwrap().code()
+    };
+    let lines = "/make team bob\nbye\n/remove bob\nsecret\n/invite carol\nwelcome\n/to bob\nthat was all\n/quit\n";
+    assert_eq!(script(lines).await, Some(0));
+    let heard = bob.hears("alice: that was all").await.join("\n");
+    assert!(heard.contains("alice: bye") && !heard.contains("secret"), "{heard}");
+    assert!(!carol.hears("[team] alice: welcome").await.join("\n").contains("secret"));
+
+    assert_eq!(script("/group team\n/remove alice carol\nsecret\n/to carol\nthat was all\n").await, Some(1));
+    assert!(!carol.hears("alice: that was all").await.join("\n").contains("secret"));
+}
+
+#[tokio::test]
 async fn a_range_moves_to_the_cell_that_a_person_names() {
     let folder = Folder::new();
     let file = tempfile::NamedTempFile::new().unwrap();

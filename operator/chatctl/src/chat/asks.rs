@@ -83,7 +83,7 @@ pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<Use
         let mid = client.new_mid().await?;
         insist(async || client.remove_members(mid, group, users.clone()).await).await
     };
-    Answered::Changed(removed.await)
+    Answered::Removed(removed.await)
 }
 
 pub(super) async fn leave(client: Client, group: ConversationId) -> Answered {

@@ -26,7 +26,7 @@ use input::{Input, Typed};
 use screen::Screen;
 use talk::{Do, Talk};
 
-/// When the input has ended: how long to wait for the answers to what was sent. What is unanswered stays in the outbox.
+/// When the input has ended, or a change is next: how long to wait for the answers to what was sent. What is unanswered stays in the outbox.
 const FINISH_MAX: Duration = Duration::from_secs(30);
 
 /// Something that was asked of the cluster, answered.
@@ -42,6 +42,8 @@ enum Answered {
     Left(ConversationId, Result<(), Error>),
     /// The event that follows says it to everybody.
     Changed(Result<(), Error>),
+    /// The same; who is still there must not get what comes next.
+    Removed(Result<(), Error>),
 }
 
 type Asked = Pin<Box<dyn Future<Output = Answered>>>;
@@ -50,41 +52,34 @@ type Asked = Pin<Box<dyn Future<Output = Answered>>>;
 pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Option<UserId>) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut screen = Screen::open()?;
-    let mut input = Input::open(screen.is_terminal());
-    let mut shell = Shell {
-        client,
-        talk: Talk::new(me, to),
-        asked: FuturesUnordered::new(),
-        reads: Reads::default(),
-        awaits_group: false,
-    };
+    let is_person = screen.is_terminal();
+    let mut input = Input::open(is_person);
+    let mut shell = Shell::new(client, Talk::new(me, to));
     let mut lines = VecDeque::<String>::new();
     let greeting = shell.talk.greeting();
     shell.perform(greeting, &mut screen).await;
-    let mut finish: Option<Instant> = None;
     let ended = loop {
         screen.prompt(&shell.talk.prompt(), input.typed())?;
+        let finish = shell.finish;
         if finish.is_some() && shell.asked.is_empty() && lines.is_empty() {
             break Ok(());
         }
+        let deadline = finish.or(shell.change.as_ref().map(|(until, _)| *until));
         // A terminal's Ctrl-C comes as input.
-        let reads_on = lines.is_empty() || (shell.awaits_group && screen.is_terminal());
+        let reads_on = lines.is_empty() || (shell.holds_lines && is_person);
         let wants = tokio::select! {
-            () = ready(()), if !lines.is_empty() && !shell.awaits_group => {
+            () = ready(()), if !lines.is_empty() && !shell.holds_lines => {
                 lines.pop_front().map_or_else(Vec::new, |line| shell.talk.typed(&line))
             }
             typed = input.next(), if finish.is_none() && reads_on => match typed? {
                 Typed::Editing => Vec::new(),
                 Typed::Line(line) => {
                     lines.push_back(line);
-                    let says_so = shell.awaits_group && lines.len() == 1 && screen.is_terminal();
-                    says_so.then(|| Do::Print("what you type waits until the group is there".to_owned())).into_iter().collect()
+                    let says_so = shell.holds_lines && lines.len() == 1 && is_person;
+                    says_so.then(|| Do::Print("what you type waits until that is done".to_owned())).into_iter().collect()
                 }
                 Typed::Leave => vec![Do::Leave],
-                Typed::End => {
-                    finish = Some(Instant::now() + FINISH_MAX);
-                    Vec::new()
-                }
+                Typed::End => vec![Do::Finish],
             },
             event = events.next() => match event {
                 Some(event) => shell.talk.heard(event),
@@ -92,9 +87,9 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
             },
             Some(answered) = shell.asked.next(), if !shell.asked.is_empty() => shell.take(answered),
             _ = terminate.recv() => vec![Do::Leave],
-            () = sleep_until(finish.unwrap_or_else(Instant::now)), if finish.is_some() => {
-                screen.line("not everything was answered in time; it stays in the outbox and is sent next time")?;
-                break Ok(());
+            () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+                let why = "not everything was answered in time; messages stay in the outbox and are sent next time";
+                vec![Do::Complain(why.to_owned()), Do::Leave]
             }
         };
         match shell.perform(wants, &mut screen).await {
@@ -108,6 +103,10 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
     shell.client.close().await;
     if let Err(why) = ended {
         bail!("the chat has ended: {why}");
+    }
+    // A person has read them; a script has only this.
+    if shell.has_failed && !is_person {
+        bail!("not all was done that was asked for; the lines that begin with `!` say what");
     }
     Ok(())
 }
@@ -123,8 +122,13 @@ struct Shell {
     talk: Talk,
     asked: FuturesUnordered<Asked>,
     reads: Reads,
-    /// The next lines are meant for it: piped or pasted, they come before it is made or found.
-    awaits_group: bool,
+    /// Piped or pasted, the next lines come before a group is made, found or changed, and are meant for afterwards.
+    holds_lines: bool,
+    /// A change that is asked for when the messages before it are answered; they have until then.
+    change: Option<(Instant, Asked)>,
+    /// No more input is taken, and answers are waited for until then.
+    finish: Option<Instant>,
+    has_failed: bool,
 }
 
 /// What the person has seen and the cluster was not told yet: one request at a time, each for the latest.
@@ -135,16 +139,26 @@ struct Reads {
 }
 
 impl Shell {
+    fn new(client: Client, talk: Talk) -> Self {
+        let (asked, reads) = (FuturesUnordered::new(), Reads::default());
+        Self { client, talk, asked, reads, holds_lines: false, change: None, finish: None, has_failed: false }
+    }
+
     async fn perform(&mut self, wants: Vec<Do>, screen: &mut Screen) -> Next {
-        for want in wants {
+        let mut wants = VecDeque::from(wants);
+        while let Some(want) = wants.pop_front() {
             match want {
+                Do::Complain(why) => {
+                    self.has_failed = true;
+                    wants.push_front(Do::Print(format!("! {why}")));
+                }
                 Do::Print(line) => {
                     if screen.line(&line).is_err() {
                         // Nobody reads any more.
                         return Next::Leave;
                     }
                 }
-                Do::Send { to, text } => self.send(to, text, screen).await,
+                Do::Send { to, text } => wants.extend(self.send(to, text).await),
                 Do::MarkRead { conversation, upto } => {
                     self.reads.due.insert(conversation, upto);
                     self.ask_next_read();
@@ -152,23 +166,26 @@ impl Shell {
                 Do::ShowHistory { conversation } => self.ask(|client| asks::history(client, conversation)),
                 Do::ShowList => self.ask(asks::list),
                 Do::LookForGroup { name } => {
-                    self.awaits_group = true;
+                    self.holds_lines = true;
                     self.ask(|client| asks::look_for(client, name));
                 }
                 Do::MakeGroup { name, users } => {
-                    self.awaits_group = true;
+                    self.holds_lines = true;
                     self.ask(|client| asks::make(client, name, users));
                 }
-                Do::AddMembers { group, users } => self.ask(|client| asks::add(client, group, users)),
-                Do::RemoveMembers { group, users } => self.ask(|client| asks::remove(client, group, users)),
-                Do::LeaveGroup { group } => self.ask(|client| asks::leave(client, group)),
+                Do::AddMembers { group, users } => self.change(|client| asks::add(client, group, users)),
+                Do::RemoveMembers { group, users } => self.change(|client| asks::remove(client, group, users)),
+                Do::LeaveGroup { group } => self.change(|client| asks::leave(client, group)),
                 Do::ShowMembers { group } => self.ask(|client| asks::members(client, group)),
-                Do::Block { user, on } => self.ask(|client| asks::block(client, user, on)),
-                Do::Hide { conversation, cseq } => self.ask(|client| asks::hide(client, conversation, cseq)),
+                Do::Block { user, on } => self.change(|client| asks::block(client, user, on)),
+                Do::Hide { conversation, cseq } => self.change(|client| asks::hide(client, conversation, cseq)),
+                Do::Quit if screen.is_terminal() => return Next::Leave,
+                Do::Quit | Do::Finish => self.finish = Some(Instant::now() + FINISH_MAX),
                 Do::Leave => return Next::Leave,
                 Do::Stop(why) => return Next::Stopped(why),
             }
         }
+        self.asked.extend(self.change.take_if(|_| self.talk.is_all_sent()).map(|(_, change)| change));
         Next::GoOn
     }
 
@@ -176,24 +193,28 @@ impl Shell {
         self.asked.push(Box::pin(ask(self.client.clone())));
     }
 
-    async fn send(&mut self, to: SendTarget, text: String, screen: &mut Screen) {
+    /// Takes its place among the lines: after the messages before it, and before those after it.
+    fn change<Asking: Future<Output = Answered> + 'static>(&mut self, ask: impl FnOnce(Client) -> Asking) {
+        self.holds_lines = true;
+        self.change = Some((Instant::now() + FINISH_MAX, Box::pin(ask(self.client.clone()))));
+    }
+
+    /// Puts it into the outbox, or says why not.
+    async fn send(&mut self, to: SendTarget, text: String) -> Option<Do> {
         match self.client.send(to, text.as_str()).await {
             Ok(handle) => {
                 let mid = handle.mid();
                 self.talk.in_outbox(mid, text);
                 self.asked.push(Box::pin(async move { Answered::Sent(mid, handle.await) }));
+                None
             }
-            Err(error) => {
-                // The line itself is lost to nobody: the person sees it, and why it was not sent.
-                if let Err(error) = screen.line(&format!("! not sent: {text}: {error}")) {
-                    eprintln!("chatctl: {error}");
-                }
-            }
+            Err(error) => Some(Do::Complain(format!("not sent: {text}: {error}"))),
         }
     }
 
     fn take(&mut self, answered: Answered) -> Vec<Do> {
-        self.awaits_group &= !matches!(answered, Answered::Made(..) | Answered::LookedFor(..));
+        self.holds_lines &=
+            matches!(answered, Answered::Sent(..) | Answered::Lines(_) | Answered::List(_) | Answered::Read(_));
         match answered {
             Answered::Sent(mid, Ok(sent)) => self.talk.sent(mid, sent),
             Answered::Sent(mid, Err(error)) => self.talk.not_sent(mid, &error.to_string()),
@@ -201,15 +222,15 @@ impl Shell {
             Answered::List(Ok(conversations)) => self.talk.listed(&conversations),
             Answered::Made(name, Ok(group)) => self.talk.made(group, name),
             Answered::LookedFor(name, Ok(conversations)) => self.talk.looked_for(&name, &conversations),
-            Answered::Made(_, Err(error)) | Answered::LookedFor(_, Err(error)) => {
+            Answered::Made(_, Err(error)) | Answered::LookedFor(_, Err(error)) | Answered::Removed(Err(error)) => {
                 self.talk.without_group(&error.to_string())
             }
             Answered::Left(group, Ok(())) => self.talk.left(group),
-            Answered::Changed(Ok(())) => Vec::new(),
+            Answered::Changed(Ok(())) | Answered::Removed(Ok(())) => Vec::new(),
             Answered::Lines(Err(error))
             | Answered::List(Err(error))
             | Answered::Left(_, Err(error))
-            | Answered::Changed(Err(error)) => vec![Do::Print(format!("! {error}"))],
+            | Answered::Changed(Err(error)) => vec![Do::Complain(error.to_string())],
             Answered::Read(result) => {
                 self.reads.asking = false;
                 self.ask_next_read();

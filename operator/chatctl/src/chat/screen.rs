@@ -2,13 +2,8 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
-
-/// Goes to the start of the line and erases it.
-const ERASE: &str = "\r\x1b[K";
-
-/// When the terminal does not say.
-const WIDTH_DEFAULT: usize = 80;
+use operator_show::terminal::{ERASE, width};
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 /// Gives the terminal back as it was, however it is left.
 pub(super) struct Screen {
@@ -49,8 +44,7 @@ impl Screen {
         if !self.is_terminal() {
             return Ok(());
         }
-        let width = tcgetwinsize(io::stdin()).map_or(WIDTH_DEFAULT, |size| usize::from(size.ws_col).max(1));
-        let shown = format!("{prompt}{}", tail(typed, width.saturating_sub(prompt.len() + 1)));
+        let shown = format!("{prompt}{}", tail(typed, width().saturating_sub(prompt.len() + 1)));
         if shown != self.prompted {
             self.prompted = shown;
             let mut out = io::stdout();

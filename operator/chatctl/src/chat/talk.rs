@@ -32,18 +32,53 @@ const HELP: [&str; 5] = [
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Do {
     Print(String),
-    Send { to: SendTarget, text: String },
-    MarkRead { conversation: ConversationId, upto: Cseq },
-    ShowHistory { conversation: ConversationId },
+    /// Something that the person asked for was not done.
+    Complain(String),
+    Send {
+        to: SendTarget,
+        text: String,
+    },
+    MarkRead {
+        conversation: ConversationId,
+        upto: Cseq,
+    },
+    ShowHistory {
+        conversation: ConversationId,
+    },
     ShowList,
-    LookForGroup { name: String },
-    MakeGroup { name: String, users: Vec<UserId> },
-    AddMembers { group: ConversationId, users: Vec<UserId> },
-    RemoveMembers { group: ConversationId, users: Vec<UserId> },
-    LeaveGroup { group: ConversationId },
-    ShowMembers { group: ConversationId },
-    Block { user: UserId, on: bool },
-    Hide { conversation: ConversationId, cseq: Cseq },
+    LookForGroup {
+        name: String,
+    },
+    MakeGroup {
+        name: String,
+        users: Vec<UserId>,
+    },
+    AddMembers {
+        group: ConversationId,
+        users: Vec<UserId>,
+    },
+    RemoveMembers {
+        group: ConversationId,
+        users: Vec<UserId>,
+    },
+    LeaveGroup {
+        group: ConversationId,
+    },
+    ShowMembers {
+        group: ConversationId,
+    },
+    Block {
+        user: UserId,
+        on: bool,
+    },
+    Hide {
+        conversation: ConversationId,
+        cseq: Cseq,
+    },
+    /// The person says so.
+    Quit,
+    /// The input has ended.
+    Finish,
     Leave,
     Stop(StopReason),
 }
@@ -131,6 +166,11 @@ impl Talk {
         self.waiting.insert(mid, text);
     }
 
+    /// No message that was typed here waits for its answer.
+    pub(super) fn is_all_sent(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
     /// The cluster has it.
     pub(super) fn sent(&mut self, mid: MessageId, sent: Sent) -> Vec<Do> {
         let Some(text) = self.waiting.remove(&mid) else { return Vec::new() };
@@ -145,7 +185,7 @@ impl Talk {
 
     pub(super) fn not_sent(&mut self, mid: MessageId, why: &str) -> Vec<Do> {
         let text = self.waiting.remove(&mid);
-        text.map(|text| print(format!("! not sent: {text}: {why}"))).into_iter().collect()
+        text.map(|text| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
     }
 
     /// Something that the client heard.

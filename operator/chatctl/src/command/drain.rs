@@ -24,6 +24,9 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
         return Ok(goes_on());
     }
     let judge = |view: &View, actions: &[Action]| match converged(view, actions) {
+        _ if view.desired.offline.contains(&args.cell) == args.undo && view.observed.cells.contains_key(&args.cell) => {
+            State::GivenUp(format!("somebody has asked for something else of {} meanwhile", args.cell))
+        }
         State::Done(cells) if !args.undo => State::Done(format!("{} is offline and may stay so; {cells}", args.cell)),
         state => state,
     };

@@ -24,7 +24,7 @@ async fn run_rebalance(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     };
     let Some(actions) = actions else { return Ok(ExitCode::from(EXIT_NOTHING_RUNS)) };
     if actions.is_empty() {
-        println!("nothing to do: the load is even");
+        println!("nothing to do: no move would make the load more even");
         return Ok(ExitCode::SUCCESS);
     }
     actions.iter().for_each(|action| println!("{action}"));

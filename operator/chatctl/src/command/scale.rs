@@ -2,9 +2,14 @@
 
 use std::process::ExitCode;
 
-use super::{EXIT_NOTHING_RUNS, asking, goes_on, waiting};
+use operator_plan::Action;
+use operator_show::amount::counted;
+
+use super::waiting::{State, converged, wait};
+use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::ScaleArgs;
 use crate::local::control::Request;
+use crate::local::view::View;
 
 pub(crate) fn run(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(scale(args))
@@ -18,5 +23,9 @@ async fn scale(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return Ok(goes_on());
     }
-    waiting::wait(&args.data, waiting::converged).await
+    let judge = |view: &View, actions: &[Action]| match view.desired.cells() {
+        cells if cells == args.cells => converged(view, actions),
+        cells => State::GivenUp(format!("somebody has asked for {} meanwhile", counted(cells, "cell"))),
+    };
+    wait(&args.data, judge).await
 }

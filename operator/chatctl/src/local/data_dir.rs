@@ -124,10 +124,12 @@ impl DataDir {
         for entry in std::fs::read_dir(&self.root).map_err(failed)? {
             let entry = entry.map_err(failed)?;
             let slot = entry.file_name().to_str().and_then(slot_of_folder);
-            if let Some(slot) = slot.filter(|_| entry.path().is_dir())
-                && std::fs::read_dir(entry.path()).map_err(failed)?.next().is_some()
-            {
-                volumes.push(slot);
+            let Some(slot) = slot else { continue };
+            match std::fs::read_dir(entry.path()) {
+                Ok(mut files) => volumes.extend(files.next().map(|_| slot)),
+                // It may have been taken away since it was listed.
+                Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
+                Err(error) => return Err(failed(error)),
             }
         }
         volumes.sort();

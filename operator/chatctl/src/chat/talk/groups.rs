@@ -79,10 +79,10 @@ impl Talk {
         self.turn_to(SendTarget::Conversation(group))
     }
 
-    /// It was not made, or not found: what was meant for it must not go to whom one wrote before.
+    /// It was not made, not found, or still has somebody: what was meant for it must not go to others.
     pub(in crate::chat) fn without_group(&mut self, why: &str) -> Vec<Do> {
         self.peer = None;
-        vec![print(format!("! {why}"))]
+        vec![Do::Complain(why.to_owned())]
     }
 
     /// The answer to [`Do::LeaveGroup`], or another device's leaving.

@@ -43,7 +43,12 @@ fn sent(talk: &mut Talk, number: u64, text: &str) -> Vec<Do> {
 }
 
 fn printed(wants: Vec<Do>) -> Vec<String> {
-    wants.into_iter().filter_map(|want| if let Do::Print(line) = want { Some(line) } else { None }).collect()
+    let line = |want| match want {
+        Do::Print(line) => Some(line),
+        Do::Complain(why) => Some(format!("! {why}")),
+        _ => None,
+    };
+    wants.into_iter().filter_map(line).collect()
 }
 
 #[test]
@@ -58,7 +63,7 @@ fn a_plain_line_goes_to_the_one_talked_to() {
 #[test]
 fn commands_are_never_sent_as_text() {
     let mut talk = alice_with_bob();
-    assert_eq!(talk.typed("/quit"), [Do::Leave]);
+    assert_eq!(talk.typed("/quit"), [Do::Quit]);
     assert_eq!(talk.typed("/list"), [Do::ShowList]);
     assert_eq!(talk.typed("/history"), [Do::ShowHistory { conversation: conversation() }]);
     assert!(printed(talk.typed("/qiut"))[0].starts_with("! unknown command /qiut"));

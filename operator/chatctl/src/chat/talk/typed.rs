@@ -2,7 +2,7 @@
 
 use cell_client::{ConversationId, Cseq, SendTarget, UserId};
 
-use super::{Do, Talk, help, print};
+use super::{Do, Talk, help};
 
 impl Talk {
     /// A line that the person typed.
@@ -12,7 +12,7 @@ impl Talk {
         let rest = rest.trim();
         let wants = match word {
             "" => Ok(Vec::new()),
-            "/quit" => Ok(vec![Do::Leave]),
+            "/quit" => Ok(vec![Do::Quit]),
             "/help" => Ok(help().collect()),
             "/list" => Ok(vec![Do::ShowList]),
             "/to" => user(rest).map(|peer| self.turn_to(SendTarget::User(peer))),
@@ -36,11 +36,11 @@ impl Talk {
             command if command.starts_with('/') => Err(format!("unknown command {command}: /help shows them all")),
             _ => self.say(line),
         };
-        if wants.is_err() && word == "/make" {
-            // The next lines were meant for that group.
+        if wants.is_err() && (word == "/make" || word == "/to" || (word == "/remove" && self.group().is_ok())) {
+            // The next lines were meant for somebody else, or for that group as it was to be.
             self.peer = None;
         }
-        wants.unwrap_or_else(|why| vec![print(format!("! {why}"))])
+        wants.unwrap_or_else(|why| vec![Do::Complain(why)])
     }
 
     fn say(&self, text: &str) -> Result<Vec<Do>, String> {
