@@ -18,6 +18,8 @@ pub struct Look {
     pub volumes: BTreeSet<ReplicaName>,
     /// Slots whose volume is deleted, and goes when their process ends.
     pub volumes_ending: BTreeSet<ReplicaName>,
+    /// Slots whose volume is only asked for so far.
+    pub volumes_unmade: BTreeSet<ReplicaName>,
     /// Every slot that has a process, or a place for one.
     pub processes: BTreeMap<ReplicaName, Process>,
     /// Slots whose process no machine takes: why.
@@ -54,6 +56,7 @@ impl From<Look> for Observed {
             let slot = Slot {
                 volume_exists: look.volumes.contains(replica),
                 volume_ending: look.volumes_ending.contains(replica),
+                volume_unmade: look.volumes_unmade.contains(replica),
                 process: look.processes.get(replica).copied().unwrap_or_default(),
                 unplaced: look.unplaced.remove(replica),
                 failure: look.failures.remove(replica),

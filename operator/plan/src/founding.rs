@@ -20,9 +20,9 @@ pub(crate) fn found(cell: &Cell<'_>) -> Vec<Action> {
     }
 }
 
-/// A cell without a record was founded by a planner whose record is lost; it needs none any more.
+/// Also a cell whose founders' record is lost: it needs that no more, and must never be founded again.
 fn confirm(cell: &Cell<'_>) -> Vec<Action> {
-    if cell.seen.founding_confirmed || cell.seen.founding.is_none() {
+    if cell.seen.founding_confirmed {
         return Vec::new();
     }
     let verb = Verb::ConfirmFounding { cell: cell.name.clone() };

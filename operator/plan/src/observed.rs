@@ -89,6 +89,8 @@ pub struct Slot {
     pub volume_exists: bool,
     /// It is deleted, and goes when the process ends, however much later.
     pub volume_ending: bool,
+    /// It is only asked for so far, and so holds nothing.
+    pub volume_unmade: bool,
     pub process: Process,
     /// No machine takes its process: why.
     pub unplaced: Option<String>,

@@ -10,9 +10,12 @@ pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
     let lost = |replica: &&ReplicaName| cell.slot(replica).lost && !cell.runs(replica);
     let wanted = cell.slots_of(cell.desired.replicas);
     let Some(lost) = wanted.iter().find(lost) else { return Vec::new() };
-    let others_run = wanted.iter().filter(|replica| *replica != lost).all(|replica| cell.runs(replica));
+    // Those that are still to join hold nothing, and may wait for a restart that waits for this.
+    let others_run = cell.serving_leader().is_some_and(|(_, leader)| {
+        wanted.intersection(&leader.voters).filter(|replica| *replica != lost).all(|replica| cell.runs(replica))
+    });
     let replica = lost.clone();
-    if wanted.len() == 1 || cell.serving_leader().is_none() || !others_run {
+    if wanted.len() == 1 || !others_run {
         let why = format!("{lost} is out of reach, and is replaced only when all other replicas of {} run", cell.name);
         return vec![Action { verb: Verb::Wait { object: replica.to_string() }, why }];
     }

@@ -104,11 +104,12 @@ fn a_founding_is_confirmed_when_one_replica_has_seen_it() {
 }
 
 #[test]
-fn a_founded_cell_whose_record_is_lost_is_left_as_it_is() {
+fn a_founded_cell_whose_record_is_lost_is_only_written_down() {
     let mut seen = Seen::serving(3);
     seen.0.founding = None;
-    seen.0.founding_confirmed = false;
     assert_eq!(seen.planned(3), no_actions());
+    seen.0.founding_confirmed = false;
+    assert!(matches!(&seen.actions(3)[..], [action] if matches!(action.verb, Verb::ConfirmFounding { .. })));
 }
 
 #[test]

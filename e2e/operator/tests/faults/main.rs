@@ -12,6 +12,7 @@ mod kubernetes;
 mod lease;
 mod life;
 mod lost_node;
+mod meddling;
 mod operations;
 mod pairs;
 mod pods;

@@ -222,13 +222,16 @@ async fn apply_object(client: &Client, namespace: &str, all: &Live<'_>, object: 
         && other.labels().get(CLUSTER_LABEL).map(String::as_str) != wished["metadata"]["labels"][CLUSTER_LABEL].as_str()
     {
         let why = format!("there is another {kind} called {name}: delete it, or give the ChatCluster another name");
-        return Err(kube::Error::Api(Status::failure(&why, "AlreadyExists").with_code(422).boxed()));
+        // Not `AlreadyExists`: that is a race, after which the next look follows at once.
+        return Err(kube::Error::Api(Status::failure(&why, "Invalid").with_code(422).boxed()));
     }
-    if let Some(live) = live.filter(|_| is_set) {
-        wished["metadata"]["resourceVersion"] = live["metadata"]["resourceVersion"].clone();
+    let before = live.map(|live| text(&live["metadata"]["resourceVersion"]));
+    if let Some(version) = before.as_ref().filter(|_| is_set) {
+        wished["metadata"]["resourceVersion"] = json!(version);
     }
-    api.patch(&name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(&wished)).await?;
-    Ok(Applied::Something)
+    let after = api.patch(&name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(&wished)).await?;
+    // What somebody else has added to a list stays, and looks like a difference for ever.
+    Ok(if before.is_some() && after.resource_version() == before { Applied::Nothing } else { Applied::Something })
 }
 
 /// Refused if the StorageClass does not allow it.

@@ -68,8 +68,8 @@ pub(crate) fn build(
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
     let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), *recovery.as_ref().ok()?)));
     steps.record.recoveries.extend(possible);
-    let mut pods: BTreeMap<CellName, u32> =
-        found.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set)))).collect();
+    let mut pods = orphans(names, found, record);
+    pods.extend(found.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set)))));
     for Action { verb, .. } in actions {
         match verb {
             Verb::StartReplica { replica } => {
@@ -137,6 +137,20 @@ pub(crate) fn build(
         steps.objects.extend(sets.iter().map(|set| objects::chat_cell(names, owner, &set.cell)));
     }
     steps
+}
+
+/// How many pods each cell's set must have if it was deleted without them: a smaller one would end the others.
+fn orphans(names: &Names, found: &Found, record: &Record) -> BTreeMap<CellName, u32> {
+    let mut pods = BTreeMap::<CellName, u32>::new();
+    let staying = found.pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none());
+    for replica in staying.filter_map(|pod| names.replica(pod.metadata.name.as_deref()?)) {
+        if let Some((cell, ordinal)) = replica.cell().filter(|cell| record.known.contains(cell)).zip(replica.ordinal())
+        {
+            let count = pods.entry(cell).or_default();
+            *count = (*count).max(ordinal + 1);
+        }
+    }
+    pods
 }
 
 /// A StatefulSet ends its last pods first. The planner lets go of the last replica first, and of those of an ended cell in any

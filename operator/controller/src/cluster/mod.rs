@@ -231,7 +231,11 @@ fn pace(actions: &[operator_plan::Action]) -> Duration {
 
 /// The record, and the token between processes if there is one yet. Without them a cluster that exists cannot be looked after.
 fn what_was_kept(names: &Names, found: &Found) -> Result<(Record, Option<Token>), Error> {
-    let record = Record::read(found.record.as_ref())?;
+    let record = match &found.record {
+        // It is written before any set.
+        None if !found.sets.is_empty() => Record::after_loss(&names.record(), &found.sets)?,
+        map => Record::read(map.as_ref())?,
+    };
     if found.keys.is_none() && !record.founders.is_empty() {
         let why = "it is gone, and the cells were made with it; put it back from a backup".to_owned();
         return Err(Error::Keys { name: names.keys(), why });

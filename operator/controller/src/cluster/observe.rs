@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_admin::Status;
 use cell_types::{CellName, Incarnation, ReplicaName};
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::jiff::Timestamp;
 use operator_adapter::Look;
 use operator_plan::{FIRST_INCARNATION, Observed, Process};
@@ -43,6 +43,8 @@ pub(crate) fn observe(
     };
     let claims = found.claims.iter().filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?));
     look.volumes.extend(claims);
+    let pending = found.claims.iter().filter(|claim| is_unmade(claim));
+    look.volumes_unmade.extend(pending.filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?)));
     let staying = found.claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
     let staying: BTreeSet<&str> = staying.filter_map(|claim| claim.metadata.name.as_deref()).collect();
     // A cell is known until nothing is left of it, also while it has no pods.
@@ -89,8 +91,21 @@ pub(crate) fn observe(
     look.into()
 }
 
+/// No volume is bound to the claim yet, and it asks for an empty one.
+fn is_unmade(claim: &PersistentVolumeClaim) -> bool {
+    let has_source = (claim.spec.as_ref())
+        .is_some_and(|spec| spec.volume_name.is_some() || spec.data_source.is_some() || spec.data_source_ref.is_some());
+    !has_source && claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"))
+}
+
 pub(crate) fn cell_of(set: &StatefulSet) -> Option<CellName> {
     set.metadata.labels.as_ref()?.get(CELL_LABEL)?.parse().ok()
+}
+
+/// Its pods are told of a recovery.
+pub(crate) fn is_recovered(set: &StatefulSet) -> bool {
+    let labels = set.spec.as_ref().and_then(|spec| spec.template.metadata.as_ref()?.labels.as_ref());
+    labels.is_some_and(|labels| labels.contains_key(INCARNATION_LABEL))
 }
 
 pub(crate) fn pods_of(set: &StatefulSet) -> u32 {
@@ -126,7 +141,8 @@ fn unplaced(pod: &Pod) -> Option<&str> {
 /// being made may wait for ever, for a Secret that does not exist: that counts when a newer wish may be what mends it.
 fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
     let Some(status) = &pod.status else { return false };
-    let containers = status.container_statuses.iter().flatten();
+    // What else is in the pod may fail while the replica votes.
+    let containers = status.container_statuses.iter().flatten().filter(|container| container.name == CONTAINER);
     let mut waits = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     let is_being_made = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
     unplaced(pod).is_some() || waits.any(|reason| is_outdated || !is_being_made(reason))

@@ -7,10 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, Incarnation};
 use k8s_openapi::ByteString;
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use operator_adapter::WrittenFounding;
+use operator_adapter::number_after;
 use operator_plan::{FoundingRecord, Recovery};
 
+use super::observe::{cell_of, is_recovered};
 use super::packed;
 
 const NEXT_CELL: &str = "nextCell";
@@ -24,6 +27,9 @@ const RECOVERY: &str = ".recovery";
 const PACKED: &str = "cells";
 /// Whose cells the packed ones are. An operator that does not know them stumbles here, and touches nothing.
 const CLUSTER: &str = "cluster";
+
+/// After a loss of the record: more than cells can have ended after the newest that is there. A name is never used twice.
+const NAMES_SKIPPED: u32 = 1_000;
 
 /// In the planner's terms.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -82,6 +88,16 @@ impl Record {
             }
         }
         Ok(record)
+    }
+
+    /// For a ConfigMap of this name that was deleted while there are cells: no pod starts without one. The cells say again that they are
+    /// founded; nobody says from which volume one was recovered.
+    pub(crate) fn after_loss(name: &str, sets: &[StatefulSet]) -> Result<Self, Damaged> {
+        if sets.iter().any(is_recovered) {
+            return Err(Damaged { key: name.to_owned(), why: "it is gone, and a cell was recovered".to_owned() });
+        }
+        let known: BTreeSet<CellName> = sets.iter().filter_map(cell_of).collect();
+        Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, known, ..Self::default() })
     }
 
     pub(crate) fn incarnation(&self, cell: &CellName) -> Incarnation {

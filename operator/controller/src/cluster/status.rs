@@ -9,7 +9,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::{Api, Client, Resource, ResourceExt};
-use operator_plan::{ConditionKind, Desired, Health, Observed, Policy, assess, cells};
+use operator_plan::{ConditionKind, Desired, Health, Observed, Policy, Process, assess, cells};
 use serde_json::{Value, json};
 
 use super::apply::Outcome;
@@ -76,8 +76,11 @@ pub(crate) fn status(
 
 /// Whoever waits for `Ready` after an upgrade waits for its end, unless that takes a person or a window.
 fn restarts(desired: &Desired, observed: &Observed) -> bool {
-    let mut slots = observed.cells.values().filter(|seen| !seen.end_confirmed).flat_map(|seen| seen.slots.values());
-    slots.any(|slot| slot.ending || (slot.outdated && desired.updates == Policy::Automatic))
+    let mut slots = observed.cells.values().filter(|seen| !seen.end_confirmed).flat_map(|seen| &seen.slots);
+    slots.any(|(replica, slot)| {
+        let is_to_leave = replica.ordinal() >= Some(desired.replicas.get()) && slot.process != Process::Absent;
+        is_to_leave || slot.ending || (slot.outdated && desired.updates == Policy::Automatic)
+    })
 }
 
 /// To the API server's own words the library would add every field of its answer.
