@@ -77,7 +77,7 @@
   annotations:
     summary: "no process of the operator acts: chat goes on, and nobody repairs it"
 - alert: ChatcellsOperatorFails
-  expr: sum by (namespace) (rate(chatcells_operator_reconciliations_total{outcome="Failed"}[10m])) > 0.1
+  expr: sum by (namespace) (rate(chatcells_operator_reconciliations_total{outcome="Failed"}[10m])) > 0.05
   for: 15m
   labels: { severity: warning }
   annotations:

@@ -128,7 +128,8 @@ fn cases() -> Vec<Case> {
             alert: "ChatcellsOperatorFails",
             series: vec![(
                 r#"chatcells_operator_reconciliations_total{namespace="chat",outcome="Failed"}"#.to_owned(),
-                "0+15x200",
+                // One cluster that fails is looked at every 11 s.
+                "0+1.36x200",
             )],
             labels: whole(&json!({ "namespace": "chat" }), warning),
             says: "the operator fails again and again: see the conditions of the ChatClusters, and its log",

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::Context;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -11,9 +12,15 @@ use k8s_openapi::api::events::v1::Event;
 use kube::api::{ListParams, LogParams};
 use kube::{Api, Client, ResourceExt};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use crate::cli::BundleArgs;
 use crate::place::Place;
+
+/// A pod that does not run would be asked again and again for minutes.
+const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
+const LOG_TIMEOUT: Duration = Duration::from_secs(60);
+const NO_ANSWER: &str = "the pod does not answer";
 
 /// The newest of each container.
 const LOG_LINES_MAX: i64 = 20_000;
@@ -88,14 +95,14 @@ where
 
 async fn log(api: &Api<Pod>, pod: &str, previous: bool) -> anyhow::Result<String> {
     let which = LogParams { previous, tail_lines: Some(LOG_LINES_MAX), ..LogParams::default() };
-    Ok(api.logs(pod, &which).await?)
+    Ok(timeout(LOG_TIMEOUT, api.logs(pod, &which)).await.context(NO_ANSWER)??)
 }
 
 /// Through the API server, so that nobody needs a way to the pods.
 async fn metrics(client: &Client, namespace: &str, pod: &str) -> anyhow::Result<String> {
     let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}:9090/proxy/metrics");
     let request = http::Request::get(path).body(Vec::new())?;
-    Ok(client.request_text(request).await?)
+    Ok(timeout(METRICS_TIMEOUT, client.request_text(request)).await.context(NO_ANSWER)??)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use anyhow::Context;
 use crds::ChatClusterObject;
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
@@ -14,6 +15,12 @@ use crate::cli::RebalanceArgs;
 use crate::place::Place;
 
 pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
+    let under_way = place.cluster().await?.status.and_then(|status| status.rebalance).filter(|answer| !answer.done);
+    // To ask would end it.
+    if let Some(Rebalance { steps, .. }) = under_way.filter(|_| args.dry_run) {
+        println!("{}\nthis is under way", steps.join("\n"));
+        return Ok(ExitCode::SUCCESS);
+    }
     // Only a new value asks anew.
     let now = Timestamp::now();
     let asked = if args.dry_run { format!("{REBALANCE_DRY_RUN} {now}") } else { now.to_string() };
@@ -23,9 +30,12 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
     wait_unless_stuck(place, async |cluster| {
         let answer = cluster.status.as_ref().and_then(|status| status.rebalance.clone());
         Ok(match answer.filter(|answer| answer.asked == asked) {
+            None if cluster.annotations().get(REBALANCE) != Some(&asked) => {
+                State::GivenUp("somebody has asked anew meanwhile, or has taken the wish back".to_owned())
+            }
             None => State::GoesOn("the operator has not seen it yet".to_owned()),
             Some(Rebalance { steps, .. }) if steps.is_empty() => {
-                State::Done("nothing to do: the load is even".to_owned())
+                State::Done("nothing to do: no move would make the load more even".to_owned())
             }
             Some(Rebalance { steps, .. }) if args.dry_run => State::Done(steps.join("\n")),
             Some(Rebalance { done: true, .. }) => State::Done("the load is even".to_owned()),
