@@ -149,6 +149,11 @@ impl Verdict {
         assert!(self.report.history.messages >= self.report.total.acked, "the histories hold fewer than were acked");
     }
 
+    /// The longest time in which any one sender got no ack, without stalls of the machine; zero below 100 ms.
+    pub fn longest_wait(&self) -> Duration {
+        longest_without_stalls(&self.report.waits.at_least(100), &self.stalls)
+    }
+
     /// The longest time in which nobody's send was acked, without stalls of the machine.
     pub fn longest_gap(&self) -> Duration {
         longest_without_stalls(&self.report.gaps, &self.stalls)

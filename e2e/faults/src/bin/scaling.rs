@@ -37,16 +37,20 @@ struct Cli {
     /// SIGKILL for the leaders of source and target, in a move of each of the two steps
     #[arg(long)]
     kills: bool,
+    /// Milliseconds that an event may wait for its ack; our clients take 200
+    #[arg(long, default_value_t = 20)]
+    ack_after_ms: u64,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
-    let Cli { replicas, rate, kills } = Cli::parse();
+    let Cli { replicas, rate, kills, ack_after_ms } = Cli::parse();
     let mut cluster = LocalCluster::start(Options { replicas, ..Options::default() }).await?;
     let mut config = Config::new(cluster.target().await?, "scaling", SENDERS);
     config.load = Load::Open { inflight: 32, per_sender_per_s: f64::from(rate) / f64::from(SENDERS) };
     // It is stopped when the cells are as wished; figures count from the first wish on.
     (config.warmup_seconds, config.seconds) = (SECONDS_BEFORE as f64, 600.0);
+    config.ack_after_ms = ack_after_ms;
     config.check()?;
     let run = Run::connect(config).await?;
     let probe = StallProbe::start()?;

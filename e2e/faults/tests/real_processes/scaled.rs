@@ -28,7 +28,7 @@ async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -
     let verdict = chat.end().await;
     verdict.assert_clean();
     assert!(verdict.report.errors.is_empty(), "clients were refused: {:?}", verdict.report.errors);
-    assert!(verdict.longest_gap() < PLANNED_MAX, "nothing was acked for {:?}", verdict.longest_gap());
+    assert!(verdict.longest_wait() < PLANNED_MAX, "a sender got no ack for {:?}", verdict.longest_wait());
     cluster.finish().await
 }
 

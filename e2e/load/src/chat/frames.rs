@@ -179,6 +179,7 @@ impl Reader<'_> {
         }
         let counters = &mut self.stats.counters;
         *if welcome.fresh.is_some() { &mut counters.fresh } else { &mut counters.resumed } += 1;
+        self.link.awaits_snapshot = welcome.fresh.is_some();
         self.link.head = welcome.head.get();
         self.link.ep = welcome.ep;
         self.link.heartbeat = welcome.heartbeat_ms.max(1) * MILLI;
@@ -189,6 +190,10 @@ impl Reader<'_> {
     }
 
     fn snapshot(&mut self, snapshot: &Snapshot) {
+        // It would stand for whatever was left out.
+        if !std::mem::take(&mut self.link.awaits_snapshot) {
+            self.blame(Kind::BadFrame, "a snapshot that no welcome has announced");
+        }
         let violations = &mut self.stats.violations;
         self.pair.on_snapshot(&self.shared.cast, self.index, &self.link.ep, snapshot, self.scratch, violations);
     }

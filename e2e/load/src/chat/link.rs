@@ -38,6 +38,7 @@ pub(super) struct Link {
     pub(super) permit: Option<OwnedSemaphorePermit>,
     pub(super) began_at: Nanos,
     pub(super) is_live: bool,
+    pub(super) awaits_snapshot: bool,
     pub(super) ep: String,
     /// The head that `welcome` promised.
     pub(super) head: u64,
@@ -61,6 +62,7 @@ impl Link {
             permit,
             began_at: 0,
             is_live: false,
+            awaits_snapshot: false,
             ep: String::new(),
             head: 0,
             offered_resume: false,

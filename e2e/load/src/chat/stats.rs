@@ -138,5 +138,6 @@ impl Stats {
         self.to_ack.clear();
         self.to_deliver.clear();
         self.to_done.clear();
+        self.sender_gaps.clear();
     }
 }
