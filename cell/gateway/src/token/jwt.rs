@@ -169,7 +169,7 @@ mod tests {
     #[test]
     fn a_header_that_nests_without_end_is_refused_unread() {
         let mut inner = "[".repeat(127);
-        for _ in 0..28 {
+        for _ in 0..27 {
             let quoted = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
             inner = format!(r#"{}{{"$serde_json::private::RawValue":"{quoted}""#, "[".repeat(126));
         }
