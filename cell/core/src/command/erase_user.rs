@@ -20,6 +20,8 @@ pub(super) fn forget_conversation(tables: &mut Tables, forget: &ForgetConversati
     if let Err(rejection) = tables.check_owner(key.placement) {
         return Ok(Reply::Rejected(rejection));
     }
+    // Whoever has a conversation has a row.
+    tables.user_mut(key, user)?;
     let at = MemberKey { user: key, conversation: *conversation };
     let member = tables.members.get_mut_or(&at, || Member::erased(user, *upto))?;
     let (newest, has_view) = (member.newest(), member.has_personal_view);

@@ -1,0 +1,282 @@
+//! Coming and going, roles, repeats, and big groups, in one cell.
+
+use cell_types::{Cseq, GroupHistory, MessageId};
+
+use super::*;
+use crate::record::{MakeGroup, Recipient, SendMessage};
+use crate::test_cell::*;
+use crate::view::{HistoryPage, With};
+
+/// Alice's group with bob.
+fn group(cell: &mut TestCell) -> ConversationId {
+    let (maker, mid) = (user("alice"), MessageId::from_u128(1));
+    let (name, history, users) = ("trip".to_owned(), GroupHistory::Join, vec![user("bob")]);
+    let Reply::Made { conversation } = cell.apply(MakeGroup { maker, mid, name, history, users }) else { panic!() };
+    cell.take_effects();
+    conversation
+}
+
+fn change(cell: &mut TestCell, id: ConversationId, by: &str, change: MemberChange, of: &str) -> Reply {
+    cell.apply(members(by, id, change, &[of]))
+}
+
+fn say(cell: &mut TestCell, id: ConversationId, from: &str, text: &str) -> Reply {
+    let message = SendMessage { to: Recipient::Conversation(id), ..cell.message(from, from, text) };
+    cell.apply(crate::Command::Send(message))
+}
+
+fn heard(cell: &mut TestCell) -> Vec<String> {
+    let mut heard = cell.take_effects();
+    heard.sort();
+    heard
+}
+
+#[test]
+fn whoever_comes_is_introduced_and_sees_what_is_said_from_then_on() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    assert_eq!(sent(1), say(&mut cell, id, "alice", "before"));
+    cell.take_effects();
+    assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, "carol"), Reply::Done);
+    let news = ["alice 3: Add carol by alice", "bob 3: Add carol by alice"];
+    assert_eq!(
+        heard(&mut cell),
+        [&news[..], &["carol 1: group trip of 3 after 1", "carol 2: Add carol by alice"]].concat()
+    );
+    assert_eq!(sent(2), say(&mut cell, id, "bob", "after"));
+    assert_eq!(heard(&mut cell), ["alice 4: message 2 after", "bob 4: message 2 after", "carol 3: message 2 after"]);
+    let page = cell.state.history(&user("carol"), id, HistoryPage::Newest, 9, 9_999).unwrap().unwrap();
+    assert_eq!(page.messages.iter().map(|message| message.cseq.get()).collect::<Vec<_>>(), [2]);
+    assert!(!page.more_before);
+}
+
+#[test]
+fn whoever_comes_into_silence_sees_nothing_whatever_is_asked_for() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    let pages = [HistoryPage::Newest, HistoryPage::Before(Cseq::new(9)), HistoryPage::After(Cseq::ZERO)];
+    let pages = [&pages[..], &[HistoryPage::Around(Cseq::new(1)), HistoryPage::Since(Eseq::ZERO)]].concat();
+    let shown = |cell: &TestCell, who| {
+        let page = |page| cell.state.history(&user(who), id, page, 9, 9_999).unwrap().unwrap().messages.len();
+        pages.iter().map(|asked| page(*asked)).collect::<Vec<_>>()
+    };
+    assert_eq!(shown(&cell, "bob"), [0; 5], "nobody has said anything");
+    say(&mut cell, id, "alice", "before");
+    change(&mut cell, id, "alice", MemberChange::Add, "carol");
+    assert_eq!(shown(&cell, "carol"), [0; 5]);
+}
+
+#[test]
+fn whoever_goes_hears_it_last_and_may_come_back() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    assert_eq!(heard(&mut cell), ["alice 2: Remove bob by alice", "bob 2: Remove bob by alice"]);
+    assert_eq!(say(&mut cell, id, "bob", "let me in"), rejected(Rejection::NoSuchConversation));
+    say(&mut cell, id, "alice", "quiet here");
+    assert_eq!(heard(&mut cell), ["alice 3: message 1 quiet here"]);
+    change(&mut cell, id, "alice", MemberChange::Add, "bob");
+    say(&mut cell, id, "bob", "back");
+    let bob: Vec<_> = heard(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
+    assert_eq!(bob, ["bob 3: group trip of 2 after 1", "bob 4: Add bob by alice", "bob 5: message 2 back"]);
+}
+
+#[test]
+fn roles_say_who_may_change_what() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    let forbidden = rejected(Rejection::RoleForbids);
+    assert_eq!(change(&mut cell, id, "bob", MemberChange::Add, "carol"), forbidden);
+    assert_eq!(change(&mut cell, id, "dave", MemberChange::Add, "carol"), rejected(Rejection::NoSuchConversation));
+    assert_eq!(change(&mut cell, id, "alice", MemberChange::Role, "bob"), Reply::Done);
+    assert_eq!(change(&mut cell, id, "bob", MemberChange::Add, "carol"), Reply::Done);
+    assert_eq!(change(&mut cell, id, "bob", MemberChange::Remove, "alice"), forbidden, "nobody removes the owner");
+    assert_eq!(change(&mut cell, id, "bob", MemberChange::Role, "carol"), forbidden);
+    cell.take_effects();
+    assert_eq!(change(&mut cell, id, "alice", MemberChange::Leave, "alice"), Reply::Done);
+    let bob: Vec<_> = heard(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
+    assert_eq!(bob, ["bob 4: Leave alice by alice", "bob 5: Role bob by alice"], "the admin inherits the group");
+}
+
+#[test]
+fn a_user_who_is_named_twice_takes_one_place() {
+    let mut cell = TestCell::new();
+    let id = cell.group_of(MEMBERS_MAX - 1);
+    let mut add = |users| cell.apply(members("alice", id, MemberChange::Add, users));
+    assert_eq!(add(&["bob", "carol"]), rejected(Rejection::LimitReached("members of a group")));
+    assert_eq!(add(&["bob", "bob"]), Reply::Done);
+}
+
+#[test]
+fn the_largest_row_of_a_group_fits_an_entry() {
+    let (mut group, late) = (Group::new(String::new(), GroupHistory::Join, 0), Eseq::new(1 << 32));
+    group.enter(&user("alice"), MemberRole::Owner, (late, Cseq::ZERO));
+    for n in 2..KNOWN_MAX {
+        group.enter(&user(&format!("{n:0128}")), MemberRole::Member, (late, Cseq::new(1 << 32)));
+    }
+    let others = group.members.iter_mut().filter(|member| member.role == MemberRole::Member);
+    others.for_each(|member| member.stays = vec![(late, Some(late)); STAYS_IN_ALL_MAX / KNOWN_MAX]);
+    let back: Vec<_> = (2..12).map(|n| format!("{n:0128}")).collect();
+    let back: Vec<_> = back.iter().map(String::as_str).collect();
+    let add = |users| check(&group, &members("alice", ConversationId::FIRST, MemberChange::Add, users)).is_ok();
+    assert_eq!([add(&back[1..]), add(&back)], [true, false]);
+    assert!(postcard::to_stdvec(&group).unwrap().len() < 4_500_000);
+}
+
+#[test]
+fn a_role_for_a_stranger_is_refused_in_words_that_say_so() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    let Reply::Rejected(why) = change(&mut cell, id, "alice", MemberChange::Role, "dave") else { panic!() };
+    assert_eq!(why.to_string(), "the named user is no member of the group");
+    let stranger = change(&mut cell, id, "dave", MemberChange::Role, "carol");
+    assert_eq!(stranger, rejected(Rejection::NoSuchConversation), "a stranger learns nothing");
+}
+
+#[test]
+fn a_change_is_done_once_under_its_mid() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    let mid = Some(MessageId::from_u128(9));
+    let add = |of: &str| {
+        let (by, users) = (user("alice"), vec![user(of)]);
+        ChangeMembers { by, conversation: id, mid, change: MemberChange::Add, users, part: 0, role: None }
+    };
+    assert_eq!(cell.apply(add("carol")), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Remove, "carol");
+    cell.take_effects();
+    assert_eq!(cell.apply(add("carol")), Reply::Done);
+    assert!(cell.take_effects().is_empty(), "she stays out");
+    assert_eq!(cell.apply(add("dave")), rejected(Rejection::MidReuse));
+}
+
+#[test]
+fn a_repeat_is_known_after_255_later_changes_of_many_parts() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    let all: Vec<_> = (0..64).map(|n| format!("u{n}")).collect();
+    let all: Vec<_> = all.iter().map(String::as_str).collect();
+    let apply = |cell: &mut TestCell, change, mid| {
+        let first = ChangeMembers { mid: Some(MessageId::from_u128(mid)), ..members("alice", id, change, &all) };
+        for part in std::iter::successors(Some(first), |part| part.clone().next_part()) {
+            assert_eq!(cell.apply(part), Reply::Done);
+        }
+    };
+    apply(&mut cell, MemberChange::Add, 1_000);
+    (1..=255).for_each(|mid| apply(&mut cell, MemberChange::Remove, 1_000 + mid));
+    apply(&mut cell, MemberChange::Add, 1_000);
+    assert_eq!(cell.state.members(&user("alice"), id, None).unwrap().unwrap().items.len(), 2);
+}
+
+#[test]
+fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    let all: Vec<_> = (0..40).map(|n| format!("u{n}")).collect();
+    let all: Vec<_> = all.iter().map(String::as_str).collect();
+    let many = |change, by: &str, mid| ChangeMembers { mid, ..members(by, id, change, &all) };
+    let mid = |number| Some(MessageId::from_u128(number));
+    let count = |cell: &TestCell| cell.state.members(&user("alice"), id, None).unwrap().unwrap().items.len();
+
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    let first = many(MemberChange::Add, "bob", mid(9));
+    assert_eq!(cell.apply(first.clone()), Reply::Done);
+    assert_eq!(count(&cell), 2 + 16);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    let second = first.next_part().unwrap();
+    assert_eq!(cell.apply(second.clone()), Reply::Done, "it was accepted while bob was there");
+    assert_eq!(cell.apply(second.clone()), Reply::Done, "a repeat");
+    let third = second.next_part().unwrap();
+    assert_eq!(cell.apply(third.clone()), Reply::Done);
+    assert_eq!((count(&cell), third.next_part()), (1 + 40, None));
+
+    for admin in ["u0", "u39"] {
+        change(&mut cell, id, "alice", MemberChange::Role, admin);
+    }
+    let removed = many(MemberChange::Remove, "u0", mid(10));
+    assert_eq!(cell.apply(removed), rejected(Rejection::RoleForbids), "the last of them is an admin, too");
+    assert_eq!(count(&cell), 1 + 40);
+}
+
+#[test]
+fn a_former_admin_does_not_come_back_under_the_name_of_a_part() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    let all: Vec<_> = (0..16).map(|n| format!("u{n}")).chain(["bob".to_owned()]).collect();
+    let all: Vec<_> = all.iter().map(String::as_str).collect();
+    let add = |mid| ChangeMembers { mid: Some(mid), ..members("bob", id, MemberChange::Add, &all) };
+    let mid = MessageId::from_u128(9);
+    assert_eq!([cell.apply(add(mid)), cell.apply(add(mid).next_part().unwrap())], [Reply::Done, Reply::Done]);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    let forged = add(part_of(mid, 1));
+    assert_eq!(cell.apply(forged.clone()), rejected(Rejection::MidReuse));
+    assert_eq!(cell.apply(forged.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
+}
+
+/// Of alice, bob and 300 others.
+fn town(cell: &mut TestCell) -> ConversationId {
+    let users: Vec<_> = (0..300).map(|n| user(&format!("u{n}"))).chain([user("bob")]).collect();
+    let (maker, mid) = (user("alice"), MessageId::from_u128(1));
+    let make = MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users };
+    let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
+    tell(cell, id);
+    cell.take_effects();
+    id
+}
+
+#[test]
+fn who_has_just_left_a_big_group_is_not_counted() {
+    let mut cell = TestCell::new();
+    let id = town(&mut cell);
+    change(&mut cell, id, "alice", MemberChange::Remove, "u7");
+    tell(&mut cell, id);
+    let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
+    assert_eq!(page.conversations[0].with, With::Group { name: "town".to_owned(), members: 301 });
+}
+
+#[test]
+fn pages_name_who_stays_once_whoever_comes_between_them() {
+    let mut cell = TestCell::new();
+    let id = town(&mut cell);
+    let first = cell.state.members(&user("alice"), id, None).unwrap().unwrap();
+    for n in 0..10 {
+        assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, &format!("new{n}")), Reply::Done);
+    }
+    let rest = cell.state.members(&user("alice"), id, first.next).unwrap().unwrap();
+    let named = first.items.iter().chain(&rest.items).filter(|(user, _)| !user.as_str().starts_with("new"));
+    assert_eq!((named.clone().count(), named.map(|(user, _)| user).collect::<BTreeSet<_>>().len()), (302, 302));
+}
+
+#[test]
+fn members_of_a_big_group_are_told_how_far_it_is() {
+    let mut cell = TestCell::new();
+    let id = town(&mut cell);
+    say(&mut cell, id, "alice", "one");
+    say(&mut cell, id, "bob", "two");
+    assert_eq!(heard(&mut cell), ["a big group grew", "alice 3: alice read 1", "bob 3: bob read 2"]);
+    tell(&mut cell, id);
+    cell.apply(crate::record::TellHead { conversation: id });
+    assert_eq!(heard_by(&mut cell, "bob"), ["bob 4: head 2"]);
+
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    tell(&mut cell, id);
+    cell.take_effects();
+    say(&mut cell, id, "alice", "three");
+    change(&mut cell, id, "alice", MemberChange::Leave, "alice");
+    assert_eq!(heard_by(&mut cell, "bob"), ["bob 6: head 3", "bob 7: Role bob by alice"], "whom it concerns");
+    let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
+    assert_eq!(page.conversations[0].with, With::Group { name: "town".to_owned(), members: 301 });
+    assert_eq!((page.conversations[0].head.get(), page.conversations[0].read.get()), (3, 2));
+}
+
+/// As the leader does, until everybody knows.
+fn tell(cell: &mut TestCell, id: ConversationId) {
+    while !cell.state.due_keys(None, 1).is_empty() {
+        cell.apply(crate::record::TellHead { conversation: id });
+    }
+}
+
+fn heard_by(cell: &mut TestCell, who: &str) -> Vec<String> {
+    heard(cell).into_iter().filter(|line| line.starts_with(who)).collect()
+}
