@@ -42,6 +42,7 @@ abstract class HttpChannel implements Channel {
   readonly #events: Events;
   readonly #abort = new AbortController();
   #hello: Hello | undefined;
+  #resumeToken: string | undefined;
   #commands: string[] = [];
   #isPosting = false;
 
@@ -89,6 +90,8 @@ abstract class HttpChannel implements Channel {
   }
 
   protected hear(lines: readonly string[]): void {
+    // The token of the hello may expire in mid-chat; a WebSocket would go on.
+    if (lines[0]?.startsWith('{"t":"welcome"')) this.#resumeToken = JSON.parse(lines[0]).rt;
     if (lines.length && !this.isOver) this.#events.text(lines.join("\n"));
   }
 
@@ -113,8 +116,12 @@ abstract class HttpChannel implements Channel {
     return news.finally(() => clearTimeout(timer));
   }
 
+  protected get token(): string {
+    return this.#resumeToken ?? this.#hello!.tok;
+  }
+
   protected get authorization(): { Authorization: string } {
-    return { Authorization: `Bearer ${this.#hello!.tok}` };
+    return { Authorization: `Bearer ${this.token}` };
   }
 
   /** Whatever fails ends the channel: the session knows what was not answered, and where to go on. */
@@ -132,7 +139,10 @@ abstract class HttpChannel implements Channel {
 
   async #post(commands: string): Promise<void> {
     const body = `{"cmds":[${commands}]}`;
-    this.hear(toLines(await this.askFrames(`cmd?dev=${this.#hello!.dev}`, { method: "POST", headers: this.authorization, body })));
+    const frames = await this.askFrames(`cmd?dev=${this.#hello!.dev}`, { method: "POST", headers: this.authorization, body });
+    this.hear(toLines(frames));
+    // An ack was not taken, and with a full window none would follow. Resuming acks.
+    if (frames.some((frame) => frame.t === "err" && frame.temp && frame.id == null)) this.end();
   }
 }
 
@@ -190,7 +200,7 @@ class Polls extends HttpChannel {
     for (let isFirst = true; !this.isOver; isFirst = false) {
       const begun = performance.now();
       const cursor = ep === undefined ? undefined : { ep, useq: this.#acked };
-      const body = JSON.stringify({ tok, dev, resume: cursor, wait_ms: isFirst ? 0 : POLL_WAIT_MS });
+      const body = JSON.stringify({ tok: this.token, dev, resume: cursor, wait_ms: isFirst ? 0 : POLL_WAIT_MS });
       const frames = await this.inTime(this.askFrames("poll", { method: "POST", body }));
       const [first] = frames;
       if (first?.t === "welcome") {

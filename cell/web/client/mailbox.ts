@@ -252,7 +252,9 @@ export class Mailbox {
 
   #member(conv: Kept, user: string, op: string): void {
     const change = { add: 1, remove: -1, leave: -1 }[op] ?? 0;
-    if (user === this.#archive.user && change < 0) return this.#archive.remove(conv.id);
-    if (change && conv.members !== undefined) this.#archive.put({ ...conv, members: conv.members + change });
+    const isMe = user === this.#archive.user;
+    if (isMe && change < 0) return this.#archive.remove(conv.id);
+    // Who comes is counted when the group is introduced.
+    if (!isMe && change && conv.members !== undefined) this.#archive.put({ ...conv, members: conv.members + change });
   }
 }

@@ -18,6 +18,9 @@ if (identity === undefined) {
   }
 }
 
+// A new fragment alone loads nothing.
+addEventListener("hashchange", () => /[#&]token=/.test(location.hash) && location.reload());
+
 if ("serviceWorker" in navigator) {
   navigator.serviceWorker.addEventListener("message", (event) => {
     location.hash = (event.data as { open: string }).open;

@@ -294,3 +294,15 @@ test("a server that is away is not taken for a proxy's fault", async () => {
   await settled();
   await refused(connect);
 });
+
+test("commands go with the resume token, and an ack that is not taken ends the stream", async () => {
+  const client = new Client(stream);
+  const welcome = new TextEncoder().encode('data: {"t":"welcome","rt":"later"}\n\n');
+  (await next()).answer(new ReadableStream({ start: (body) => body.enqueue(welcome) }));
+  await client.hears();
+  client.say({ t: "ack", u: 9 });
+  const ack = await next();
+  assert.equal(ack.headers.Authorization, "Bearer later");
+  ack.answer({ frames: [{ t: "err", code: 503, name: "unavailable", temp: true }] });
+  assert.equal((await client.hears()).at(-1), "closed undefined");
+});

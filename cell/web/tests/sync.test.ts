@@ -106,6 +106,14 @@ test("a large group tells that there is something, and the client fetches it", (
   assert.equal(bench.state.view.conversation("g")?.unread, 3);
 });
 
+test("who comes into a group is counted once", () => {
+  const bench = new Bench();
+  bench.live();
+  const added = (u: number, user: string) => ({ t: "ev", u, k: "member", conv: "g", user, op: "add", by: "bob", ts: 1 });
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", name: "all", members: 3, head: 0, read: 0 }, added(12, "alice"), added(13, "dave"));
+  assert.equal(bench.state.view.conversation("g")?.members, 4);
+});
+
 test("the first message of a group that grew large in silence is shown", () => {
   const bench = new Bench();
   bench.live();
