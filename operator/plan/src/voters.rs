@@ -101,6 +101,7 @@ fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
     let voters = match (knows, &cell.seen.founding) {
         (Some((_, status)), _) if !status.voters.is_empty() => status.voters.clone(),
         (_, Some(record)) => record.founders.keys().cloned().collect(),
+        (_, None) if cell.seen.founding_confirmed => cell.slots_of(cell.desired.replicas),
         (_, None) => return None,
     };
     let gone = |replica: &&ReplicaName| {

@@ -64,7 +64,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
         if finish.is_some() && shell.asked.is_empty() && lines.is_empty() {
             break Ok(());
         }
-        let deadline = finish.or(shell.change.as_ref().map(|(until, _)| *until));
+        let deadline = finish.or(shell.change.as_ref().map(|(until, _)| *until).filter(|_| !is_person));
         // A terminal's Ctrl-C comes as input.
         let reads_on = lines.is_empty() || (shell.holds_lines && is_person);
         let wants = tokio::select! {
@@ -124,7 +124,7 @@ struct Shell {
     reads: Reads,
     /// Piped or pasted, the next lines come before a group is made, found or changed, and are meant for afterwards.
     holds_lines: bool,
-    /// A change that is asked for when the messages before it are answered; they have until then.
+    /// A change that is asked for when the messages before it are answered; in a script they have until then.
     change: Option<(Instant, Asked)>,
     /// No more input is taken, and answers are waited for until then.
     finish: Option<Instant>,

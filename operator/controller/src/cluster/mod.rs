@@ -236,7 +236,7 @@ fn what_was_kept(names: &Names, found: &Found) -> Result<(Record, Option<Token>)
         None if !found.sets.is_empty() => Record::after_loss(&names.record(), &found.sets)?,
         map => Record::read(map.as_ref())?,
     };
-    if found.keys.is_none() && !record.founders.is_empty() {
+    if found.keys.is_none() && !(record.founders.is_empty() && record.founded.is_empty()) {
         let why = "it is gone, and the cells were made with it; put it back from a backup".to_owned();
         return Err(Error::Keys { name: names.keys(), why });
     }

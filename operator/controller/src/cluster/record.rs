@@ -28,7 +28,7 @@ const PACKED: &str = "cells";
 /// Whose cells the packed ones are. An operator that does not know them stumbles here, and touches nothing.
 const CLUSTER: &str = "cluster";
 
-/// After a loss of the record: more than cells can have ended after the newest that is there. A name is never used twice.
+/// After a loss of the record: more than cells can have ended after the newest that is there. Their names are not to be used again.
 const NAMES_SKIPPED: u32 = 1_000;
 
 /// In the planner's terms.
@@ -90,14 +90,14 @@ impl Record {
         Ok(record)
     }
 
-    /// For a ConfigMap of this name that was deleted while there are cells: no pod starts without one. The cells say again that they are
-    /// founded; nobody says from which volume one was recovered.
+    /// For a ConfigMap of this name that was deleted while there are cells: no pod starts without one. All count as founded,
+    /// so that none is founded twice. Nobody can say from which volume one was recovered.
     pub(crate) fn after_loss(name: &str, sets: &[StatefulSet]) -> Result<Self, Damaged> {
         if sets.iter().any(is_recovered) {
             return Err(Damaged { key: name.to_owned(), why: "it is gone, and a cell was recovered".to_owned() });
         }
         let known: BTreeSet<CellName> = sets.iter().filter_map(cell_of).collect();
-        Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, known, ..Self::default() })
+        Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, founded: known.clone(), known, ..Self::default() })
     }
 
     pub(crate) fn incarnation(&self, cell: &CellName) -> Incarnation {
