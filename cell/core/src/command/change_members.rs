@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, UserId};
+use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, MessageId, UserId};
 use sha2::{Digest, Sha256};
 
 use super::fan_out::{Happened, adds_to_backlog, give_group, is_big, lacks_room};
@@ -26,6 +26,9 @@ const STAYS_MAX: usize = 32;
 /// Of all users together: with the longest ids the row then has 4.5 MB at most, and a move can take it in one entry.
 const STAYS_IN_ALL_MAX: usize = 100_000;
 
+/// For so long the later parts of a change go by what was allowed at its first. One that was broken off is judged anew afterwards.
+const ACCEPTED_FOR_MS: u64 = 60_000;
+
 /// Somebody who is there already is not added again, and so on: what is so already is no event.
 pub(super) fn change_members(
     tables: &mut Tables,
@@ -40,8 +43,9 @@ pub(super) fn change_members(
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
     // Whether it was this very part that was done under that name: a client may take the name of a later part as its `mid`.
-    let asked = asked_by_part(change);
-    let known = |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == asked(part));
+    let asked = Asked::of(change);
+    let known =
+        |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == asked.part(part));
     // A repeat of what was done is answered alike, whatever has changed since. A part is done if a later one is.
     if let Some(is_same) = known(change.part).or_else(|| (change.part + 1..change.parts()).find_map(known)) {
         return Ok(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) });
@@ -52,7 +56,9 @@ pub(super) fn change_members(
         return Ok(Reply::Done);
     }
     // The first part was accepted for all: who asked may have left since.
-    let is_accepted = change.part > 0 && known(0) == Some(true);
+    let now = tables.position.log_time.as_millis();
+    let is_recent = |at: u64| now.checked_sub(at).is_some_and(|age| age <= ACCEPTED_FOR_MS);
+    let is_accepted = change.part > 0 && group.change(asked.whole()).is_some_and(is_recent);
     if !is_accepted && let Err(rejection) = check(&group, change) {
         return Ok(Reply::Rejected(rejection));
     }
@@ -63,7 +69,12 @@ pub(super) fn change_members(
     if let Some(mid) = change.mid {
         let before = (change.part > 1).then(|| part_of(mid, change.part - 1));
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
-        group.remember(part_of(mid, change.part), asked(change.part), before);
+        if change.part + 1 == change.parts() {
+            group.forget(asked.whole());
+        } else if change.part == 0 {
+            group.remember(asked.whole(), now, None);
+        }
+        group.remember(part_of(mid, change.part), asked.part(change.part), before);
     }
     for user in change.of_part() {
         apply(tables, effects, id, change, user)?;
@@ -82,20 +93,30 @@ fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result
     }
 }
 
-/// What each part asks for, as a hash. Later parts are let through by that of the first, so it must be hard to forge.
-fn asked_by_part(change: &ChangeMembers) -> impl Fn(u32) -> u64 {
-    let whole =
-        postcard::to_stdvec(&(&change.by, change.change, &change.users)).expect("writing to memory cannot fail");
-    let whole = Sha256::new_with_prefix(whole);
-    move |part| {
-        let hash = whole.clone().chain_update(part.to_be_bytes()).finalize();
-        u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes"))
+/// What a change asks for, as a hash.
+struct Asked(Sha256);
+
+impl Asked {
+    fn of(change: &ChangeMembers) -> Self {
+        let whole = (change.conversation, change.mid, &change.by, change.change, &change.users);
+        Self(Sha256::new_with_prefix(postcard::to_stdvec(&whole).expect("writing to memory cannot fail")))
+    }
+
+    /// The name under which the time is remembered at which it was accepted, while parts are to come. Nobody finds two changes with one.
+    fn whole(&self) -> MessageId {
+        MessageId::from_u128(u128::from_be_bytes(*self.0.clone().finalize().first_chunk().expect("it has 32 bytes")))
+    }
+
+    /// Later than any time: a client may take the name of a whole as its `mid`, too.
+    fn part(&self, part: u32) -> u64 {
+        let hash = self.0.clone().chain_update(part.to_be_bytes()).finalize();
+        u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")) | 1 << 63
     }
 }
 
 /// Each part of a change has a name of its own.
-fn part_of(mid: cell_types::MessageId, part: u32) -> cell_types::MessageId {
-    cell_types::MessageId::from_u128(mid.as_u128().wrapping_add(u128::from(part) << 64))
+fn part_of(mid: MessageId, part: u32) -> MessageId {
+    MessageId::from_u128(mid.as_u128().wrapping_add(u128::from(part) << 64))
 }
 
 /// Whether the one who asks may, for the users of all parts.

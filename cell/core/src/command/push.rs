@@ -1,6 +1,6 @@
 //! Which devices are told by push, how far they have been told, and what was given up.
 
-use cell_types::{PushRegistration, Useq, UserKey};
+use cell_types::{DeviceId, PushRegistration, Useq, UserKey};
 
 use crate::record::{RegisterPush, ReplayPushes, SettlePushes};
 use crate::row::{PushKey, Pushes};
@@ -76,6 +76,14 @@ pub(super) fn replay(tables: &mut Tables, effects: &mut Vec<Effect>, replay: &Re
     tidy(tables, key)?;
     effects.push(Effect::PushDue { user: key });
     Ok(Reply::Done)
+}
+
+/// Of one device or of all: whoever had their token may have registered an address of their own.
+pub(super) fn unregister(tables: &mut Tables, user: UserKey, device: Option<&DeviceId>) -> Result<(), Error> {
+    if let Some(pushes) = tables.pushes.get_mut(&PushKey(user))? {
+        pushes.devices.retain(|known| device.is_some_and(|device| known.device != *device));
+    }
+    tidy(tables, user)
 }
 
 fn tidy(tables: &mut Tables, user: UserKey) -> Result<(), Error> {

@@ -26,6 +26,7 @@ pub(super) fn revoke_tokens(
     if !note(tables.user_mut(key, &revoke.user)?, revoke.device.as_ref(), before) {
         return Ok(Reply::Rejected(Rejection::LimitReached("revoked devices: revoke all tokens of the user")));
     }
+    super::push::unregister(tables, key, revoke.device.as_ref())?;
     effects.push(Effect::Revoked { user: key, device: revoke.device.clone(), before });
     Ok(Reply::Revoked { before })
 }
@@ -93,6 +94,28 @@ mod tests {
         }
         assert!(matches!(revoke(&mut cell, Some("new")), Reply::Rejected(Rejection::LimitReached(_))));
         assert!(!admits(&cell, "d0", START) && admits(&cell, "new", START));
+    }
+
+    #[test]
+    fn what_is_revoked_gets_no_more_pushes() {
+        let mut cell = TestCell::new();
+        for device in ["phone", "laptop"] {
+            let (provider, token) = ("fcm".into(), device.into());
+            let registration = Some(cell_types::PushRegistration { provider, token, shows_text: true, quiet: None });
+            cell.apply(crate::record::RegisterPush {
+                user: user("alice"),
+                device: device.parse().unwrap(),
+                registration,
+            });
+        }
+        let told = |cell: &TestCell| {
+            let row = cell.state.tables.pushes.get(&crate::row::PushKey(user("alice").key())).unwrap();
+            row.iter().flat_map(|row| &row.devices).map(|known| known.device.to_string()).collect::<Vec<_>>()
+        };
+        revoke(&mut cell, Some("phone"));
+        assert_eq!(told(&cell), ["laptop"]);
+        revoke(&mut cell, None);
+        assert_eq!(told(&cell), [""; 0]);
     }
 
     #[test]

@@ -18,6 +18,11 @@ use crate::{Error, Rejection, State};
 const EVENTS_LOOKED_AT_MAX: u64 = if cfg!(test) { 1_024 } else { 65_536 };
 
 impl State {
+    /// Whether a user is one of a conversation's two, or a member of that group, by what is applied here.
+    pub fn is_in(&self, user: &UserId, id: ConversationId) -> Result<bool, Error> {
+        Ok(self.tables.owns(id.home()) && self.tables.visible(user, id)?.is_some())
+    }
+
     /// At most `limit` messages and about `bytes_max` bytes, but at least one message if there is any.
     pub fn history(
         &self,

@@ -24,7 +24,7 @@ pub(crate) struct Group {
     pub(crate) is_big: bool,
     /// Everybody who was ever in it, by key.
     pub(crate) members: Vec<GroupMember>,
-    /// The newest last: `mid`, and a hash of what it asked for.
+    /// The newest last: `mid`, and a hash of what it asked for; of a change that has parts to come also when it was accepted.
     changes: Vec<(MessageId, u64)>,
 }
 postcard_row!(Group, "group", items: members);
@@ -94,6 +94,10 @@ impl Group {
     /// What was asked under this `mid` before.
     pub(crate) fn change(&self, mid: MessageId) -> Option<u64> {
         self.changes.iter().find(|(known, _)| *known == mid).map(|(_, asked)| *asked)
+    }
+
+    pub(crate) fn forget(&mut self, mid: MessageId) {
+        self.changes.retain(|(known, _)| *known != mid);
     }
 
     /// In the place of another one, if that is named.

@@ -17,7 +17,7 @@ use crate::home::{
 impl Session {
     pub(super) fn command(&mut self, turn: &mut Turn<'_>, id: u32, command: Command) {
         if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer)
-            && let Err(wait_ms) = rates.take(peer.key, turn.ms())
+            && let Err(wait_ms) = rates.take(peer.user().clone(), turn.ms())
         {
             let message = "you ask too much: the limit of this server is for everybody".to_owned();
             return self.refuse(turn, id, kind(&command), ErrorCode::SlowDown, Some(wait_ms), message);
@@ -127,7 +127,7 @@ impl Session {
     pub(super) fn refuse_stranded(&mut self, turn: &mut Turn<'_>) {
         for pending in self.pending.take_stranded(turn.ms(), &*turn.environment.outage) {
             if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer) {
-                rates.give_back(&peer.key);
+                rates.give_back(peer.user());
             }
             let message = "its home does not answer: whether it was done is unknown".to_owned();
             self.refuse(turn, pending.id, pending.kind(), ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS), message);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cell_protocol::{CloseCode, ServerFrame, write_server};
-use cell_types::{PlacementKey, Timestamp};
+use cell_types::{PlacementKey, Timestamp, UserId};
 
 use super::{Admitted, Reply};
 use crate::Verifier;
@@ -27,7 +27,7 @@ pub struct Environment {
     /// See [`crate::Options::vapid`].
     pub vapid: Option<String>,
     /// See [`crate::Options::user_rate`].
-    pub user_rates: Option<Rates<PlacementKey>>,
+    pub user_rates: Option<Rates<UserId>>,
 }
 
 impl Environment {

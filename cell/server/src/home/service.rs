@@ -150,6 +150,11 @@ impl Home {
     pub(super) fn take_token(&self, from: &UserId, to: &HomeTarget) -> Result<Option<impl FnOnce() + use<>>, u64> {
         let Some((since, rates)) = &self.conversation_rates else { return Ok(None) };
         let (conversation, rates) = (to.conversation(from), rates.clone());
+        // Anybody can name a conversation, and is refused; that must not silence its members.
+        let is_named = matches!(to, HomeTarget::Conversation(_));
+        if is_named && self.replica.query(|state| state.is_in(from, conversation)) != Some(true) {
+            return Ok(None);
+        }
         rates.take(conversation, u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX))?;
         Ok(Some(move || rates.give_back(&conversation)))
     }

@@ -42,7 +42,8 @@ pub(super) fn plan<'a>(due: &'a PushesDue, device: &PushDevice, now: Timestamp) 
 fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Timestamp) -> Notification {
     let text = device.registration.shows_text.then(|| text(news));
     Notification {
-        id: format!("{}.{}.{}", news.conversation, news.cseq, device.device),
+        // Members of a group may call their devices alike.
+        id: format!("{}.{}.{:016x}.{}", news.conversation, news.cseq, due.user.placement().get(), device.device),
         user: due.user.to_string(),
         conversation: news.conversation.to_string(),
         text,

@@ -1,6 +1,6 @@
 //! Coming and going, roles, repeats, and big groups, in one cell.
 
-use cell_types::{Cseq, GroupHistory, MessageId};
+use cell_types::{Cseq, GroupHistory};
 
 use super::*;
 use crate::record::{MakeGroup, Recipient, SendMessage};
@@ -212,6 +212,21 @@ fn a_former_admin_does_not_come_back_under_the_name_of_a_part() {
     let forged = add(part_of(mid, 1));
     assert_eq!(cell.apply(forged.clone()), rejected(Rejection::MidReuse));
     assert_eq!(cell.apply(forged.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
+}
+
+#[test]
+fn a_change_that_was_broken_off_is_judged_anew_after_a_while() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    let all: Vec<_> = (0..16).map(|n| format!("u{n}")).chain(["bob".to_owned()]).collect();
+    let all: Vec<_> = all.iter().map(String::as_str).collect();
+    let first = ChangeMembers { mid: Some(MessageId::from_u128(9)), ..members("bob", id, MemberChange::Add, &all) };
+    assert_eq!(cell.apply(first.clone()), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    cell.wait(DAY);
+    assert_eq!(cell.apply(first.clone()), Reply::Done, "a repeat");
+    assert_eq!(cell.apply(first.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
 }
 
 /// Of alice, bob and 300 others.
