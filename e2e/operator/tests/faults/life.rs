@@ -186,7 +186,7 @@ impl Operator {
         api.change("rangemoves", "wanted", |wanted| wanted["spec"]["state"] = json!(state));
     }
 
-    /// What a deposed process asked for long ago arrives now. Returns a pod, a volume or a set that ends by it.
+    /// What a deposed process asked for long ago arrives now. Returns a pod, a volume or a set that ends by it, or a record that it replaces.
     fn arrive_late(&self) -> Option<String> {
         let mut way = self.server.way();
         let late = way.late.take()?;
@@ -194,7 +194,11 @@ impl Operator {
         let living = |api: &Api| {
             let all = ["pods", "persistentvolumeclaims", "statefulsets"].iter().flat_map(|kind| api.all(kind));
             let living = all.filter(|object| object["metadata"]["deletionTimestamp"].is_null());
-            living.map(|object| text(&object["metadata"]["uid"]).to_owned()).collect::<BTreeSet<String>>()
+            let records = api.all("configmaps").into_iter().map(|record| record["data"].to_string());
+            living
+                .map(|object| text(&object["metadata"]["uid"]).to_owned())
+                .chain(records)
+                .collect::<BTreeSet<String>>()
         };
         let before = living(api);
         api.answer(&late);
