@@ -76,7 +76,8 @@ pub(super) fn change_members(
         }
         group.remember(part_of(mid, change.part), asked.part(change.part), before);
     }
-    for user in change.of_part() {
+    // Who asks was in at the first part, and does not come back by a later one.
+    for user in change.of_part().iter().filter(|user| change.change != MemberChange::Add || **user != change.by) {
         apply(tables, effects, id, change, user)?;
     }
     Ok(Reply::Done)

@@ -21,7 +21,13 @@ pub(super) fn register(tables: &mut Tables, register: &RegisterPush) -> Result<R
     if let Err(rejection) = tables.check_owner(key.placement) {
         return Ok(Reply::Rejected(rejection));
     }
-    let head = tables.user_mut(key, user)?.head;
+    let now = tables.position.log_time;
+    let row = tables.user_mut(key, user)?;
+    // No token is good yet: it comes from a session that is about to be ended.
+    if now < row.revoked_before(device) {
+        return Ok(Reply::Done);
+    }
+    let head = row.head;
     let pushes = tables.pushes.get_mut_or(&PushKey(key), Pushes::default)?;
     let told = pushes.devices.iter().find(|known| known.device == *device).map_or(head, |known| known.told);
     let is_replaced = |known: &PushDevice| {

@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn what_is_revoked_gets_no_more_pushes() {
         let mut cell = TestCell::new();
-        for device in ["phone", "laptop"] {
+        let register = |cell: &mut TestCell, device: &str| {
             let (provider, token) = ("fcm".into(), device.into());
             let registration = Some(cell_types::PushRegistration { provider, token, shows_text: true, quiet: None });
             cell.apply(crate::record::RegisterPush {
@@ -107,12 +107,14 @@ mod tests {
                 device: device.parse().unwrap(),
                 registration,
             });
-        }
+        };
+        ["phone", "laptop"].into_iter().for_each(|device| register(&mut cell, device));
         let told = |cell: &TestCell| {
             let row = cell.state.tables.pushes.get(&crate::row::PushKey(user("alice").key())).unwrap();
             row.iter().flat_map(|row| &row.devices).map(|known| known.device.to_string()).collect::<Vec<_>>()
         };
         revoke(&mut cell, Some("phone"));
+        register(&mut cell, "phone");
         assert_eq!(told(&cell), ["laptop"]);
         revoke(&mut cell, None);
         assert_eq!(told(&cell), [""; 0]);

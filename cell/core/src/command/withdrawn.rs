@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Cseq, UserKey};
+use cell_types::{Cseq, Useq, UserKey};
 
 use crate::Error;
 use crate::row::{MailboxBlockKey, MemberKey, User, Withdrawn};
+use crate::store::Blocks;
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, MailboxKind, Message};
 
@@ -46,24 +47,26 @@ pub(super) fn hide(tables: &mut Tables, at: MemberKey, cseq: Cseq) -> Result<(),
 
 /// Changes a message in the mailbox, if a snapshot shows it.
 fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn(&mut Message)) -> Result<(), Error> {
-    let member = expect_row(tables.members.get(&at)?, "member")?;
-    for useq in member.recents.iter().rev() {
-        let key = MailboxBlockKey::of(at.user, *useq);
-        // What was trimmed is not shown.
-        let Some(block) = tables.mailboxes.get(&key)? else { break };
-        let Some(MailboxKind::Message { message, .. }) = block.get(*useq).map(|entry| &entry.kind) else { continue };
-        if message.cseq == cseq {
-            let block = expect_row(tables.mailboxes.get_mut(&key)?, "mailbox")?;
-            let entry = Arc::make_mut(expect_row(block.get_mut(*useq), "mailbox")?);
-            if let MailboxKind::Message { message, .. } = &mut entry.kind {
-                change(message);
-            }
-        }
-        if message.cseq <= cseq {
-            break;
-        }
+    let Some(useq) = find_recent(tables, at, cseq)? else { return Ok(()) };
+    let block = expect_row(tables.mailboxes.get_mut(&MailboxBlockKey::of(at.user, useq))?, "mailbox")?;
+    if let MailboxKind::Message { message, .. } = &mut Arc::make_mut(expect_row(block.get_mut(useq), "mailbox")?).kind {
+        change(message);
     }
     Ok(())
+}
+
+fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq>, Error> {
+    let member = expect_row(tables.members.get(&at)?, "member")?;
+    let mut blocks = Blocks::of(&tables.mailboxes);
+    for useq in member.recents.iter().rev() {
+        // What was trimmed is not shown.
+        let Some(block) = blocks.get(MailboxBlockKey::of(at.user, *useq))? else { break };
+        let Some(MailboxKind::Message { message, .. }) = block.get(*useq).map(|entry| &entry.kind) else { continue };
+        if message.cseq <= cseq {
+            return Ok((message.cseq == cseq).then_some(*useq));
+        }
+    }
+    Ok(None)
 }
 
 /// From now on no replay shows the body.

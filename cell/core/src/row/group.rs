@@ -9,9 +9,9 @@ use crate::store::codec::{Row, postcard_row, read_postcard, write_postcard};
 use crate::store::key::{conversation_key, member_key};
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// Parts of changes that are remembered by their `mid`, so that a repeat does nothing: the first and the newest of each, so those of
+/// Parts of changes that are remembered by their `mid`, so that a repeat does nothing: the first and the newest of each and when it was accepted, so those of
 /// 256 commands at least.
-const CHANGES_KEPT: usize = 512;
+const CHANGES_KEPT: usize = 768;
 
 /// One row per group, beside that of its conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -198,30 +198,40 @@ fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
     assert_eq!(count(&cell), 1 + 40);
 }
 
+/// The first of two parts; he is an admin.
+fn bob_adds_himself_last(cell: &mut TestCell) -> (ConversationId, ChangeMembers) {
+    let id = group(cell);
+    change(cell, id, "alice", MemberChange::Role, "bob");
+    let all: Vec<_> = (0..16).map(|n| format!("u{n}")).chain(["bob".to_owned()]).collect();
+    let all: Vec<_> = all.iter().map(String::as_str).collect();
+    (id, ChangeMembers { mid: Some(MessageId::from_u128(9)), ..members("bob", id, MemberChange::Add, &all) })
+}
+
 #[test]
 fn a_former_admin_does_not_come_back_under_the_name_of_a_part() {
     let mut cell = TestCell::new();
-    let id = group(&mut cell);
-    change(&mut cell, id, "alice", MemberChange::Role, "bob");
-    let all: Vec<_> = (0..16).map(|n| format!("u{n}")).chain(["bob".to_owned()]).collect();
-    let all: Vec<_> = all.iter().map(String::as_str).collect();
-    let add = |mid| ChangeMembers { mid: Some(mid), ..members("bob", id, MemberChange::Add, &all) };
-    let mid = MessageId::from_u128(9);
-    assert_eq!([cell.apply(add(mid)), cell.apply(add(mid).next_part().unwrap())], [Reply::Done, Reply::Done]);
+    let (id, first) = bob_adds_himself_last(&mut cell);
+    assert_eq!([cell.apply(first.clone()), cell.apply(first.clone().next_part().unwrap())], [Reply::Done, Reply::Done]);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
-    let forged = add(part_of(mid, 1));
+    let forged = ChangeMembers { mid: first.mid.map(|mid| part_of(mid, 1)), ..first };
     assert_eq!(cell.apply(forged.clone()), rejected(Rejection::MidReuse));
     assert_eq!(cell.apply(forged.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
 }
 
 #[test]
+fn an_admin_who_is_removed_between_two_parts_stays_out() {
+    let mut cell = TestCell::new();
+    let (id, first) = bob_adds_himself_last(&mut cell);
+    assert_eq!(cell.apply(first.clone()), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    assert_eq!(cell.apply(first.next_part().unwrap()), Reply::Done);
+    assert!(!cell.state.is_in(&user("bob"), id).unwrap());
+}
+
+#[test]
 fn a_change_that_was_broken_off_is_judged_anew_after_a_while() {
     let mut cell = TestCell::new();
-    let id = group(&mut cell);
-    change(&mut cell, id, "alice", MemberChange::Role, "bob");
-    let all: Vec<_> = (0..16).map(|n| format!("u{n}")).chain(["bob".to_owned()]).collect();
-    let all: Vec<_> = all.iter().map(String::as_str).collect();
-    let first = ChangeMembers { mid: Some(MessageId::from_u128(9)), ..members("bob", id, MemberChange::Add, &all) };
+    let (id, first) = bob_adds_himself_last(&mut cell);
     assert_eq!(cell.apply(first.clone()), Reply::Done);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
     cell.wait(DAY);
