@@ -28,56 +28,25 @@ const HELP: [&str; 5] = [
     "/help shows this, /quit ends the chat",
 ];
 
-/// What is to be done, in order.
+/// What is to be done, in order. `Complain`: something that was asked for was not done. `Quit`: the person says so. `Finish`: the input
+/// has ended.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Do {
     Print(String),
-    /// Something that the person asked for was not done.
     Complain(String),
-    Send {
-        to: SendTarget,
-        text: String,
-    },
-    MarkRead {
-        conversation: ConversationId,
-        upto: Cseq,
-    },
-    ShowHistory {
-        conversation: ConversationId,
-    },
+    Send { to: SendTarget, text: String },
+    MarkRead { conversation: ConversationId, upto: Cseq },
+    ShowHistory { conversation: ConversationId },
     ShowList,
-    LookForGroup {
-        name: String,
-    },
-    MakeGroup {
-        name: String,
-        users: Vec<UserId>,
-    },
-    AddMembers {
-        group: ConversationId,
-        users: Vec<UserId>,
-    },
-    RemoveMembers {
-        group: ConversationId,
-        users: Vec<UserId>,
-    },
-    LeaveGroup {
-        group: ConversationId,
-    },
-    ShowMembers {
-        group: ConversationId,
-    },
-    Block {
-        user: UserId,
-        on: bool,
-    },
-    Hide {
-        conversation: ConversationId,
-        cseq: Cseq,
-    },
-    /// The person says so.
+    LookForGroup { name: String },
+    MakeGroup { name: String, users: Vec<UserId> },
+    AddMembers { group: ConversationId, users: Vec<UserId> },
+    RemoveMembers { group: ConversationId, users: Vec<UserId> },
+    LeaveGroup { group: ConversationId },
+    ShowMembers { group: ConversationId },
+    Block { user: UserId, on: bool },
+    Hide { conversation: ConversationId, cseq: Cseq },
     Quit,
-    /// The input has ended.
     Finish,
     Leave,
     Stop(StopReason),

@@ -9,8 +9,7 @@ use cell_types::{CellName, Incarnation};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
-use operator_adapter::WrittenFounding;
-use operator_adapter::number_after;
+use operator_adapter::{WrittenFounding, number_after};
 use operator_plan::{FoundingRecord, Recovery};
 
 use super::observe::{cell_of, is_recovered};
