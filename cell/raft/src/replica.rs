@@ -211,10 +211,10 @@ impl Replica {
         self.inner.running().map(|running| running.machine.read(read))
     }
 
-    /// By the applied state; by the last checkpoint while the start is not confirmed, which it never is when the peers' volumes are
-    /// lost. `None` before the founding.
-    pub fn holdings(&self) -> Option<Holdings> {
-        self.read(Holdings::of).unwrap_or_else(|| self.inner.base()?.holdings.clone())
+    /// By the checkpoint that this start began with: all there is while it is not confirmed, which it never is when the peers' volumes
+    /// are lost.
+    pub fn holdings_at_start(&self) -> Option<Holdings> {
+        self.inner.base()?.holdings.clone()
     }
 
     /// As [`Self::read`], of what may turn out to be damaged: then the replica stops by itself and says so, and there

@@ -79,7 +79,8 @@ pub struct Holdings {
 }
 
 impl Holdings {
-    pub(crate) fn of(state: &cell_core::State) -> Option<Self> {
+    /// `None` before the founding.
+    pub fn of(state: &cell_core::State) -> Option<Self> {
         state.identity().map(|_| Self { ranges: state.ranges().to_vec(), voters: state.settings().voters })
     }
 }

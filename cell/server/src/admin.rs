@@ -51,10 +51,11 @@ impl Admin for ReplicaAdmin {
 
     async fn status(&self) -> Status {
         let status = self.replica.status().borrow().clone();
-        let holdings = self.replica.holdings();
+        // In one read: a range that is installed in between would be in neither.
+        let applied = self.replica.read(|state| (cell_raft::Holdings::of(state), state.transfers().clone()));
+        let (holdings, transfers) = applied.unwrap_or_else(|| (self.replica.holdings_at_start(), Default::default()));
         let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
         let ranges = holdings.map(|holdings| holdings.ranges).unwrap_or_default();
-        let transfers = self.replica.read(|state| state.transfers().clone()).unwrap_or_default();
         let leads = status.role == cell_raft::Role::Leader;
         Status {
             identity: self.identity.clone(),
