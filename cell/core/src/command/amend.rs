@@ -29,7 +29,7 @@ pub(super) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amen
     if amend.cseq <= floor || amend.cseq > conversation.head {
         return Ok(Reply::Rejected(Rejection::NoSuchMessage));
     }
-    let is_blocked = conversation.place_of(&amend.by).is_some_and(|place| conversation.is_blocked(place));
+    let is_blocked = conversation.is_user_blocked(&amend.by);
     drop(conversation);
     let role = role_of(tables, id, &amend.by)?;
     let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, amend.cseq))?, "message")?;

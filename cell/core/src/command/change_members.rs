@@ -67,14 +67,16 @@ pub(super) fn change_members(
     }
     drop(group);
     if let Some(mid) = change.mid {
-        let before = (change.part > 1).then(|| part_of(mid, change.part - 1));
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
         if change.part + 1 == change.parts() {
             group.forget(asked.whole());
         } else if change.part == 0 {
-            group.remember(asked.whole(), now, None);
+            group.remember(asked.whole(), now);
         }
-        group.remember(part_of(mid, change.part), asked.part(change.part), before);
+        if change.part > 1 {
+            group.forget(part_of(mid, change.part - 1));
+        }
+        group.remember(part_of(mid, change.part), asked.part(change.part));
     }
     // Who asks was in at the first part, and does not come back by a later one.
     for user in change.of_part().iter().filter(|user| change.change != MemberChange::Add || **user != change.by) {

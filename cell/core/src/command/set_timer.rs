@@ -29,7 +29,7 @@ pub(super) fn set_timer(tables: &mut Tables, effects: &mut Vec<Effect>, set: &Se
     if conversation.ttl == set.ttl {
         return Ok(Reply::Done);
     }
-    if conversation.place_of(&set.by).is_some_and(|place| conversation.is_blocked(place)) {
+    if conversation.is_user_blocked(&set.by) {
         return Ok(Reply::Rejected(Rejection::Blocked));
     }
     drop(conversation);

@@ -116,6 +116,11 @@ impl Conversation {
         self.participants.iter().enumerate().any(|(other, participant)| other != place && participant.blocks)
     }
 
+    /// The same by name; false for whoever has no place here.
+    pub(crate) fn is_user_blocked(&self, user: &UserId) -> bool {
+        self.place_of(user).is_some_and(|place| self.is_blocked(place))
+    }
+
     /// Whom a member of a direct conversation talks with.
     pub(crate) fn peer_of(&self, place: usize) -> &UserId {
         let others = self.participants.iter().enumerate().find(|(other, _)| *other != place);

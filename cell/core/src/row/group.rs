@@ -100,9 +100,7 @@ impl Group {
         self.changes.retain(|(known, _)| *known != mid);
     }
 
-    /// In the place of another one, if that is named.
-    pub(crate) fn remember(&mut self, mid: MessageId, asked: u64, instead_of: Option<MessageId>) {
-        self.changes.retain(|(known, _)| Some(*known) != instead_of);
+    pub(crate) fn remember(&mut self, mid: MessageId, asked: u64) {
         if self.changes.len() == CHANGES_KEPT {
             self.changes.remove(0);
         }

@@ -40,6 +40,8 @@ const BYTES_PER_READ_MAX: usize = 256 << 10;
 /// For how long a poll's user counts as connected after it: clients that poll come back within a heartbeat.
 const POLLED_FOR: Duration = Duration::from_millis(HEARTBEAT_MS);
 
+const NOT_AT_HOME: &str = "its user is at home somewhere else";
+
 /// The leader-side service of a cell. Every replica has one; only the leader's holds sessions.
 pub struct Home {
     pub(super) replica: Replica,
@@ -303,7 +305,7 @@ impl Home {
             // The log takes no more than the mailbox has. It follows its user, for whoever does not wait for the answer.
             word.acked.inspect(|upto| acks.note(user, device, *upto));
             if !is_here {
-                return Err(elsewhere("its user is at home somewhere else"));
+                return Err(elsewhere(NOT_AT_HOME));
             }
             let is_kept = missed.keep(key, device, word, Instant::now());
             return if is_kept { Ok(Answer::Done) } else { Err(unavailable(&Unavailable::Overloaded)) };
@@ -312,7 +314,7 @@ impl Home {
             if !connection.was_sent(upto) {
                 // The next home may have sent it.
                 if !is_here {
-                    return Err(elsewhere("its user is at home somewhere else"));
+                    return Err(elsewhere(NOT_AT_HOME));
                 }
                 let message = format!("event {upto} was not sent to this device");
                 return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false });

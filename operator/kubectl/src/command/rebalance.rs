@@ -15,9 +15,11 @@ use crate::cli::RebalanceArgs;
 use crate::place::Place;
 
 pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
-    let under_way = place.cluster().await?.status.and_then(|status| status.rebalance).filter(|answer| !answer.done);
     // To ask would end it.
-    if let Some(Rebalance { steps, .. }) = under_way.filter(|_| args.dry_run) {
+    if args.dry_run
+        && let Some(Rebalance { steps, done: false, .. }) =
+            place.cluster().await?.status.and_then(|status| status.rebalance)
+    {
         println!("{}\nthis is under way", steps.join("\n"));
         return Ok(ExitCode::SUCCESS);
     }
