@@ -189,7 +189,7 @@ impl Cell {
         let copy = hit.disk.copy();
         down(hit, lasts, |_| {}).await;
         let back = timeout(BACK_WITHIN, async {
-            while !hit.is_voter() || !self.can_spare(hit) {
+            while !hit.is_voter() || !self.can_spare(hit) || !self.all_know_start_of(hit) {
                 sleep(LOOK).await;
             }
         });
@@ -199,6 +199,15 @@ impl Cell {
         story::tell(|| format!("{} gets its old volume", hit.host()));
         down(hit, lasts, |hit| hit.disk.put_back(&copy)).await;
         true
+    }
+
+    /// While a peer does not, one more fault can hide the only one that does, and then nothing tells the copy from the volume
+    /// (`docs/operations.md`). A paused one still says that it is ready.
+    fn all_know_start_of(&self, hit: &Replica) -> bool {
+        let Some((node, boot)) = hit.status().and_then(|status| status.node.zip(status.boot)) else { return false };
+        let knows =
+            |state: &cell_core::State| state.registry().iter().any(|known| known.node == node && known.boot >= boot);
+        self.replicas.iter().all(|peer| peer.assembly().and_then(|assembly| assembly.replica.read(knows)) == Some(true))
     }
 
     /// Whom a fault hits.
