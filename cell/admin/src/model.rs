@@ -74,7 +74,7 @@ pub struct Status {
     pub loads: Vec<RangeLoad>,
     /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
     pub measuring: bool,
-    /// From the leader: unfinished moves to other cells.
+    /// Unfinished moves to other cells. Only the leader knows how far they are.
     pub moves: Vec<MoveStatus>,
     /// From the leader: moves to other cells that arrived since its process started, the last ones.
     pub arrived: Vec<ArrivedMove>,
@@ -99,6 +99,8 @@ pub struct Status {
     pub serving: bool,
     /// No leader has brought it up to date since it started: its cell cannot spare another replica yet.
     pub catching_up: bool,
+    /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
+    pub lacks_token_keys: bool,
     /// For people: what is wrong, or what it waits for.
     pub messages: Vec<String>,
     pub connections: u32,

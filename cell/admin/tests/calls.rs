@@ -106,6 +106,7 @@ fn status() -> Status {
         applied_index: 8,
         durable_index: 7,
         catching_up: true,
+        lacks_token_keys: true,
         measuring: true,
         space: Some(cell_types::Space { used_bytes: 3, size_bytes: 4 }),
         serving: true,

@@ -14,9 +14,13 @@ use cell_admin::{
 };
 use cell_core::view::Setting;
 use cell_core::{Command, Rejection, Reply};
+use cell_gateway::token::JwtKeys;
 use cell_raft::seams::Volume;
 use cell_raft::{FoundingRecord, Replica, Unavailable};
 use cell_types::{KeyRange, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId};
+
+const NO_TOKEN_KEYS: &str =
+    "nobody can sign in here: the keys of the identity provider were not read yet; the log says why";
 
 /// Answers planners.
 pub struct ReplicaAdmin {
@@ -28,13 +32,14 @@ pub struct ReplicaAdmin {
     ranges: Ranges,
     moves: Arc<Progress>,
     volume: Arc<dyn Volume>,
+    token_keys: JwtKeys,
 }
 
 impl ReplicaAdmin {
     /// For the replica of this name, which `assembly` runs.
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
-        let Assembly { replica, health, home, ranges, moves, volume, .. } = assembly.clone();
-        Self { identity, replica_name, replica, health, home, ranges, moves, volume }
+        let Assembly { replica, health, home, ranges, moves, volume, token_keys, .. } = assembly.clone();
+        Self { identity, replica_name, replica, health, home, ranges, moves, volume, token_keys }
     }
 
     fn loads(&self, ranges: &[cell_core::view::OwnedRange]) -> Vec<RangeLoad> {
@@ -57,6 +62,8 @@ impl Admin for ReplicaAdmin {
         let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
         let ranges = holdings.map(|holdings| holdings.ranges).unwrap_or_default();
         let leads = status.role == cell_raft::Role::Leader;
+        let lacks_token_keys = self.token_keys.is_empty();
+        let keyless = lacks_token_keys.then(|| NO_TOKEN_KEYS.to_owned());
         Status {
             identity: self.identity.clone(),
             replica: self.replica_name.clone(),
@@ -68,7 +75,7 @@ impl Admin for ReplicaAdmin {
             raft_term: status.term,
             loads: if leads { self.loads(&ranges) } else { Vec::new() },
             measuring: leads && self.home.is_measuring(),
-            moves: if leads { self.moves.of(&transfers) } else { Vec::new() },
+            moves: self.moves.of(&transfers),
             arrived: if leads { self.moves.arrived() } else { Vec::new() },
             took_too_long: if leads { self.moves.took_too_long() } else { Vec::new() },
             receives: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
@@ -82,8 +89,9 @@ impl Admin for ReplicaAdmin {
             durable_index: status.durable,
             space: self.volume.space(),
             serving: self.health.why_not_ready().is_none(),
+            lacks_token_keys,
             catching_up: !status.has_caught_up,
-            messages: status.messages.into_iter().chain(status.fatal).collect(),
+            messages: status.messages.into_iter().chain(status.fatal).chain(keyless).collect(),
             connections: self.health.connections(),
             process: process::id(),
             operator_term: OperatorTerm::default(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cell_gateway::token::{GRACE_DEFAULT, JwtRules, Keyring};
+use cell_gateway::token::{GRACE_DEFAULT, JwtKeys, JwtRules, Keyring};
 use cell_gateway::{Gateway, Verifier};
 use cell_raft::runtime::spawn;
 use cell_raft::seams::{Clock, Entropy, Volume, Wire};
@@ -67,6 +67,7 @@ pub struct Assembly {
     pub moves: Arc<Progress>,
     pub(crate) courier: Arc<Courier>,
     pub(crate) volume: Arc<dyn Volume>,
+    pub(crate) token_keys: JwtKeys,
 }
 
 impl Assembly {
@@ -108,6 +109,7 @@ impl Assembly {
         let keyring = Keyring::new();
         let known = (board.clone(), cell);
         tokens::follow(replica.clone(), clock.clone(), keyring.clone(), known, home.keyring_changes());
+        let token_keys = rules.keys().clone();
         let verifier = Verifier::new(rules, keyring, GRACE_DEFAULT);
         let gateway = gateway(limits.gateway, verifier, replica.clone(), entropy.clone(), uplink.clone());
         uplink.start(&gateway);
@@ -121,7 +123,7 @@ impl Assembly {
         let health = ReplicaHealth::new(replica.clone());
         health.serves(&gateway);
         let ranges = Ranges::new(replica.clone());
-        Ok(Self { replica, gateway, home, health, meters, board, ranges, moves, courier, volume })
+        Ok(Self { replica, gateway, home, health, meters, board, ranges, moves, courier, volume, token_keys })
     }
 
     /// Ends within 10 s without anybody's noticing. The clients' port is closed already.

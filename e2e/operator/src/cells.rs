@@ -214,6 +214,7 @@ impl Cells {
             durable_index: 0,
             space: self.space,
             serving: is_voter && cell.leader.is_some(),
+            lacks_token_keys: false,
             catching_up: self.unreached.contains(replica),
             messages: Vec::new(),
             connections: 0,

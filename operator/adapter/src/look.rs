@@ -103,6 +103,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         receives: status.receives,
         retired: status.retired,
         serving: status.serving && !status.catching_up,
+        lacks_token_keys: status.lacks_token_keys,
         messages: status.messages,
     }
 }

@@ -66,6 +66,7 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             moves: Vec::new(),
             arrived: Vec::new(),
             took_too_long: Vec::new(),
+            lacks_token_keys: false,
             measuring: false,
             receives: Vec::new(),
             retired: false,

@@ -41,10 +41,16 @@ impl<'a> Owned<'a> {
 
 /// Who owns which range, in key order. While one is handed over two cells may name it: the higher epoch counts.
 pub fn owned(observed: &Observed) -> Vec<Owned<'_>> {
+    owned_by(observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.leader()?))))
+}
+
+/// The same by what one replica of each cell says. Only what leaders say may be acted on.
+pub fn owned_by<'a>(
+    cells: impl Iterator<Item = (&'a CellName, (&'a ReplicaName, &'a ReplicaStatus))>,
+) -> Vec<Owned<'a>> {
     let mut directory = Directory::default();
     let mut named = Vec::new();
-    for (cell, seen) in &observed.cells {
-        let Some((leader, status)) = seen.leader() else { continue };
+    for (cell, (leader, status)) in cells {
         for &(range, epoch) in &status.ranges {
             directory.merge(&Claim { range, cell: cell.clone(), epoch });
             named.push(Owned { cell, leader, status, range, epoch });

@@ -139,7 +139,7 @@ pub struct ReplicaStatus {
     pub loads: Vec<RangeLoad>,
     /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
     pub measuring: bool,
-    /// From the leader: ranges on their way out of its cell.
+    /// Ranges on their way out of its cell. Only the leader knows how far they are.
     pub moves: Vec<MoveStatus>,
     /// From the leader: moves out of its cell that arrived lately.
     pub arrived: Vec<ArrivedMove>,
@@ -151,6 +151,8 @@ pub struct ReplicaStatus {
     pub retired: bool,
     /// It takes clients, and has caught up with its cell since it started.
     pub serving: bool,
+    /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
+    pub lacks_token_keys: bool,
     pub messages: Vec<String>,
 }
 

@@ -12,7 +12,8 @@ const CELLS_PER_RENEWAL: usize = 10;
 
 pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     let living = || cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
-    let outdated: Vec<&Cell<'_>> = living().filter(|cell| !outdated(cell).is_empty()).collect();
+    let mut outdated: Vec<&Cell<'_>> = living().filter(|cell| !outdated(cell).is_empty()).collect();
+    outdated.sort_by_key(|cell| keyless(cell, true).is_empty());
     // What does not run has nothing to lose: perhaps the newer image is what mends it.
     let mut actions: Vec<Action> =
         outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell))).collect();
@@ -20,8 +21,27 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     let has_canary_lived = living().any(|cell| self::outdated(cell).is_empty() && is_well(cell));
     let together = if has_canary_lived { (living().count() / CELLS_PER_RENEWAL).max(1) } else { 1 };
     let may_go = |cell: &&Cell<'_>| is_well(cell) && (updates == Policy::Automatic || is_awaited(cell));
-    actions.extend(outdated.into_iter().filter(may_go).take(together.saturating_sub(unwell)).filter_map(next));
+    let renewed_keyless = living().find_map(|cell| keyless(cell, false).pop());
+    let step = |cell| match renewed_keyless {
+        Some(replica) if keyless(cell, true).is_empty() => Some(wait_for_keys(replica)),
+        _ => next(cell),
+    };
+    actions.extend(outdated.into_iter().filter(may_go).take(together.saturating_sub(unwell)).filter_map(step));
+    actions.dedup();
     actions
+}
+
+/// Those at which nobody can sign in, of the outdated ones or of the others.
+fn keyless<'a>(cell: &Cell<'a>, is_outdated: bool) -> Vec<&'a ReplicaName> {
+    let answers = cell.seen.answers().filter(|(_, status)| status.lacks_token_keys);
+    let outdated = outdated(cell);
+    answers.map(|(replica, _)| replica).filter(|replica| outdated.contains(replica) == is_outdated).collect()
+}
+
+/// The others keep their keys only as long as they run.
+fn wait_for_keys(replica: &ReplicaName) -> Action {
+    let why = format!("{replica} is to get the keys of the identity provider before others are renewed: see its log");
+    Action { verb: Verb::Wait { object: replica.to_string() }, why }
 }
 
 /// Those that run with older settings, or from another image than is wished.
@@ -83,7 +103,8 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
 /// Followers first: the leader's place is changed once, and at a moment of our choice.
 fn next(cell: &Cell<'_>) -> Option<Action> {
     let (leader, _) = cell.serving_leader()?;
-    let outdated = outdated(cell);
+    // These first: if the new settings are no better, nothing more is lost.
+    let outdated = Some(keyless(cell, true)).filter(|keyless| !keyless.is_empty()).unwrap_or_else(|| outdated(cell));
     let when = if is_awaited(cell) { Restart::Now } else { Restart::WhenSpared };
     if let Some(follower) = outdated.iter().find(|replica| **replica != leader) {
         let why = format!("the settings or the image of {follower} are older than wished");

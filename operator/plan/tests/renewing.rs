@@ -64,6 +64,21 @@ fn an_upgrade_is_taken_back_from_a_replica_that_answers_and_never_serves() {
 }
 
 #[test]
+fn settings_with_which_nobody_signs_in_reach_one_replica_and_can_be_taken_back() {
+    let planned = |outdated: &[u32], keyless: &[u32]| {
+        let mut seen = seen(3, outdated);
+        keyless.iter().for_each(|ordinal| seen.status(*ordinal).lacks_token_keys = true);
+        seen.planned(3)
+    };
+    assert_eq!(planned(&[0, 1], &[2]), ["wait for c0-2"]);
+    assert_eq!(planned(&[0, 1, 2], &[2]), ["restart c0-2"]);
+    assert_eq!(planned(&[0, 1, 2], &[0, 1, 2]), ["restart c0-1"], "they were wrong from the beginning");
+    assert_eq!(planned(&[0, 1, 2], &[0]), ["hand over from c0-0 to c0-1"]);
+    assert_eq!(planned(&[0, 1], &[0, 1, 2]), ["restart c0-1"], "it has no keys to lose");
+    assert_eq!(planned(&[], &[0, 1, 2]), [""; 0]);
+}
+
+#[test]
 fn one_that_still_answers_while_it_ends_is_missing_already() {
     let mut ending = seen(3, &[0, 2]);
     slot(&mut ending, 1).ending = true;

@@ -137,7 +137,7 @@ pub struct StatusResponse {
     /// From the leader: one for each owned range.
     #[prost(message, repeated, tag = "23")]
     pub loads: ::prost::alloc::vec::Vec<RangeLoad>,
-    /// From the leader: unfinished moves to other cells.
+    /// Unfinished moves to other cells. Only the leader knows how far they are.
     #[prost(message, repeated, tag = "24")]
     pub moves: ::prost::alloc::vec::Vec<Move>,
     /// Ranges that other cells are sending here.
@@ -163,6 +163,9 @@ pub struct StatusResponse {
     /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
     #[prost(bool, tag = "32")]
     pub measuring: bool,
+    /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
+    #[prost(bool, tag = "33")]
+    pub lacks_token_keys: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Founder {

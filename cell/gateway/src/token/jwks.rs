@@ -70,6 +70,8 @@ pub enum JwksError {
     Useless(usize),
     #[error("it has {0} keys; up to {KEYS_MAX} are taken")]
     TooMany(usize),
+    #[error("it has a field that would be read as further JSON")]
+    Smuggles,
 }
 
 /// Reads a JSON Web Key Set. Keys for other purposes are left out.
@@ -80,6 +82,9 @@ pub fn read_jwks(text: &[u8]) -> Result<Vec<JwtKey>, JwksError> {
     #[derive(Deserialize)]
     struct Set {
         keys: Vec<serde_json::Value>,
+    }
+    if cell_protocol::smuggles_json(text) {
+        return Err(JwksError::Smuggles);
     }
     let Set { keys } = serde_json::from_slice(text)?;
     if keys.len() > KEYS_MAX {
@@ -131,6 +136,11 @@ impl JwtKeys {
     /// Returns when a token came whose key may have been published since the last [`Self::replace`].
     pub async fn missed(&self) {
         self.missed.notified().await;
+    }
+
+    /// No token can be judged yet.
+    pub fn is_empty(&self) -> bool {
+        self.known().keys.is_empty()
     }
 
     pub(super) fn known(&self) -> Arc<Known> {
@@ -214,6 +224,7 @@ mod tests {
     #[test]
     fn what_is_no_set_of_usable_keys_says_why() {
         let why = |text: &str| read_jwks(text.as_bytes()).unwrap_err().to_string();
+        assert!(why(r#"{"keys":[{"$serde_json::private::RawValue":"1"}]}"#).contains("further JSON"));
         assert!(why("<html>").starts_with("it is no JSON Web Key Set"));
         assert!(why("{}").contains("missing field `keys`"));
         assert!(why(r#"{"keys":[{"kty":"oct","k":"AAAA"}]}"#).starts_with("none of its 1 keys is for RS256"));

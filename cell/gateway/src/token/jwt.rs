@@ -24,6 +24,11 @@ pub struct JwtRules {
 }
 
 impl JwtRules {
+    /// Those that signatures are checked with.
+    pub fn keys(&self) -> &JwtKeys {
+        &self.keys
+    }
+
     /// `issuer` and `audience` are checked, and required, when given.
     pub fn new(keys: JwtKeys, issuer: Option<&str>, audience: Option<&str>) -> Self {
         let mut validation = Validation::new(Algorithm::HS256);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Token;
 use cell_types::{CellName, MoveStatus, ReplicaName, Role};
-use operator_plan::{Desired, Health, Observed, Process, assess_every_cell};
+use operator_plan::{Desired, Health, Observed, Process, ReplicaStatus, assess_every_cell};
 
 use super::ask::Asker;
 use super::cluster_file::ClusterFile;
@@ -49,10 +49,14 @@ impl View {
 
     /// Unfinished moves with the cells that send.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (&CellName, &MoveStatus)> {
-        let moves = |(cell, seen)| {
-            let (_, status) = operator_plan::ObservedCell::leader(seen)?;
-            Some(status.moves.iter().map(move |under_way| (cell, under_way)))
-        };
-        self.observed.cells.iter().filter_map(moves).flatten()
+        self.speakers().flat_map(|(cell, (_, status))| status.moves.iter().map(move |under_way| (cell, under_way)))
+    }
+
+    /// Who knows best how each cell is: its leader, or else the replica that has applied most.
+    pub(crate) fn speakers(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
+        let applied = |replica| self.statuses.get(replica).map(|status| status.applied_index);
+        self.observed.cells.iter().filter_map(move |(cell, seen)| {
+            Some((cell, seen.leader().or_else(|| seen.answers().max_by_key(|(replica, _)| applied(*replica)))?))
+        })
     }
 }

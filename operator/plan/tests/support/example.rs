@@ -30,6 +30,7 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
         moves: Vec::new(),
         arrived: Vec::new(),
         took_too_long: Vec::new(),
+        lacks_token_keys: false,
         measuring: false,
         receives: Vec::new(),
         retired: false,

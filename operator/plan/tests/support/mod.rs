@@ -52,6 +52,7 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
         moves: Vec::new(),
         arrived: Vec::new(),
         took_too_long: Vec::new(),
+        lacks_token_keys: false,
         measuring: false,
         receives: Vec::new(),
         retired: false,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use cell_types::{CellName, ClusterId, KeyRange, MoveStatus, ReplicaName, Role};
-use operator_plan::asked::{Owned, WantedMove, owned};
+use operator_plan::asked::{Owned, WantedMove, owned_by};
 use operator_plan::{Condition, ObservedCell};
 use operator_show::amount::WHOLE;
 use serde::Serialize;
@@ -76,7 +76,7 @@ struct ReplicaForm {
 impl Report {
     pub(super) fn of(view: &View) -> Self {
         // While a range is handed over two cells may name it: the later owner counts.
-        let owned = owned(&view.observed);
+        let owned = owned_by(view.speakers());
         let under_way = view.moves().map(|(from, under_way)| MoveForm::of(from, under_way));
         let wanted = view.cluster.moves.wanted().iter();
         let waiting = wanted.flat_map(|wanted| owned.iter().filter_map(|owned| MoveForm::waiting(wanted, owned)));
@@ -241,6 +241,16 @@ mod tests {
         assert_eq!(phases(&view), ["Copying"]);
         view.observed = observed(&[("c0", &["8000000000000000-10000000000000000"]), ("c1", &[half])]);
         assert_eq!(phases(&view), [""; 0]);
+    }
+
+    #[test]
+    fn ranges_and_moves_are_listed_through_an_election() {
+        let mut view = view();
+        let follower = status(&mut view.observed, "c0");
+        follower.moves = vec![under_way("0-10000000000000000", "c1", MovePhase::Copying, 0)];
+        follower.role = Role::Follower;
+        let Report { cells, moves, .. } = Report::of(&view);
+        assert_eq!((&cells[0].leader, cells[0].ranges.len(), moves.len()), (&None, 1, 1));
     }
 
     #[test]
