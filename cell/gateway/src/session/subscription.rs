@@ -2,7 +2,7 @@
 
 use std::iter::repeat_n;
 
-use cell_protocol::limits::{BODY_LEN_MAX, FRAME_LEN_MAX, INFLIGHT_MAX, WINDOW_EVENTS_MAX};
+use cell_protocol::limits::{BODY_LEN_MAX, FRAME_LEN_MAX, INFLIGHT_MAX, WINDOW_BYTES_MAX, WINDOW_EVENTS_MAX};
 use cell_protocol::{CloseCode, ErrorCode, Event, Limits, ServerFrame, Welcome};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{HistoryEpoch, PlacementKey, Useq};
@@ -58,17 +58,36 @@ pub(super) struct Subscription {
     is_live: bool,
 }
 
-/// Bytes that each entry after the last ack took, for the next home.
+/// What was sent after the last ack.
 #[derive(Debug, Default)]
-struct Window(Vec<u32>);
+struct Window {
+    /// Bytes that each entry took, for the next home.
+    lens: Vec<u32>,
+    /// See [`Subscription::stuck_at_ms`].
+    stuck_at_ms: Option<u64>,
+}
+
+impl Window {
+    fn is_full(&self) -> bool {
+        self.lens.iter().filter(|len| **len > 0).count() as u64 >= WINDOW_EVENTS_MAX
+            || self.lens.iter().map(|len| *len as usize).sum::<usize>() >= WINDOW_BYTES_MAX
+    }
+}
 
 impl Subscription {
+    /// A stream's acks go another way than its events. One that was answered may be lost with its home, and behind a full window no
+    /// event would come that makes the client ack again. If none has come by then, the client is made to resume, which says the same.
+    pub(super) fn stuck_at_ms(&self) -> Option<u64> {
+        self.unacked.as_ref()?.stuck_at_ms
+    }
+
     fn take_ack(&mut self, upto: Useq) {
         let count = usize::try_from(upto.get().saturating_sub(self.acked.get())).unwrap_or(usize::MAX);
         self.acked = self.acked.max(upto);
-        self.unacked.take_if(|window| count >= window.0.len());
+        self.unacked.take_if(|window| count >= window.lens.len());
         if let Some(window) = &mut self.unacked {
-            window.0.drain(..count);
+            window.lens.drain(..count);
+            window.stuck_at_ms = window.stuck_at_ms.filter(|_| window.is_full());
         }
     }
 
@@ -77,7 +96,7 @@ impl Subscription {
         let spared = usize::try_from(useq.get() - self.sent.get() - 1).expect("a home reads few entries at once");
         self.unacked
             .get_or_insert_default()
-            .0
+            .lens
             .extend(repeat_n(0, spared).chain([u32::try_from(len).unwrap_or(u32::MAX)]));
         self.sent = useq;
     }
@@ -93,7 +112,7 @@ impl Session {
                 at.told = at.acked;
                 (
                     OpenFrom::Sent { ep: at.ep, sent: at.sent, acked: at.acked },
-                    at.unacked.as_ref().map(|window| window.0.clone()).unwrap_or_default(),
+                    at.unacked.as_ref().map(|window| window.lens.clone()).unwrap_or_default(),
                 )
             }
             Phase::Hello { .. } | Phase::Passing | Phase::Closed => return,
@@ -156,13 +175,19 @@ impl Session {
         }
         self.awaits_opened = false;
         self.open_at_ms = None;
-        match &self.phase {
+        match &mut self.phase {
             Phase::Opening(_) => self.welcome(turn, opened),
             Phase::Open(at) if opened.fresh.is_some() || opened.ep != at.ep => {
                 // What this client was told does not go on: it has to start from a snapshot.
                 self.close(turn, CloseCode::CursorTrimmed);
             }
-            Phase::Open(_) => self.tell_acked(turn),
+            Phase::Open(at) => {
+                let listens = matches!(self.manner, Manner::Listens);
+                if let Some(window) = at.unacked.as_mut().filter(|window| listens && window.is_full()) {
+                    window.stuck_at_ms.get_or_insert(turn.ms() + HEARTBEAT_MS);
+                }
+                self.tell_acked(turn);
+            }
             Phase::Hello { .. } | Phase::Passing | Phase::Closed => {}
         }
     }

@@ -46,9 +46,13 @@ impl Session {
         self.conclude(turn);
     }
 
-    /// Only who can speak is expected to.
+    /// Only who can speak is expected to, and whose ack may be lost.
     fn idle_at_ms(&self) -> u64 {
-        if matches!(self.manner, Manner::Talks) { self.heard_ms + IDLE_MS } else { u64::MAX }
+        match (&self.manner, &self.phase) {
+            (Manner::Talks, _) => self.heard_ms + IDLE_MS,
+            (_, Phase::Open(at)) => at.stuck_at_ms().unwrap_or(u64::MAX),
+            _ => u64::MAX,
+        }
     }
 
     fn heartbeat_at_ms(&self) -> Option<u64> {

@@ -199,6 +199,26 @@ fn a_stream_is_ended_whose_client_acks_what_it_has_not_read() {
 }
 
 #[test]
+fn a_stream_whose_ack_may_be_lost_behind_a_full_window_is_made_to_resume() {
+    let closed = |sent, is_reset: bool, acked: Option<u64>| {
+        let hello = Hello { version: 1, device: "phone".parse().unwrap(), token: good_token(), resume: None };
+        let mut rig = Rig::called(Call::Listen(hello));
+        rig.home(fresh(1, 0, 0));
+        rig.home(events(1..=sent));
+        if is_reset {
+            rig.reset(&[key("alice")]);
+            rig.home(resumed(2, sent));
+        }
+        acked.inspect(|upto| rig.home(FromHome::Acknowledged { session: ID, upto: Useq::new(*upto) }));
+        rig.pass(200_000);
+        rig.closed()
+    };
+    assert_eq!(closed(512, true, None), Some(CloseCode::Idle));
+    assert_eq!(closed(512, true, Some(0)), Some(CloseCode::Idle), "an older ack makes no room");
+    assert_eq!([closed(512, true, Some(1)), closed(511, true, None), closed(512, false, None)], [None; 3]);
+}
+
+#[test]
 fn without_a_session_the_answer_is_an_error_with_a_status() {
     let poll = json!({"tok": "nonsense", "dev": "phone"}).to_string();
     let mut stranger = Rig::called(Call::Poll(parse_poll(&poll).unwrap()));
