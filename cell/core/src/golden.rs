@@ -65,6 +65,8 @@ fn stored_formats_match_their_golden_vectors() {
     let (back_after, first_head) = (Useq::new(7), Some((Cseq::new(5), Eseq::new(6))));
     lines.value(&[6], GroupView { back_after, first_head, ..GroupView::new("trip".to_owned(), 300) });
     withdrawals(&mut lines);
+    let scrub = Some(Scrub { covers: 70, next_block: 300 });
+    lines.row(user("bob").key(), User { scrub, ..User::new(user("bob"), HistoryEpoch::new(1)) });
     let expected: Vec<&str> = GOLDEN.lines().collect();
     assert_eq!(lines.0, expected, "stored formats changed:\n{}", lines.0.join("\n"));
 }

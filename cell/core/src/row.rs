@@ -31,5 +31,5 @@ pub(crate) use outbox::{Outbox, OutboxKey};
 pub(crate) use personal::{Personal, PersonalDue, PersonalDueKey, PersonalKey, PersonalView, PersonalViewKey};
 pub(crate) use push::{PushKey, Pushes};
 pub(crate) use signing_key::SigningKeyId;
-pub(crate) use user::{Device, User, Withdrawn};
+pub(crate) use user::{Device, Scrub, User, Withdrawn};
 pub(crate) use withdrawal::{Withdrawal, WithdrawalKey};

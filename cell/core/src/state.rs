@@ -196,8 +196,13 @@ impl State {
 
     /// Rows as they are now.
     pub fn rows(&self, keys: &[Bytes]) -> Result<Vec<StagedRow>, Error> {
-        let row = |key: &Bytes| Ok((key.clone(), self.tables.row_bytes(key)?.map(Bytes::from)));
-        keys.iter().map(row).collect()
+        keys.iter().map(|key| self.row(key.clone())).collect()
+    }
+
+    /// One of them.
+    pub fn row(&self, key: Bytes) -> Result<StagedRow, Error> {
+        let value = self.tables.row_bytes(&key)?;
+        Ok((key, value.map(Bytes::from)))
     }
 
     /// Replicas, present and past, in the order of their node ids.

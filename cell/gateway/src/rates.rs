@@ -40,6 +40,14 @@ impl<K: Eq + Hash> Rates<K> {
     /// # Errors
     /// There is none: in so many milliseconds there will be.
     pub fn take(&self, key: K, now_ms: u64) -> Result<(), u64> {
+        self.take_many(key, 1, now_ms)
+    }
+
+    /// The same for several, all or none; no more than a bucket holds.
+    ///
+    /// # Errors
+    /// As for [`Self::take`].
+    pub fn take_many(&self, key: K, tokens: u64, now_ms: u64) -> Result<(), u64> {
         let now = now_ms * 1_000;
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         if buckets.full_at_us.len() >= buckets.tidy_at {
@@ -47,7 +55,7 @@ impl<K: Eq + Hash> Rates<K> {
             buckets.tidy_at = KEPT_MIN.max(2 * buckets.full_at_us.len());
         }
         let full_at = buckets.full_at_us.entry(key).or_insert(now);
-        let then = (*full_at).max(now) + self.interval_us;
+        let then = (*full_at).max(now) + tokens * self.interval_us;
         let early = then.saturating_sub(now + BURST_S * 1_000_000);
         if early > 0 {
             return Err(early.div_ceil(1_000));
@@ -56,10 +64,10 @@ impl<K: Eq + Hash> Rates<K> {
         Ok(())
     }
 
-    /// Returns a token that was taken for something that did not happen.
-    pub fn give_back(&self, key: &K) {
+    /// Returns tokens that were taken for something that did not happen.
+    pub fn give_back(&self, key: &K, tokens: u64) {
         if let Some(full_at) = self.buckets.lock().unwrap_or_else(PoisonError::into_inner).full_at_us.get_mut(key) {
-            *full_at = full_at.saturating_sub(self.interval_us);
+            *full_at = full_at.saturating_sub(tokens * self.interval_us);
         }
     }
 }

@@ -17,6 +17,7 @@ export class Composer {
   readonly #sent: () => void;
   readonly #editLast: () => void;
   #mode: Mode | undefined;
+  #edited = Promise.resolve(true);
 
   /** `sent` is called when a message is on its way, `editLast` when the arrow up is pressed in an empty field. */
   constructor(chat: Chat, place: string, sent: () => void, editLast: () => void) {
@@ -127,8 +128,11 @@ export class Composer {
     const mode = this.#mode;
     if (mode?.kind === "edit") {
       // The text stays in the field until the server has agreed.
-      const changed = text !== mode.message.body;
-      if (changed && !(await attempt(this.#chat.edit(this.#place, mode.message.cseq!, text)))) return;
+      if (text !== mode.message.body) {
+        // One after the other: an earlier one that was told to wait would undo this.
+        this.#edited = this.#edited.then(() => attempt(this.#chat.edit(this.#place, mode.message.cseq!, text)));
+        if (!(await this.#edited)) return;
+      }
       if (this.#mode === mode) this.#end();
       return;
     }

@@ -121,7 +121,7 @@ mod tests {
             acked: cell_types::Useq::new(1_001),
         };
         let acks = super::Acknowledge { devices: readers.map(ack).into() };
-        assert_eq!(cell.apply(acks.clone()), crate::Reply::Acknowledged { again: vec![3] });
+        assert_eq!(cell.apply(acks.clone()), crate::Reply::Acknowledged { again: vec![2, 3] });
         assert_eq!(devices(&cell, "erin"), [("phone".to_owned(), 1_001)]);
         assert_eq!(cell.apply(acks), crate::Reply::Acknowledged { again: Vec::new() });
     }

@@ -1,18 +1,25 @@
 //! What keeps housekeeping from stalling `apply`.
 
+/// Bytes of bodies that take about as long to read as one more row.
+const ROW_BYTES: usize = 32 << 10;
+
 /// Rows that may still be touched.
 pub(super) struct Budget(pub(super) u32);
 
 impl Budget {
     /// False if there is none left.
     pub(super) fn spend(&mut self) -> bool {
-        self.overdraw(1)
+        let is_left = !self.is_spent();
+        self.0 = self.0.saturating_sub(1);
+        is_left
     }
 
-    /// For work that cannot be done in parts: it may take more than is left, unless nothing is.
-    pub(super) fn overdraw(&mut self, rows: u64) -> bool {
-        let is_left = self.0 > 0;
-        self.0 = self.0.saturating_sub(u32::try_from(rows).unwrap_or(u32::MAX));
-        is_left
+    /// A row that was read had so many bytes of bodies: one block can have a mebibyte. It may take more than is left.
+    pub(super) fn charge(&mut self, bytes: usize) {
+        self.0 = self.0.saturating_sub(u32::try_from(bytes / ROW_BYTES).unwrap_or(u32::MAX));
+    }
+
+    pub(super) fn is_spent(&self) -> bool {
+        self.0 == 0
     }
 }

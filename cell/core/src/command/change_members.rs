@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, MessageId, UserId};
+use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, MessageId, UserId, UserKey};
 use sha2::{Digest, Sha256};
 
 use super::fan_out::{Happened, adds_to_backlog, give_group, is_big, lacks_room};
@@ -21,7 +21,7 @@ const MEMBERS_MAX: usize = 10_000;
 const KNOWN_MAX: usize = 20_000;
 
 /// What somebody's coming and going takes of the row: past it the user cannot come back.
-const STAYS_MAX: usize = 32;
+const STAYS_MAX: usize = 1_000;
 
 /// Of all users together: with the longest ids the row then has 4.5 MB at most, and a move can take it in one entry.
 const STAYS_IN_ALL_MAX: usize = 100_000;
@@ -51,7 +51,7 @@ pub(super) fn change_members(
         return Ok(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) });
     }
     let asker = change.by.key();
-    if change.change == MemberChange::Leave && group.known(asker).is_some_and(|member| !member.is_in()) {
+    if change.change == MemberChange::Leave && has_left(tables, id, &group, asker)? {
         // Asked again.
         return Ok(Reply::Done);
     }
@@ -83,6 +83,13 @@ pub(super) fn change_members(
         apply(tables, effects, id, change, user)?;
     }
     Ok(Reply::Done)
+}
+
+/// Whether somebody is out of a group, and was not removed.
+fn has_left(tables: &Tables, id: ConversationId, group: &Group, user: UserKey) -> Result<bool, Error> {
+    let Some(eseq) = group.known(user).and_then(|member| member.stays.last()?.1) else { return Ok(false) };
+    let went = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
+    Ok(went.is_some_and(|went| went.change == MemberChange::Leave))
 }
 
 /// Whether it would add to a backlog that is full. Who goes is never refused.

@@ -55,7 +55,7 @@ pub(super) fn erase_user(tables: &mut Tables, effects: &mut Vec<Effect>, erase: 
         let end = MailboxBlockKey::end_of(user.head);
         (user.head, user.floor, user.acked, user.receipted) = (end, end, end, end);
         user.devices.clear();
-        user.withdrawn.clear();
+        (user.withdrawn, user.scrub) = (Vec::new(), None);
         user.shown_to = Audience::default();
         user.ep = user.ep.next();
         tables.decisions.push(end.get());

@@ -34,11 +34,10 @@ pub(super) fn settle(
     if upto <= user.receipted {
         return Ok(Settled::All);
     }
-    let [first, last] = [from.next(), upto].map(|useq| MailboxBlockKey::of(key, useq).block);
-    if !budget.overdraw(last.saturating_sub(first)) {
+    if budget.is_spent() {
         return Ok(Settled::InPart);
     }
-    let delivered = newest_from_others(tables, key, &user.id, from, upto)?;
+    let (delivered, upto) = newest_from_others(tables, (key, &user.id), (from, upto), budget)?;
     expect_row(tables.users.get_mut(&key)?, "user")?.receipted = upto;
     for (conversation, (sender, upto)) in delivered {
         let sender_key = sender.key();
@@ -53,18 +52,25 @@ pub(super) fn settle(
     Ok(if upto < user.acked { Settled::InPart } else { Settled::All })
 }
 
-/// Per direct conversation: the newest message from the other user among the entries after `from`, up to `upto`.
+/// Per direct conversation: the other user, and their newest message.
+type Newest = BTreeMap<ConversationId, (UserId, Cseq)>;
+
+/// Among the entries after `from`, up to `upto` or as far as the budget goes; and how far that was.
 fn newest_from_others(
     tables: &Tables,
-    key: UserKey,
-    id: &UserId,
-    from: Useq,
-    upto: Useq,
-) -> Result<BTreeMap<ConversationId, (UserId, Cseq)>, Error> {
+    (key, id): (UserKey, &UserId),
+    (from, upto): (Useq, Useq),
+    budget: &mut Budget,
+) -> Result<(Newest, Useq), Error> {
     let mut newest = BTreeMap::new();
     let mut next = from.next();
     while next <= upto {
+        // The first block is mostly the newest one, which is in memory.
+        if next > from.next() && !budget.spend() {
+            return Ok((newest, Useq::new(next.get() - 1)));
+        }
         let block = expect_row(tables.mailboxes.get(&MailboxBlockKey::of(key, next))?, "mailbox")?;
+        budget.charge(block.content_len());
         expect_row(block.get(next), "mailbox")?;
         for (useq, entry) in block.from(next).take_while(|(useq, _)| *useq <= upto) {
             next = useq.next();
@@ -76,7 +82,7 @@ fn newest_from_others(
             }
         }
     }
-    Ok(newest)
+    Ok((newest, upto))
 }
 
 #[cfg(test)]

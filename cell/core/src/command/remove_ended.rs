@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cell_types::Timestamp;
 
+use super::budget::Budget;
 use super::withdrawn::end_body;
 use crate::row::{End, EndKey, MailboxBlockKey, MessageBlockKey};
 use crate::store::Entity;
@@ -11,7 +12,7 @@ use crate::tables::Tables;
 use crate::{Error, Reply, State};
 
 /// Blocks of one entry, at some ten microseconds each: apply must not stall.
-const BLOCKS_MAX: usize = 512;
+const BLOCKS_MAX: u32 = 512;
 
 /// A body that ends at `end` has come into a block, in which the next one ended at `next` until now.
 pub(super) fn note_end(
@@ -33,27 +34,29 @@ pub(super) fn note_end(
 pub(super) fn remove_ended(tables: &mut Tables) -> Result<Reply, Error> {
     let now = tables.position.log_time;
     let ended = tables.end_index.iter().take_while(|(at, _)| *at <= now).map(|(_, entity)| entity);
-    let entities: Vec<_> = ended.filter(|entity| tables.owns(entity.placement())).take(BLOCKS_MAX).collect();
-    let mut blocks_left = BLOCKS_MAX;
+    let entities: Vec<_> = ended.filter(|entity| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
+    let mut budget = Budget(BLOCKS_MAX);
     for entity in entities {
         let (first, last) = EndKey::upto(entity, now);
-        let found = tables.ends.range(first, last)?.take(blocks_left).map(|row| row.map(|(key, _)| key));
+        let found = tables.ends.range(first, last)?.take(budget.0 as usize).map(|row| row.map(|(key, _)| key));
         for key in found.collect::<Result<Vec<_>, _>>()? {
-            remove_from(tables, key, now)?;
-            blocks_left -= 1;
+            if budget.spend() {
+                remove_from(tables, key, now, &mut budget)?;
+            }
         }
     }
-    tables.decisions.push(blocks_left as u64);
+    tables.decisions.push(budget.0.into());
     Ok(Reply::Done)
 }
 
 /// A block that is not there any more has no bodies either.
-fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp) -> Result<(), Error> {
+fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp, budget: &mut Budget) -> Result<(), Error> {
     let EndKey { entity, block, .. } = key;
     let mut next = None;
     if let Some(user) = entity.as_user()
         && let Some(row) = tables.mailboxes.get_mut(&MailboxBlockKey { user, block })?
     {
+        budget.charge(row.content_len());
         for entry in row.entries.iter_mut().filter(|entry| entry.kind.has_ended(now)) {
             end_body(&mut Arc::make_mut(entry).kind);
         }
@@ -61,6 +64,7 @@ fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp) -> Result<(), E
     } else if let Some(conversation) = entity.as_conversation()
         && let Some(row) = tables.messages.get_mut(&MessageBlockKey { conversation, block })?
     {
+        budget.charge(row.content_len());
         row.remove_ended(now);
         next = row.next_end();
     }

@@ -28,6 +28,8 @@ pub(super) fn rewind(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberK
     // A withdrawal may name messages that came after the member had left.
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.retain(|(conversation, cseq, _)| *conversation != at.conversation || *cseq <= to.cseq);
+    // It counts places in that list.
+    user.scrub = None;
     if !is_told_of_more {
         return Ok(());
     }

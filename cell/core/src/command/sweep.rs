@@ -31,6 +31,9 @@ pub(super) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, sweep: &Swee
             break;
         }
         last = entity;
+        if budget.is_spent() {
+            break;
+        }
     }
     Ok(Reply::Swept { next: last.as_bytes().to_vec() })
 }

@@ -46,8 +46,10 @@ fn forget_old(
         if !budget.spend() {
             break false;
         }
-        for message in block_with(tables, id, reached.next())?.from(reached.next()) {
+        let block = block_with(tables, id, reached.next())?;
+        for message in block.from(reached.next()) {
             if message.ts >= time {
+                budget.charge(block.content_len());
                 break 'walk true;
             }
             if !budget.spend() {
@@ -57,6 +59,7 @@ fn forget_old(
             forget(tables, id, conversation, *expect_row(places.get(&message.sender), "sender")?, message)?;
             reached = message.cseq;
         }
+        budget.charge(block.content_len());
     };
     let head = conversation.head;
     for sender in &mut conversation.participants {
@@ -88,7 +91,9 @@ fn forget_surplus(
             if !budget.spend() {
                 return Ok(false);
             }
-            for message in block_with(tables, id, forgotten.next())?.from(forgotten.next()) {
+            let block = block_with(tables, id, forgotten.next())?;
+            budget.charge(block.content_len());
+            for message in block.from(forgotten.next()) {
                 let sender = &conversation.participants[place];
                 if sender.entries <= keep {
                     break;

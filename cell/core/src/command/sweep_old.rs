@@ -32,6 +32,7 @@ pub(super) fn sweep_old(
         let first = conversation.floor.cseq.next();
         let key = MessageBlockKey::of(id, first);
         let block = expect_row(tables.messages.get(&key)?, "message")?;
+        budget.charge(block.content_len());
         let newest = expect_row(block.from(first).last(), "message")?;
         if newest.ts >= time {
             conversation.floor.oldest = newest.ts;

@@ -29,17 +29,16 @@ pub(super) fn sweep_user(
     let mut user = User::clone(&before);
     let forget_before = ago(tables, tables.cell.settings.device_forget_millis);
     user.devices.retain(|device| device.seen >= forget_before);
-    user.floor = floor(tables, key, &user)?;
+    let mut probed = 0;
+    user.floor = floor(tables, key, &user, &mut probed)?;
     let first_kept = MailboxBlockKey::of(key, user.floor.next()).block;
     while user.first_block < first_kept && budget.spend() {
         tables.mailboxes.remove(&MailboxBlockKey { user: key, block: user.first_block });
         user.first_block += 1;
     }
-    let blocks = (MailboxBlockKey::of(key, user.head).block + 1).saturating_sub(user.first_block);
-    let is_done = user.first_block == first_kept && (user.withdrawn.is_empty() || budget.overdraw(blocks));
-    if is_done {
-        scrub(tables, key, &mut user)?;
-    }
+    let is_done = user.first_block == first_kept && scrub(tables, key, &mut user, budget)?;
+    // Only now: the next sweep would probe again, and never get to the rest.
+    budget.charge(probed);
     if user.floor == user.head && user.floor > before.floor {
         // Perhaps nothing comes after these for years, and their block stays.
         remove_bodies(tables, MailboxBlockKey::of(key, user.head))?;
@@ -77,15 +76,16 @@ fn forget_taken(tables: &mut Tables, key: UserKey, floor: Useq) -> Result<(), Er
     Ok(())
 }
 
-/// The largest entry that may go, and everything before it.
-fn floor(tables: &Tables, key: UserKey, user: &User) -> Result<Useq, Error> {
+/// The largest entry that may go, and everything before it. The bytes that were read for that are added to `probed`.
+fn floor(tables: &Tables, key: UserKey, user: &User, probed: &mut usize) -> Result<Useq, Error> {
     let settings = tables.cell.settings;
     // Nobody has acked the mailbox of a user without devices.
     let acks = user.devices.iter().map(|device| device.acked);
     let acked = if is_planted(Planted::TrimmedForOthers) { acks.max() } else { acks.min() }.unwrap_or(Useq::ZERO);
     let acked = acked.min(user.receipted).min(all_but(user.head, settings.mailbox_keep_entries));
-    let acked = newest_before(tables, key, (user.floor, acked), ago(tables, settings.mailbox_keep_millis))?;
-    let expired = newest_before(tables, key, (user.floor, user.head), ago(tables, settings.mailbox_expire_millis))?;
+    let mut older_than = |millis, upto| newest_before(tables, key, (user.floor, upto), ago(tables, millis), probed);
+    let acked = older_than(settings.mailbox_keep_millis, acked)?;
+    let expired = older_than(settings.mailbox_expire_millis, user.head)?;
     let surplus = all_but(user.head, settings.mailbox_entries_max);
     Ok(user.floor.max(acked).max(expired).max(surplus))
 }
@@ -99,12 +99,19 @@ fn all_but(head: Useq, newest: u64) -> Useq {
 }
 
 /// The newest entry after `floor`, up to `upto`, from before a time; `floor` if there is none. Times never go back.
-fn newest_before(tables: &Tables, key: UserKey, (floor, upto): (Useq, Useq), time: Timestamp) -> Result<Useq, Error> {
+fn newest_before(
+    tables: &Tables,
+    key: UserKey,
+    (floor, upto): (Useq, Useq),
+    time: Timestamp,
+    probed: &mut usize,
+) -> Result<Useq, Error> {
     let (mut older, mut newer) = (floor, upto.next());
     // The oldest entry answers nearly always.
     let mut probe = floor.next();
     while probe < newer {
         let block = expect_row(tables.mailboxes.get(&MailboxBlockKey::of(key, probe))?, "mailbox")?;
+        *probed += block.content_len();
         if expect_row(block.get(probe), "mailbox")?.at < time {
             older = probe;
         } else {
@@ -161,7 +168,7 @@ mod tests {
         assert_eq!(unscrubbed(&cell), 2);
         cell.set(crate::view::Setting::DedupeKeepEntries(20_000));
         cell.apply(crate::record::Sweep { from: Vec::new(), entities_max: 100 });
-        assert_eq!(unscrubbed(&cell), 1);
+        assert_eq!(unscrubbed(&cell), 2, "one command does not get through either");
         cell.sweep();
         assert_eq!(unscrubbed(&cell), 0);
     }

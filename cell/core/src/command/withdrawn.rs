@@ -5,17 +5,22 @@ use std::sync::Arc;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cseq, Useq, UserKey};
 
+use super::budget::Budget;
 use crate::Error;
-use crate::row::{MailboxBlockKey, MemberKey, User, Withdrawn};
+use crate::row::{MailboxBlockKey, MemberKey, Scrub, User, Withdrawn};
 use crate::store::Blocks;
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, MailboxKind, Message};
 
-/// Deleted messages whose bodies any mailbox may still hold. Past it they are taken out at once, which reads the whole mailbox.
+/// Deleted messages whose bodies any mailbox may still hold. Past it each further one has a part of the mailbox searched.
 pub(crate) const WITHDRAWN_MAX: usize = 64;
 
 /// And up to so many more, by the user's key: members of a group get the same deletions, and would all be read in one entry.
 const WITHDRAWN_SPREAD: u64 = 128;
+
+/// Rows of that part. The longest mailbox takes 200 of them, or 6,250 if it is full of the largest bodies: the list grows by twice
+/// as many at most.
+const STEP_ROWS: u32 = 32;
 
 /// Snapshots are made of the mailbox, so the messages that they show follow. A deleted body is hidden wherever else it is.
 pub(super) fn follow(
@@ -75,21 +80,28 @@ pub(super) fn withdraw(tables: &mut Tables, at: MemberKey, cseq: Cseq, withdrawn
     user.withdrawn.push((at.conversation, cseq, withdrawn));
     if user.withdrawn.len() > WITHDRAWN_MAX + (at.user.placement.get() % WITHDRAWN_SPREAD) as usize {
         let mut user = User::clone(user);
-        scrub(tables, at.user, &mut user)?;
+        scrub(tables, at.user, &mut user, &mut Budget(STEP_ROWS))?;
         *expect_row(tables.users.get_mut(&at.user)?, "user")? = user;
     }
     Ok(())
 }
 
-/// Takes deleted bodies out of a mailbox.
-pub(super) fn scrub(tables: &mut Tables, key: UserKey, user: &mut User) -> Result<(), Error> {
+/// Takes deleted bodies out of a mailbox, from where the last call stopped. False if the budget did not suffice.
+pub(super) fn scrub(tables: &mut Tables, key: UserKey, user: &mut User, budget: &mut Budget) -> Result<bool, Error> {
     if user.withdrawn.is_empty() {
-        return Ok(());
+        return Ok(true);
     }
+    let Scrub { covers, next_block } =
+        user.scrub.take().unwrap_or(Scrub { covers: user.withdrawn.len(), next_block: 0 });
     let last = MailboxBlockKey::of(key, user.head).block;
-    for block in user.first_block..=last {
+    for block in next_block.max(user.first_block)..=last {
+        if !budget.spend() {
+            user.scrub = Some(Scrub { covers, next_block: block });
+            return Ok(false);
+        }
         let at = MailboxBlockKey { user: key, block };
         let row = expect_row(tables.mailboxes.get(&at)?, "mailbox")?;
+        budget.charge(row.content_len());
         if row.entries.iter().all(|entry| user.withdrawn(&entry.kind).is_none()) {
             continue;
         }
@@ -100,8 +112,9 @@ pub(super) fn scrub(tables: &mut Tables, key: UserKey, user: &mut User) -> Resul
             }
         }
     }
-    user.withdrawn.clear();
-    Ok(())
+    // What was withdrawn since may be in blocks that this walk had passed.
+    user.withdrawn.drain(..covers.min(user.withdrawn.len()));
+    Ok(true)
 }
 
 /// The entry without its body.
@@ -159,5 +172,44 @@ mod tests {
             searched.push((1..50).filter(|n| row(*n).withdrawn.is_empty()).count());
         }
         assert!(searched.iter().sum::<usize>() >= 49 && searched.iter().all(|count| *count < 10), "{searched:?}");
+    }
+
+    /// Bob's messages whose bodies are stored, whatever a replay shows.
+    fn stored(cell: &TestCell) -> Vec<u64> {
+        let block = |block| MailboxBlockKey { user: user("bob").key(), block };
+        let rows = cell.state.tables.mailboxes.range(block(0), block(u64::MAX)).unwrap();
+        let entries = rows.flat_map(|row| row.unwrap().1.entries.clone());
+        let with_body = |entry: Arc<crate::view::MailboxEntry>| match &entry.kind {
+            MailboxKind::Message { message, .. } if message.body.is_some() => Some(message.cseq.get()),
+            _ => None,
+        };
+        entries.filter_map(with_body).collect()
+    }
+
+    fn delete(cell: &mut TestCell, cseq: u64) {
+        let (conversation, cseq) = (direct("alice", "bob"), Cseq::new(cseq));
+        cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
+    }
+
+    #[test]
+    fn a_heavy_mailbox_is_searched_in_parts_and_what_is_deleted_meanwhile_goes_too() {
+        let (mut cell, text) = (TestCell::new(), "x".repeat(65_000));
+        (0..300).for_each(|_| drop(cell.send("alice", "bob", &text)));
+        let bob = |cell: &TestCell| cell.state.tables.users.get(&user("bob").key()).unwrap().unwrap();
+        let mut oldest = 281;
+        while bob(&cell).scrub.is_none() {
+            oldest -= 1;
+            delete(&mut cell, oldest);
+        }
+        assert!(bob(&cell).scrub.unwrap().next_block <= 2 && stored(&cell).len() == 300, "it has only begun");
+        cell.checkpoint();
+        cell.crash_and_replay();
+        // Behind the walk.
+        delete(&mut cell, 1);
+        cell.sweep();
+        assert_eq!(stored(&cell), (1..oldest).chain(281..=300).collect::<Vec<_>>());
+        assert_eq!((bob(&cell).withdrawn.len(), bob(&cell).scrub), (1, None), "that one is still hidden");
+        cell.sweep();
+        assert_eq!((stored(&cell)[0], bob(&cell).withdrawn.len()), (2, 0));
     }
 }

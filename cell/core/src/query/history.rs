@@ -18,9 +18,13 @@ use crate::{Error, Rejection, State};
 const EVENTS_LOOKED_AT_MAX: u64 = if cfg!(test) { 1_024 } else { 65_536 };
 
 impl State {
-    /// Whether a user is one of a conversation's two, or a member of that group, by what is applied here.
-    pub fn is_in(&self, user: &UserId, id: ConversationId) -> Result<bool, Error> {
-        Ok(self.tables.owns(id.home()) && self.tables.visible(user, id)?.is_some())
+    /// How many mailboxes keep a body that a user writes into a conversation, by what is applied here: in a big group none does.
+    /// `None` for whoever is not in it.
+    pub fn mailboxes_for(&self, user: &UserId, id: ConversationId) -> Result<Option<usize>, Error> {
+        if !self.tables.owns(id.home()) || self.tables.visible(user, id)?.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(self.tables.group(id)?.map_or(2, |group| if group.is_big { 0 } else { group.present().count() })))
     }
 
     /// At most `limit` messages and about `bytes_max` bytes, but at least one message if there is any.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{Timestamp, Useq, UserKey};
 
+use crate::record::content_len;
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, KeyBytes, RowKey};
 use crate::view::MailboxEntry;
@@ -31,6 +32,11 @@ impl MailboxBlock {
     pub(crate) fn from(&self, useq: Useq) -> impl Iterator<Item = (Useq, &Arc<MailboxEntry>)> {
         let entries = self.entries.iter().skip(place(useq));
         entries.enumerate().map(move |(n, entry)| (Useq::new(useq.get() + n as u64), entry))
+    }
+
+    /// About the bytes of its entries.
+    pub(crate) fn content_len(&self) -> usize {
+        self.entries.iter().map(|entry| content_len(&entry.kind)).sum()
     }
 
     /// When the next body ends by itself.

@@ -66,6 +66,11 @@ impl MessageBlock {
         self.hash(cseq) == Some(&ERASED)
     }
 
+    /// Bytes of its bodies.
+    pub(crate) fn content_len(&self) -> usize {
+        self.messages.iter().filter_map(|message| message.body.as_ref()).map(|body| body.as_bytes().len()).sum()
+    }
+
     /// Messages from `cseq` on.
     pub(crate) fn from(&self, cseq: Cseq) -> &[Arc<Message>] {
         self.messages.get(place(cseq)..).unwrap_or_default()

@@ -3,7 +3,7 @@
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, HistoryEpoch, Timestamp, Useq, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
+use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, KeyBytes, RowKey};
 
 /// One row per user; made when the user is first named, never deleted.
@@ -31,8 +31,34 @@ pub(crate) struct User {
     pub(crate) revoked_devices: Vec<(DeviceId, Timestamp)>,
     /// Who may see when the user is online.
     pub(crate) shown_to: Audience,
+    /// Stored behind all the rest, and only while there is one.
+    #[serde(skip)]
+    pub(crate) scrub: Option<Scrub>,
 }
-postcard_row!(User, "user");
+
+impl Row for User {
+    const NAME: &'static str = "user";
+
+    fn write(&self, out: &mut Vec<u8>) {
+        write_postcard(self, out);
+        if let Some(scrub) = &self.scrub {
+            write_postcard(scrub, out);
+        }
+    }
+
+    fn read(payload: &[u8]) -> Option<Self> {
+        let (user, rest) = postcard::take_from_bytes(payload).ok()?;
+        Some(if rest.is_empty() { user } else { Self { scrub: Some(read_postcard(rest)?), ..user } })
+    }
+}
+
+/// A walk through a mailbox that takes withdrawn bodies out, and was too long for one command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Scrub {
+    /// So many of [`User::withdrawn`], the first ones, were there when it began.
+    pub(crate) covers: usize,
+    pub(crate) next_block: u64,
+}
 
 /// For whom a message is gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -65,6 +91,7 @@ impl User {
             revoked_before: Timestamp::default(),
             revoked_devices: Vec::new(),
             shown_to: Audience::default(),
+            scrub: None,
         }
     }
 

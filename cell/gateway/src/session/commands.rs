@@ -127,7 +127,7 @@ impl Session {
     pub(super) fn refuse_stranded(&mut self, turn: &mut Turn<'_>) {
         for pending in self.pending.take_stranded(turn.ms(), &*turn.environment.outage) {
             if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer) {
-                rates.give_back(peer.user());
+                rates.give_back(peer.user(), 1);
             }
             let message = "its home does not answer: whether it was done is unknown".to_owned();
             self.refuse(turn, pending.id, pending.kind(), ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS), message);

@@ -14,12 +14,13 @@ use cell_protocol::{Answer, ErrorCode};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, Cseq, MemberChange, MemberRole, MessageId, PushRegistration, UserId};
+use cell_types::{Body, ConversationId, Cseq, MemberChange, MemberRole, MessageId, PushRegistration, UserId};
 
 use super::convert;
 use super::missed::Word;
 use super::outlet::{Outlet, until_there_is_room};
-use super::refusal::{elsewhere, rejected, revoked, too_fast, unavailable};
+use super::pacing::{Cost, SHORT_LEN_MAX};
+use super::refusal::{elsewhere, rejected, revoked, unavailable};
 use super::service::Home;
 
 /// Bytes of the messages of one page: the frame around them must stay below the server's largest.
@@ -53,10 +54,7 @@ impl Home {
         };
         match command {
             HomeCommand::Send { to, mid, body, after, re } => {
-                let give_back = match self.take_token(&user, &to) {
-                    Ok(give_back) => give_back,
-                    Err(wait_ms) => return answer(Err(too_fast(wait_ms))),
-                };
+                let cost = self.cost(&user, &to, &body, true);
                 let to = match to {
                     HomeTarget::User(user) => Recipient::User(user),
                     HomeTarget::Conversation(id) => Recipient::Conversation(id),
@@ -68,17 +66,12 @@ impl Home {
                     answer(Ok(guess));
                     return self.write(Command::Send(send), |_| {});
                 }
-                self.write(Command::Send(send), move |result| {
-                    // Gateways send these again, and would use up every token: behind one that was too fast, or in a frozen range.
-                    let goes_again = |error: &HomeError| error.elsewhere || error.code == ErrorCode::OutOfOrder;
-                    if let Some(give_back) = give_back.filter(|_| result.as_ref().is_err_and(goes_again)) {
-                        give_back();
-                    }
-                    answer(result);
-                });
+                self.write_paced(Command::Send(send), cost, answer);
             }
             HomeCommand::Edit { conversation, cseq, mid, body } => {
-                self.amend((user, conversation, cseq), AmendKind::Edit { mid, body }, answer);
+                let cost = self.cost(&user, &HomeTarget::Conversation(conversation), &body, false);
+                let edit = Amend { by: user, conversation, cseq, change: AmendKind::Edit { mid, body } };
+                self.write_paced(Command::Amend(edit), cost, answer);
             }
             HomeCommand::Delete { conversation, cseq } => {
                 self.amend((user, conversation, cseq), AmendKind::Delete, answer);
@@ -181,6 +174,41 @@ impl Home {
             commit.ends();
             answer(written(outcome));
         });
+    }
+
+    /// The same if there is room for what it costs.
+    fn write_paced(
+        self: &Arc<Self>,
+        command: Command,
+        cost: Option<Cost>,
+        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+    ) {
+        let Some(cost) = cost else { return self.write(command, answer) };
+        if let Err(too_fast) = self.pacing.take(cost) {
+            return answer(Err(too_fast));
+        }
+        let home = self.clone();
+        self.write(command, move |result| {
+            match &result {
+                // Gateways send these again, and would use up every token: behind one that was too fast, or in a frozen range.
+                Err(error) if error.elsewhere || error.code == ErrorCode::OutOfOrder => home.pacing.give_back(cost),
+                Err(_) | Ok(Answer::Sent { again: true, .. }) => home.pacing.give_back(cost.of_copies()),
+                Ok(_) => {}
+            }
+            answer(result);
+        });
+    }
+
+    /// Of a body for a conversation, which `is_new` or an edit. None for nearly all, unless conversations have a rate.
+    fn cost(&self, from: &UserId, to: &HomeTarget, body: &Body, is_new: bool) -> Option<Cost> {
+        let (len, counts) = (body.as_bytes().len(), is_new && self.pacing.counts_messages());
+        let mailboxes = match *to {
+            _ if !counts && len <= SHORT_LEN_MAX => return None,
+            HomeTarget::User(_) => 2,
+            // Anybody can name a conversation, and is refused; that must not silence its members.
+            HomeTarget::Conversation(id) => self.replica.query(|state| state.mailboxes_for(from, id))??,
+        };
+        Some(Cost::new(from.key(), counts.then(|| to.conversation(from)), len, mailboxes))
     }
 
     fn amend(

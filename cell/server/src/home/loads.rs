@@ -38,6 +38,9 @@ const SETTLING: Duration = Duration::from_secs(8);
 /// Keys by which the expected load of a range that comes is remembered, spread evenly.
 const EXPECTED: u128 = 64;
 
+/// What a range grows by with each mailbox entry, for messages of up to some hundred bytes.
+pub(super) const ENTRY_BYTES_MIN: usize = 500;
+
 /// Below this, a middle says nothing.
 const MIDDLE_MIN: usize = 64;
 
@@ -65,6 +68,8 @@ struct Kept {
     key: PlacementKey,
     /// Entries that it stands for.
     stands_for: f64,
+    /// Of each of them.
+    bytes: usize,
     /// They were not seen here: they are the past of a range that came.
     is_past: bool,
 }
@@ -76,7 +81,7 @@ impl Default for Sample {
 }
 
 impl Sample {
-    fn note(&mut self, key: PlacementKey) {
+    fn note(&mut self, key: PlacementKey, bytes: usize) {
         self.noted += 1;
         if self.noted.wrapping_mul(GOLDEN) > u64::MAX / u64::from(self.step) {
             return;
@@ -96,7 +101,7 @@ impl Sample {
         } else if self.step > 1 && self.kept.len() < SAMPLE_MAX / 4 {
             self.step /= 2;
         }
-        self.kept.push_back(Kept { at, key, stands_for: self.step.into(), is_past: false });
+        self.kept.push_back(Kept { at, key, stands_for: self.step.into(), bytes, is_past: false });
     }
 
     /// By key, with how much each counts now; of those that were seen here, none before `since`.
@@ -111,9 +116,9 @@ impl Sample {
 }
 
 impl Loads {
-    /// A mailbox entry for a user with this key.
-    pub(super) fn note(&self, key: PlacementKey) {
-        self.lock().entries.note(key);
+    /// A mailbox entry of so many bytes for a user with this key.
+    pub(super) fn note(&self, key: PlacementKey, len: usize) {
+        self.lock().entries.note(key, len.max(ENTRY_BYTES_MIN));
     }
 
     /// This home serves from here on: what it saw before as a follower counts for nothing. In these ranges people were chatting under
@@ -136,7 +141,7 @@ impl Loads {
         for n in 0..EXPECTED {
             let place = u128::from(range.start().get()) + step * n + step / 2;
             let key = PlacementKey::new(u64::try_from(place).unwrap_or(u64::MAX));
-            known.entries.kept.push_back(Kept { at, key, stands_for, is_past: true });
+            known.entries.kept.push_back(Kept { at, key, stands_for, bytes: ENTRY_BYTES_MIN, is_past: true });
         }
         // Measured for as long as it takes: what it weighs now is what it weighs.
         if let Some((_, ranges)) = &mut known.taken_over {
@@ -144,13 +149,12 @@ impl Loads {
         }
     }
 
-    /// Entries per second, without the memory of [`Self::of`]. Sorts nothing.
-    pub(super) fn lately(&self, range: KeyRange) -> u64 {
+    /// Bytes per second, without the memory of [`Self::of`]. Sorts nothing.
+    pub(super) fn growth(&self, range: KeyRange) -> u64 {
         let (known, now) = (self.lock(), Instant::now());
         let kept = known.entries.kept.iter().rev().take_while(|kept| now - kept.at <= LATELY);
-        let entries: f64 =
-            kept.filter(|kept| !kept.is_past && range.contains(kept.key)).map(|kept| kept.stands_for).sum();
-        (entries / LATELY.as_secs_f64()) as u64
+        let inside = kept.filter(|kept| !kept.is_past && range.contains(kept.key));
+        (inside.map(|kept| kept.stands_for * kept.bytes as f64).sum::<f64>() / LATELY.as_secs_f64()) as u64
     }
 
     /// `sessions` are the keys of those that are connected. Bytes are left at 0: the state knows them.
@@ -240,7 +244,7 @@ mod tests {
     async fn serve(loads: &Loads, keys: &[(u64, u32)], seconds: u32) {
         for _ in 0..seconds * 10 {
             for (key, rate) in keys {
-                (0..rate / 10).for_each(|_| loads.note(PlacementKey::new(*key)));
+                (0..rate / 10).for_each(|_| loads.note(PlacementKey::new(*key), 0));
             }
             advance(Duration::from_millis(100)).await;
         }
@@ -265,8 +269,8 @@ mod tests {
         second.take_over(Vec::new());
         second.expect("80-100".parse().unwrap(), 0);
         for _ in 0..1_000 {
-            first.note(PlacementKey::new(0x10));
-            second.note(PlacementKey::new(0x90));
+            first.note(PlacementKey::new(0x10), 0);
+            second.note(PlacementKey::new(0x90), 0);
             advance(Duration::from_millis(5)).await;
         }
         assert_eq!(rates(&first, &["0-80"]), rates(&second, &["80-100"]));
@@ -290,7 +294,7 @@ mod tests {
         let loads = Loads::default();
         loads.take_over(vec![range("0-100").0]);
         // Forty seconds without a leader.
-        (0..40_000).for_each(|_| loads.note(PlacementKey::new(0x10)));
+        (0..40_000).for_each(|_| loads.note(PlacementKey::new(0x10), 0));
         serve(&loads, &[(0x10, 1_000)], 2).await;
         assert!(loads.is_measuring() && rates(&loads, &["0-100"])[0] > 1_800);
         while loads.is_measuring() {
@@ -305,11 +309,13 @@ mod tests {
     async fn the_load_of_the_moment_follows_within_seconds_and_has_no_past() {
         let (loads, lower) = (Loads::default(), range("0-80").0);
         loads.expect(lower, 9_000_000);
-        assert_eq!(loads.lately(lower), 0);
+        assert_eq!(loads.growth(lower), 0);
         serve(&loads, &[(0x10, 1_000), (0x90, 500)], 4).await;
-        assert_eq!(loads.lately(lower), 1_000);
+        assert_eq!(loads.growth(lower), 500_000);
         advance(LATELY).await;
-        assert_eq!(loads.lately(lower), 0);
+        assert_eq!(loads.growth(lower), 0);
+        (0..30).for_each(|_| loads.note(PlacementKey::new(0x10), 60_000));
+        assert_eq!(loads.growth(lower), 600_000, "long ones count for their bytes");
     }
 
     #[tokio::test(start_paused = true)]

@@ -9,6 +9,7 @@ mod loads;
 mod missed;
 mod opening;
 mod outlet;
+mod pacing;
 mod presence;
 mod refusal;
 mod retention;

@@ -27,12 +27,6 @@ pub(super) fn unavailable(error: &Unavailable) -> HomeError {
     }
 }
 
-/// Others write there too.
-pub(super) fn too_fast(retry_ms: u64) -> HomeError {
-    let message = "more messages go into this conversation than this server lets through".to_owned();
-    HomeError { code: ErrorCode::SlowDown, retry_ms: Some(retry_ms), message, elsewhere: false }
-}
-
 /// Asked at a place that cannot answer; another one can.
 pub(super) fn elsewhere(message: &str) -> HomeError {
     HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: message.into(), elsewhere: true }

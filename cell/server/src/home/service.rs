@@ -5,24 +5,24 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
 use cell_core::Effect;
-use cell_core::view::{MailboxKind, MailboxPage, OwnedRange};
-use cell_gateway::Rates;
-use cell_gateway::home::{FromHome, HomeError, HomeTarget, SessionId, Stay, ToHome};
+use cell_core::view::{Amendment, MailboxKind, MailboxPage, OwnedRange};
+use cell_gateway::home::{FromHome, HomeError, SessionId, Stay, ToHome};
 use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event};
 use cell_raft::seams::Clock;
 use cell_raft::{EffectSink, Replica, Unavailable};
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, DeviceId, KeyRange, RangeLoad, Useq, UserId};
+use cell_types::{DeviceId, KeyRange, RangeLoad, Useq, UserId};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::acks::PendingAcks;
 use super::convert;
 use super::execute::Asked;
-use super::loads::Loads;
+use super::loads::{ENTRY_BYTES_MIN, Loads};
 use super::missed::{Missed, Word};
 use super::outlet::{LinkId, Outlet};
+use super::pacing::Pacing;
 use super::presence::{Moment, Presence};
 use super::refusal::{elsewhere, unavailable};
 use super::revoking::end_revoked;
@@ -56,8 +56,7 @@ pub struct Home {
     pub(super) loads: Loads,
     /// Held by the one reader who brings log time up to date for all.
     pub(super) sets_time: tokio::sync::Mutex<()>,
-    /// By a clock that began with this home.
-    conversation_rates: Option<(Instant, Arc<Rates<ConversationId>>)>,
+    pub(super) pacing: Pacing,
 }
 
 #[derive(Default)]
@@ -125,7 +124,7 @@ impl Home {
             pushes: OnceLock::new(),
             loads: Loads::default(),
             sets_time: tokio::sync::Mutex::default(),
-            conversation_rates: limits.conversation_rate.map(|rate| (Instant::now(), Arc::new(Rates::new(rate)))),
+            pacing: Pacing::new(limits.conversation_rate),
         });
         slot.fill(&home);
         home
@@ -145,35 +144,19 @@ impl Home {
         self.pushes.get()
     }
 
-    /// Counts a message against its conversation's rate, if there is one; gives what undoes that.
-    ///
-    /// # Errors
-    /// There is room for it only in so many milliseconds.
-    pub(super) fn take_token(&self, from: &UserId, to: &HomeTarget) -> Result<Option<impl FnOnce() + use<>>, u64> {
-        let Some((since, rates)) = &self.conversation_rates else { return Ok(None) };
-        let (conversation, rates) = (to.conversation(from), rates.clone());
-        // Anybody can name a conversation, and is refused; that must not silence its members.
-        let is_named = matches!(to, HomeTarget::Conversation(_));
-        if is_named && self.replica.query(|state| state.is_in(from, conversation)) != Some(true) {
-            return Ok(None);
-        }
-        rates.take(conversation, u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX))?;
-        Ok(Some(move || rates.give_back(&conversation)))
-    }
-
     /// How heavy these ranges are for this home. Bytes are left at 0: the state knows them.
     pub fn loads(&self, ranges: &[OwnedRange]) -> Vec<RangeLoad> {
         self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement))
     }
 
-    /// Mailbox entries per second that a range has got in the last few seconds; [`Self::loads`] follows a change only within a minute.
-    pub fn entries_per_s(&self, range: KeyRange) -> u64 {
-        self.loads.lately(range)
+    /// Bytes per second that a range has grown by in the last few seconds; [`Self::loads`] follows a change only within a minute.
+    pub fn growth(&self, range: KeyRange) -> u64 {
+        self.loads.growth(range)
     }
 
     /// Its mailboxes have got less than one entry a second lately.
     pub fn is_idle(&self) -> bool {
-        self.entries_per_s(KeyRange::ALL) == 0
+        self.growth(KeyRange::ALL) < ENTRY_BYTES_MIN as u64
     }
 
     /// It has taken over only just now: [`Self::loads`] are not to be trusted yet.
@@ -386,8 +369,11 @@ impl Home {
             match effect {
                 Effect::Appended { user, useq, entry } => {
                     // Receipts come with messages: they say nothing more of a range.
-                    if matches!(entry.kind, MailboxKind::Message { .. } | MailboxKind::Head { .. }) {
-                        self.loads.note(user.placement);
+                    let is_news = matches!(entry.kind, MailboxKind::Message { .. } | MailboxKind::Head { .. });
+                    if is_news || matches!(entry.kind, MailboxKind::Amended { amendment: Amendment::Edited(_), .. }) {
+                        self.loads.note(user.placement, convert::frame_len(&entry));
+                    }
+                    if is_news {
                         got_messages.push(user);
                     }
                     table.for_user(&user, |place, subscription| {

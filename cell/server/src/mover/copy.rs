@@ -306,12 +306,21 @@ impl<'a> Copy<'a> {
     async fn look_up(&self, left: &mut Keys<'_>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes, mut at_once) = (Vec::new(), 0, ROWS_PER_LOOK);
         // Whole chunks, whoever feels them: only the sweep takes smaller steps.
-        let bytes_max = CHUNK_BYTES * chunks_of(self.tools.rate.step_bytes(self.took, self.entries_per_s(), false));
+        let bytes_max = CHUNK_BYTES * chunks_of(self.tools.rate.step_bytes(self.took, self.growth(), false));
         while bytes < bytes_max && left.peek().is_some() {
-            let keys: Vec<_> = left.take(at_once).collect();
-            let found = self.tools.caller.replica.query(|state| state.rows(&keys)).ok_or(Stop::Ended)?;
-            bytes += found.iter().map(weigh).sum::<usize>();
-            rows.extend(found);
+            let looked = self.tools.caller.replica.query(|state| {
+                for key in left.take(at_once) {
+                    let row = state.row(key)?;
+                    bytes += weigh(&row);
+                    rows.push(row);
+                    // One row can have a mebibyte.
+                    if bytes >= bytes_max {
+                        break;
+                    }
+                }
+                Ok(())
+            });
+            looked.ok_or(Stop::Ended)?;
             let since = Instant::now();
             yield_now().await;
             at_once = rows_per_look(since.elapsed());
@@ -353,7 +362,7 @@ impl<'a> Copy<'a> {
             match line.call(commands.clone()).await.map(|mut told| told.pop()) {
                 Ok(Some(Told::Copied(progress))) if progress == last => {
                     self.took = sent.elapsed();
-                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.entries_per_s());
+                    self.next_at = sent + self.tools.rate.interval(bytes, self.took, self.growth());
                     self.tools.progress.add_bytes(attempt, bytes);
                     self.progress = progress;
                     return Ok(());
@@ -377,11 +386,11 @@ impl<'a> Copy<'a> {
 
     fn step_bytes(&self, line: &Line) -> u64 {
         let is_felt = !(line.is_idle() && self.tools.home.is_idle());
-        self.tools.rate.step_bytes(self.took, self.entries_per_s(), is_felt)
+        self.tools.rate.step_bytes(self.took, self.growth(), is_felt)
     }
 
-    fn entries_per_s(&self) -> u64 {
-        self.tools.home.entries_per_s(self.outgoing.range)
+    fn growth(&self) -> u64 {
+        self.tools.home.growth(self.outgoing.range)
     }
 
     /// This replica still leads in the same term, and nobody has ended the move.

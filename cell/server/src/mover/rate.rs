@@ -14,9 +14,6 @@ const CONSIDERATE_MIN: u64 = 2_000_000;
 /// What is sent keeps the target busy for one part in so many of the time.
 const PARTS: u32 = 5;
 
-/// What a range grows by with each mailbox entry, for messages of some hundred bytes.
-const ENTRY_BYTES: u64 = 500;
-
 /// A copy is so many times as fast as its range grows: each round of changes then takes that part of the time of the one before.
 const LEAD: u64 = 5;
 
@@ -47,22 +44,22 @@ impl MoveRate {
         }
     }
 
-    /// From a message to the next, if the target took so long for it and the range gets so many mailbox entries per second.
-    pub(super) fn interval(self, bytes: usize, took: Duration, entries_per_s: u64) -> Duration {
+    /// From a message to the next, if the target took so long for it and the range grows by so many bytes per second.
+    pub(super) fn interval(self, bytes: usize, took: Duration, growth: u64) -> Duration {
         let at = |rate: u64| Duration::from_secs_f64(bytes as f64 / rate as f64);
         match self {
-            Self::Considerate => at(CONSIDERATE).max(took * PARTS).min(at(least(entries_per_s))),
+            Self::Considerate => at(CONSIDERATE).max(took * PARTS).min(at(least(growth))),
             Self::Fixed(_) => at(self.bytes_per_s()),
         }
     }
 
     /// Bytes of the next step if the last one took so long; it `is_felt` if people chat in either cell. Only for the rate's sake are
     /// they more than one chunk.
-    pub(super) fn step_bytes(self, took: Duration, entries_per_s: u64, is_felt: bool) -> u64 {
+    pub(super) fn step_bytes(self, took: Duration, growth: u64, is_felt: bool) -> u64 {
         let (usual, needed) = match self {
             Self::Considerate => {
-                let usual = if is_felt { least(entries_per_s) / CONSIDERATE_STEPS_PER_S } else { u64::MAX };
-                (usual, self.arrears(took, entries_per_s))
+                let usual = if is_felt { least(growth) / CONSIDERATE_STEPS_PER_S } else { u64::MAX };
+                (usual, self.arrears(took, growth))
             }
             Self::Fixed(rate) => (rate / FIXED_STEPS_PER_S_MIN, rate / FIXED_STEPS_PER_S),
         };
@@ -71,17 +68,17 @@ impl MoveRate {
 
     /// Bytes that a step has to make up for if the last one took so long: steps of one size fall below the least rate where the
     /// log is slow. A fixed rate has no least one.
-    pub(super) fn arrears(self, took: Duration, entries_per_s: u64) -> u64 {
+    pub(super) fn arrears(self, took: Duration, growth: u64) -> u64 {
         match self {
-            Self::Considerate => (least(entries_per_s) as f64 * took.as_secs_f64()) as u64,
+            Self::Considerate => (least(growth) as f64 * took.as_secs_f64()) as u64,
             Self::Fixed(_) => 0,
         }
     }
 }
 
 /// Bytes per second.
-fn least(entries_per_s: u64) -> u64 {
-    CONSIDERATE_MIN.max(entries_per_s.saturating_mul(ENTRY_BYTES * LEAD))
+fn least(growth: u64) -> u64 {
+    CONSIDERATE_MIN.max(growth.saturating_mul(LEAD))
 }
 
 #[cfg(test)]
@@ -89,8 +86,8 @@ mod tests {
     use super::*;
 
     /// With a quick, a busy and a stuck target.
-    fn intervals(rate: MoveRate, entries_per_s: u64) -> [u128; 3] {
-        [1, 10, 60_000].map(|ms| rate.interval(200_000, Duration::from_millis(ms), entries_per_s).as_millis())
+    fn intervals(rate: MoveRate, growth: u64) -> [u128; 3] {
+        [1, 10, 60_000].map(|ms| rate.interval(200_000, Duration::from_millis(ms), growth).as_millis())
     }
 
     #[test]
@@ -101,16 +98,16 @@ mod tests {
 
     #[test]
     fn a_considerate_copy_outruns_a_busy_range_and_a_fixed_one_keeps_its_rate() {
-        assert_eq!(intervals(MoveRate::Considerate, 2_000), [20, 40, 40]);
-        assert_eq!(intervals(MoveRate::Considerate, 20_000), [4, 4, 4]);
-        assert_eq!(intervals(MoveRate::Fixed(10_000_000), 20_000), [20, 20, 20]);
+        assert_eq!(intervals(MoveRate::Considerate, 1_000_000), [20, 40, 40]);
+        assert_eq!(intervals(MoveRate::Considerate, 10_000_000), [4, 4, 4]);
+        assert_eq!(intervals(MoveRate::Fixed(10_000_000), 10_000_000), [20, 20, 20]);
     }
 
     #[test]
     fn steps_are_small_unless_nobody_feels_them_or_the_rate_needs_more() {
         let considerate =
-            |(ms, entries, is_felt)| MoveRate::Considerate.step_bytes(Duration::from_millis(ms), entries, is_felt);
-        let steps = [(4, 0, true), (4, 0, false), (4, 4_000, true), (250, 0, true)];
+            |(ms, growth, is_felt)| MoveRate::Considerate.step_bytes(Duration::from_millis(ms), growth, is_felt);
+        let steps = [(4, 0, true), (4, 0, false), (4, 2_000_000, true), (250, 0, true)];
         assert_eq!(steps.map(considerate), [62_500, 256 << 10, 256 << 10, 500_000]);
         let fixed = |rate| MoveRate::Fixed(rate).step_bytes(Duration::ZERO, 0, true);
         assert_eq!([4_000, 2_000_000, 20_000_000].map(fixed), [1_000, 256 << 10, 1_000_000]);
@@ -118,7 +115,7 @@ mod tests {
 
     #[test]
     fn slow_steps_are_large_enough_for_the_least_rate() {
-        let arrears = |entries_per_s| MoveRate::Considerate.arrears(Duration::from_millis(250), entries_per_s);
-        assert_eq!([0, 2_000].map(arrears), [500_000, 1_250_000]);
+        let arrears = |growth| MoveRate::Considerate.arrears(Duration::from_millis(250), growth);
+        assert_eq!([0, 1_000_000].map(arrears), [500_000, 1_250_000]);
     }
 }

@@ -1,4 +1,4 @@
-//! A replica with a limit on messages per conversation.
+//! A replica with a limit on messages per conversation, and the one on copies of long bodies that each has.
 
 use e2e_conformance::Client;
 use e2e_conformance::client::LIMIT;
@@ -37,6 +37,18 @@ async fn a_conversation_takes_a_burst_and_sends_that_came_early_use_none_of_it()
         refusals += usize::from(send(&mut client, None).await?["name"] == "slow_down");
     }
     assert!(refusals > 0, "forty messages were taken at one a second");
+
+    // Every member gets a copy of a body, also of an edited one.
+    let users: Vec<_> = (0..255).map(|n| format!("u{n}")).collect();
+    let conv = &ask(&mut client, json!({"t": "mk", "mid": mid(), "name": "all", "users": users})).await?["conv"];
+    let to_all = |len| json!({"t": "send", "to": {"conv": conv}, "mid": mid(), "body": "x".repeat(len)});
+    assert_eq!(ask(&mut client, to_all(65_000)).await?["cseq"], 1);
+    let edit = json!({"t": "edit", "conv": conv, "cseq": 1, "mid": mid(), "body": "y".repeat(65_000)});
+    for heavy in [to_all(65_000), edit] {
+        let refusal = ask(&mut client, heavy).await?;
+        assert!(refusal["code"] == 429 && refusal["retry_ms"].as_u64() > Some(0), "{refusal}");
+    }
+    assert_eq!(ask(&mut client, to_all(1_000)).await?["cseq"], 2);
     replica.finish();
     Ok(())
 }
@@ -44,10 +56,14 @@ async fn a_conversation_takes_a_burst_and_sends_that_came_early_use_none_of_it()
 /// The answer to a new message.
 async fn send(client: &mut Client, after: Option<String>) -> anyhow::Result<Value> {
     let mut send = to_user("bob", &mid(), "hi");
-    send["id"] = 1.into();
     if let Some(after) = after {
         send["after"] = after.into();
     }
-    client.send(&send).await?;
+    ask(client, send).await
+}
+
+async fn ask(client: &mut Client, mut command: Value) -> anyhow::Result<Value> {
+    command["id"] = 1.into();
+    client.send(&command).await?;
     client.expect_that(|frame| frame["id"] == 1).await
 }

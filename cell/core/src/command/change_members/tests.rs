@@ -99,6 +99,18 @@ fn roles_say_who_may_change_what() {
 }
 
 #[test]
+fn who_has_left_may_say_so_again_and_who_was_removed_is_a_stranger() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    for _ in 0..50 {
+        assert_eq!(change(&mut cell, id, "alice", MemberChange::Remove, "bob"), Reply::Done);
+        assert_eq!(change(&mut cell, id, "bob", MemberChange::Leave, "bob"), rejected(Rejection::NoSuchConversation));
+        assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, "bob"), Reply::Done);
+    }
+    assert_eq!([(); 2].map(|()| change(&mut cell, id, "bob", MemberChange::Leave, "bob")), [Reply::Done, Reply::Done]);
+}
+
+#[test]
 fn a_user_who_is_named_twice_takes_one_place() {
     let mut cell = TestCell::new();
     let id = cell.group_of(MEMBERS_MAX - 1);
@@ -225,7 +237,7 @@ fn an_admin_who_is_removed_between_two_parts_stays_out() {
     assert_eq!(cell.apply(first.clone()), Reply::Done);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
     assert_eq!(cell.apply(first.next_part().unwrap()), Reply::Done);
-    assert!(!cell.state.is_in(&user("bob"), id).unwrap());
+    assert_eq!(cell.state.mailboxes_for(&user("bob"), id).unwrap(), None);
 }
 
 #[test]
