@@ -67,6 +67,7 @@ fn stored_formats_match_their_golden_vectors() {
     withdrawals(&mut lines);
     let scrub = Some(Scrub { covers: 70, next_block: 300 });
     lines.row(user("bob").key(), User { scrub, ..User::new(user("bob"), HistoryEpoch::new(1)) });
+    lines.row(LongBodyKey { user: user("bob").key(), useq: Useq::new(300) }, LongBody(body("long")));
     let expected: Vec<&str> = GOLDEN.lines().collect();
     assert_eq!(lines.0, expected, "stored formats changed:\n{}", lines.0.join("\n"));
 }

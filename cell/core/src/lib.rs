@@ -14,6 +14,7 @@ mod ends;
 #[cfg(test)]
 mod golden;
 mod hidden;
+mod long_bodies;
 #[cfg(test)]
 mod properties;
 mod query;

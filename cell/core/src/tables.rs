@@ -10,10 +10,10 @@ use crate::due::{DueIndex, DueKey};
 use crate::ends::EndIndex;
 use crate::row::{
     ActivityKey, Bucket, BucketKey, Change, ChangeKey, Conversation, DeliveredMarkKey, End, EndKey, EventBlock,
-    EventBlockKey, Group, GroupKey, GroupView, GroupViewKey, HeadsDue, HeadsDueKey, MailboxBlock, MailboxBlockKey,
-    Mark, Member, MemberKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, Personal, PersonalDue, PersonalDueKey,
-    PersonalKey, PersonalView, PersonalViewKey, PushKey, Pushes, ReadMarkKey, SigningKeyId, User, Withdrawal,
-    WithdrawalKey,
+    EventBlockKey, Group, GroupKey, GroupView, GroupViewKey, HeadsDue, HeadsDueKey, LongBody, LongBodyKey,
+    MailboxBlock, MailboxBlockKey, Mark, Member, MemberKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, Personal,
+    PersonalDue, PersonalDueKey, PersonalKey, PersonalView, PersonalViewKey, PushKey, Pushes, ReadMarkKey,
+    SigningKeyId, User, Withdrawal, WithdrawalKey,
 };
 use crate::store::{Checkpoint, Disk, Entity, Index, RowKey, Table};
 use crate::transfer::{Changes, Transfers};
@@ -39,6 +39,7 @@ pub(crate) struct Tables {
     pub(crate) decisions: Vec<u64>,
     pub(crate) users: Table<UserKey, User>,
     pub(crate) mailboxes: Table<MailboxBlockKey, MailboxBlock>,
+    pub(crate) long_bodies: Table<LongBodyKey, LongBody>,
     pub(crate) members: Table<MemberKey, Member>,
     pub(crate) activity: Table<ActivityKey, ConversationId>,
     pub(crate) conversations: Table<ConversationId, Conversation>,
@@ -69,6 +70,7 @@ macro_rules! each_table {
         let Tables {
             users,
             mailboxes,
+            long_bodies,
             members,
             activity,
             conversations,
@@ -103,7 +105,7 @@ macro_rules! each_table {
         } = $tables;
         each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_marks delivered_marks
             groups changes_of_members group_views heads_due signing_keys pushes personal personal_due personal_views
-            withdrawals ends users conversations);
+            withdrawals ends long_bodies users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
@@ -127,6 +129,7 @@ impl Tables {
             decisions: Vec::new(),
             users: Table::new(Arc::clone(&disk)),
             mailboxes: Table::new(Arc::clone(&disk)),
+            long_bodies: Table::new(Arc::clone(&disk)),
             members: Table::new(Arc::clone(&disk)),
             activity: Table::new(Arc::clone(&disk)),
             conversations: Table::new(Arc::clone(&disk)),

@@ -19,6 +19,12 @@ impl Budget {
         self.0 = self.0.saturating_sub(u32::try_from(bytes / ROW_BYTES).unwrap_or(u32::MAX));
     }
 
+    /// Whether there is a row left after one that had so many bytes.
+    pub(super) fn spend_after(&mut self, bytes: usize) -> bool {
+        self.charge(bytes);
+        self.spend()
+    }
+
     pub(super) fn is_spent(&self) -> bool {
         self.0 == 0
     }

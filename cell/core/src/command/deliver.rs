@@ -293,13 +293,14 @@ pub(super) fn append(
     }
     user.head = useq;
     let at = MailboxBlockKey::of(key, useq);
+    let stored = tables.set_apart(key, useq, &entry);
     let mut next_end = None;
     if MailboxBlockKey::begins_with(useq) {
-        tables.mailboxes.insert_new(at, MailboxBlock { entries: vec![Arc::clone(&entry)] });
+        tables.mailboxes.insert_new(at, MailboxBlock { entries: vec![stored] });
     } else {
         let block = expect_row(tables.mailboxes.get_mut(&at)?, "mailbox")?;
         next_end = entry.kind.end().and_then(|_| block.next_end());
-        block.entries.push(Arc::clone(&entry));
+        block.entries.push(stored);
     }
     note_end(tables, (Entity::user(key), at.block), entry.kind.end(), next_end)?;
     effects.push(Effect::Appended { user: key, useq, entry });

@@ -2,6 +2,7 @@
 
 use cell_types::{Audience, UserKey};
 
+use super::budget::Budget;
 use crate::record::{EraseUser, ForgetConversation};
 use crate::row::{
     ActivityKey, DeliveredMarkKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, PersonalView, PersonalViewKey,
@@ -11,7 +12,7 @@ use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
 /// Rows removed per command, at about five microseconds each. Sweeps remove the rest, if nobody asks again.
-const ROWS_MAX: u64 = 1_000;
+const ROWS_MAX: u32 = 1_000;
 
 /// Keeps of a conversation only what says which of its events are not to come (again).
 pub(super) fn forget_conversation(tables: &mut Tables, forget: &ForgetConversation) -> Result<Reply, Error> {
@@ -68,9 +69,9 @@ fn remove_blocks(tables: &mut Tables, key: UserKey) -> Result<Reply, Error> {
     let user = expect_row(tables.users.get(&key)?, "user")?;
     let (first, end) = (user.first_block, MailboxBlockKey::of(key, user.floor.next()).block);
     drop(user);
-    let upto = end.min(first.saturating_add(ROWS_MAX));
+    let mut budget = Budget(ROWS_MAX);
+    let upto = tables.remove_mailbox_blocks(key, (first, end), |bytes| budget.spend_after(bytes))?;
     if first < upto {
-        (first..upto).for_each(|block| tables.mailboxes.remove(&MailboxBlockKey { user: key, block }));
         expect_row(tables.users.get_mut(&key)?, "user")?.first_block = upto;
     }
     Ok(if upto < end { Reply::GoesOn } else { Reply::Done })

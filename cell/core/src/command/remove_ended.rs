@@ -6,6 +6,7 @@ use cell_types::Timestamp;
 
 use super::budget::Budget;
 use super::withdrawn::end_body;
+use crate::long_bodies::is_apart;
 use crate::row::{End, EndKey, MailboxBlockKey, MessageBlockKey};
 use crate::store::Entity;
 use crate::tables::Tables;
@@ -53,14 +54,17 @@ pub(super) fn remove_ended(tables: &mut Tables) -> Result<Reply, Error> {
 fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp, budget: &mut Budget) -> Result<(), Error> {
     let EndKey { entity, block, .. } = key;
     let mut next = None;
-    if let Some(user) = entity.as_user()
-        && let Some(row) = tables.mailboxes.get_mut(&MailboxBlockKey { user, block })?
-    {
-        budget.charge(row.content_len());
-        for entry in row.entries.iter_mut().filter(|entry| entry.kind.has_ended(now)) {
-            end_body(&mut Arc::make_mut(entry).kind);
-        }
-        next = row.next_end();
+    if let Some(user) = entity.as_user() {
+        tables.change_mailbox(MailboxBlockKey { user, block }, |row| {
+            budget.charge(row.content_len());
+            for entry in row.entries.iter_mut().filter(|entry| entry.kind.has_ended(now)) {
+                if is_apart(entry) {
+                    budget.spend();
+                }
+                end_body(&mut Arc::make_mut(entry).kind);
+            }
+            next = row.next_end();
+        })?;
     } else if let Some(conversation) = entity.as_conversation()
         && let Some(row) = tables.messages.get_mut(&MessageBlockKey { conversation, block })?
     {

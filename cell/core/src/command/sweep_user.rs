@@ -32,10 +32,8 @@ pub(super) fn sweep_user(
     let mut probed = 0;
     user.floor = floor(tables, key, &user, &mut probed)?;
     let first_kept = MailboxBlockKey::of(key, user.floor.next()).block;
-    while user.first_block < first_kept && budget.spend() {
-        tables.mailboxes.remove(&MailboxBlockKey { user: key, block: user.first_block });
-        user.first_block += 1;
-    }
+    let blocks = (user.first_block, first_kept);
+    user.first_block = tables.remove_mailbox_blocks(key, blocks, |bytes| budget.spend_after(bytes))?;
     let is_done = user.first_block == first_kept && scrub(tables, key, &mut user, budget)?;
     // Only now: the next sweep would probe again, and never get to the rest.
     budget.charge(probed);
@@ -58,10 +56,11 @@ pub(super) fn sweep_user(
 
 /// Takes out of a block what people wrote; it may have gone as a whole.
 fn remove_bodies(tables: &mut Tables, at: MailboxBlockKey) -> Result<(), Error> {
-    let Some(block) = tables.mailboxes.get_mut(&at)? else { return Ok(()) };
-    for entry in block.entries.iter_mut().filter(|entry| entry.kind.has_body()) {
-        end_body(&mut Arc::make_mut(entry).kind);
-    }
+    tables.change_mailbox(at, |block| {
+        for entry in block.entries.iter_mut().filter(|entry| entry.kind.has_body()) {
+            end_body(&mut Arc::make_mut(entry).kind);
+        }
+    })?;
     Ok(())
 }
 

@@ -18,8 +18,7 @@ pub(crate) const WITHDRAWN_MAX: usize = 64;
 /// And up to so many more, by the user's key: members of a group get the same deletions, and would all be read in one entry.
 const WITHDRAWN_SPREAD: u64 = 128;
 
-/// Rows of that part. The longest mailbox takes 200 of them, or 6,250 if it is full of the largest bodies: the list grows by twice
-/// as many at most.
+/// Rows of that part. The longest mailbox takes some hundred of them, and the list grows by twice as many at most.
 const STEP_ROWS: u32 = 32;
 
 /// Snapshots are made of the mailbox, so the messages that they show follow. A deleted body is hidden wherever else it is.
@@ -53,11 +52,13 @@ pub(super) fn hide(tables: &mut Tables, at: MemberKey, cseq: Cseq) -> Result<(),
 /// Changes a message in the mailbox, if a snapshot shows it.
 fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn(&mut Message)) -> Result<(), Error> {
     let Some(useq) = find_recent(tables, at, cseq)? else { return Ok(()) };
-    let block = expect_row(tables.mailboxes.get_mut(&MailboxBlockKey::of(at.user, useq))?, "mailbox")?;
-    if let MailboxKind::Message { message, .. } = &mut Arc::make_mut(expect_row(block.get_mut(useq), "mailbox")?).kind {
-        change(message);
-    }
-    Ok(())
+    let changed = tables.change_mailbox(MailboxBlockKey::of(at.user, useq), |block| {
+        if let MailboxKind::Message { message, .. } = &mut Arc::make_mut(block.get_mut(useq)?).kind {
+            change(message);
+        }
+        Some(())
+    })?;
+    expect_row(changed.flatten(), "mailbox")
 }
 
 fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq>, Error> {
@@ -105,12 +106,13 @@ pub(super) fn scrub(tables: &mut Tables, key: UserKey, user: &mut User, budget: 
         if row.entries.iter().all(|entry| user.withdrawn(&entry.kind).is_none()) {
             continue;
         }
-        let row = expect_row(tables.mailboxes.get_mut(&at)?, "mailbox")?;
-        for entry in &mut row.entries {
-            if let Some(withdrawn) = user.withdrawn(&entry.kind) {
-                withhold(&mut Arc::make_mut(entry).kind, withdrawn);
+        tables.change_mailbox(at, |row| {
+            for entry in &mut row.entries {
+                if let Some(withdrawn) = user.withdrawn(&entry.kind) {
+                    withhold(&mut Arc::make_mut(entry).kind, withdrawn);
+                }
             }
-        }
+        })?;
     }
     // What was withdrawn since may be in blocks that this walk had passed.
     user.withdrawn.drain(..covers.min(user.withdrawn.len()));
@@ -192,22 +194,22 @@ mod tests {
     }
 
     #[test]
-    fn a_heavy_mailbox_is_searched_in_parts_and_what_is_deleted_meanwhile_goes_too() {
-        let (mut cell, text) = (TestCell::new(), "x".repeat(65_000));
-        (0..300).for_each(|_| drop(cell.send("alice", "bob", &text)));
+    fn a_long_mailbox_is_searched_in_parts_and_what_is_deleted_meanwhile_goes_too() {
+        let mut cell = TestCell::new();
+        cell.send_many("alice", "bob", 3_000);
         let bob = |cell: &TestCell| cell.state.tables.users.get(&user("bob").key()).unwrap().unwrap();
-        let mut oldest = 281;
+        let mut oldest = 2_901;
         while bob(&cell).scrub.is_none() {
             oldest -= 1;
             delete(&mut cell, oldest);
         }
-        assert!(bob(&cell).scrub.unwrap().next_block <= 2 && stored(&cell).len() == 300, "it has only begun");
+        assert!(bob(&cell).scrub.unwrap().next_block == 32 && stored(&cell).len() == 3_000, "it has only begun");
         cell.checkpoint();
         cell.crash_and_replay();
         // Behind the walk.
         delete(&mut cell, 1);
         cell.sweep();
-        assert_eq!(stored(&cell), (1..oldest).chain(281..=300).collect::<Vec<_>>());
+        assert_eq!(stored(&cell), (1..oldest).chain(2_901..=3_000).collect::<Vec<_>>());
         assert_eq!((bob(&cell).withdrawn.len(), bob(&cell).scrub), (1, None), "that one is still hidden");
         cell.sweep();
         assert_eq!((stored(&cell)[0], bob(&cell).withdrawn.len()), (2, 0));

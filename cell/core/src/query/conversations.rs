@@ -113,7 +113,8 @@ impl Recents<'_> {
     /// `None` for news of another kind.
     fn message(&mut self, useq: Useq) -> Result<Option<Message>, Error> {
         let block = expect_row(self.blocks.get(MailboxBlockKey::of(self.user, useq))?, "mailbox")?;
-        Ok(match &expect_row(block.get(useq), "mailbox")?.kind {
+        let entry = self.state.tables.whole(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
+        Ok(match &entry.kind {
             MailboxKind::Message { message, .. } => Some(message.clone().shown(self.state.tables.position.log_time)),
             _ => None,
         })

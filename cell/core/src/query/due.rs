@@ -17,11 +17,34 @@ use crate::row::{
 };
 use crate::store::{Entity, RowKey};
 use crate::tables::expect_row;
-use crate::view::{Lineage, MailboxKind};
+use crate::view::{Amendment, Lineage, MailboxKind};
 use crate::{DueKey, Error, State};
 
-/// For the deletions in one parcel: 16 rows.
+/// For the deletions in one parcel, or a later edit: 16 rows.
 const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
+
+/// Bytes of a body that a group's member gets with each edit that waits, as it is now.
+const REPEATED_LEN_MAX: usize = 1 << 10;
+
+/// A blank for an edit whose long body `comes` with a later one: else each of many short edits would copy the last one's to every member.
+fn event_for(
+    stored: &mut Events<'_>,
+    member: Option<&GroupMember>,
+    (eseq, newest): (Eseq, Eseq),
+    comes: impl FnOnce(Eseq) -> bool,
+) -> Result<MailboxKind, Error> {
+    let event = stored.get(eseq)?;
+    if let MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(body), .. } = &event
+        && body.as_bytes().len() > REPEATED_LEN_MAX
+        && let Some((_, left)) = member.and_then(|member| member.stays.get(member.stay_at(eseq)?))
+        && stored
+            .next_revision(*cseq, eseq, left.unwrap_or(newest).min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX)))?
+            .is_some_and(comes)
+    {
+        return Ok(MailboxKind::Hidden { conversation: *conversation, cseq: *cseq });
+    }
+    Ok(event)
+}
 
 /// For one user whose home may be elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -221,7 +244,11 @@ impl State {
         let (mut events, mut bytes, mut last) = (Vec::new(), 0, row.taken);
         let mut left_out = None;
         while let Some(eseq) = self.next_event(id, &conversation, member, last)? {
-            let shown = stored.get(eseq)?;
+            let shown = {
+                let comes =
+                    |later| group.as_deref().is_some_and(|group| !group.is_big || known.was_small(group, later));
+                event_for(&mut stored, member, (eseq, conversation.eseq), comes)?
+            };
             bytes += entry_bytes(&shown);
             if bytes > bytes_max && !events.is_empty() {
                 left_out = Some(shown);

@@ -64,6 +64,17 @@ impl<'a> Events<'a> {
         })
     }
 
+    /// The first event that edits or deletes a message, of those after one and up to another.
+    pub(super) fn next_revision(&mut self, cseq: Cseq, after: Eseq, upto: Eseq) -> Result<Option<Eseq>, Error> {
+        for eseq in (after.get() + 1..=upto.get()).map(Eseq::new) {
+            let event = self.events.get(EventBlockKey::of(self.id, eseq))?.and_then(|block| block.get(eseq));
+            if matches!(event, Some(Event::Revised(of, _)) if *of == cseq) {
+                return Ok(Some(eseq));
+            }
+        }
+        Ok(None)
+    }
+
     /// The message that an event has deleted; or edited, if it was deleted since. Retention must not have removed the event.
     pub(super) fn deleted_by(&mut self, eseq: Eseq) -> Result<Option<Cseq>, Error> {
         let block = expect_row(self.events.get(EventBlockKey::of(self.id, eseq))?, "event")?;

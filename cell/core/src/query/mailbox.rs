@@ -54,11 +54,11 @@ impl State {
             let block = expect_row(self.tables.mailboxes.get(&MailboxBlockKey::of(key, next))?, "mailbox")?;
             expect_row(block.get(next), "mailbox")?;
             for (useq, entry) in block.from(next) {
+                let mut entry = self.tables.whole(key, useq, entry)?;
                 bytes += entry_bytes(&entry.kind);
                 if entries.len() == entries_max || (bytes > bytes_max && !entries.is_empty()) {
                     return Ok(MailboxPage::Entries(entries));
                 }
-                let mut entry = entry.clone();
                 if let Some(withdrawn) = user.withdrawn(&entry.kind) {
                     withhold(&mut Arc::make_mut(&mut entry).kind, withdrawn);
                 } else if entry.kind.has_ended(self.tables.position.log_time) {

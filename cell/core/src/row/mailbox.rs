@@ -34,7 +34,7 @@ impl MailboxBlock {
         entries.enumerate().map(move |(n, entry)| (Useq::new(useq.get() + n as u64), entry))
     }
 
-    /// About the bytes of its entries.
+    /// About the bytes of its entries, without the bodies that lie apart.
     pub(crate) fn content_len(&self) -> usize {
         self.entries.iter().map(|entry| content_len(&entry.kind)).sum()
     }
@@ -68,6 +68,11 @@ impl MailboxBlockKey {
     /// The block of an entry; numbers begin with 1.
     pub(crate) fn of(user: UserKey, useq: Useq) -> Self {
         Self { user, block: useq.get().saturating_sub(1) / ENTRIES }
+    }
+
+    /// The number of its first entry.
+    pub(crate) fn first(self) -> Useq {
+        Useq::new(self.block * ENTRIES + 1)
     }
 
     /// The last number that the block of an entry has room for.

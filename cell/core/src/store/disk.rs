@@ -25,8 +25,9 @@ const CELL: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("cell");
 /// at which it was true: a program that does not count leaves that behind.
 const SIZES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("sizes");
 
-/// Format of the whole file; rows have their own version besides.
-pub(crate) const FILE_FORMAT: u32 = 1;
+/// Format of the whole file; rows have their own version besides. Since 2 long bodies lie apart, which a program for 1 would show as
+/// empty; a file of 1 is one of 2 as it is.
+pub(crate) const FILE_FORMAT: u32 = 2;
 
 const FORMAT_KEY: &[u8] = b"format";
 
@@ -83,8 +84,8 @@ impl Disk {
             if writer.progress()?.is_some() {
                 return Err(Error::UnfinishedSnapshot);
             }
-            let is_new = writer.cell.get(FORMAT_KEY).map_err(storage)?.is_none();
-            !is_new && writer.is_counted()?
+            let format = writer.cell.get(FORMAT_KEY).map_err(storage)?;
+            format.is_some_and(|format| format.value() == FILE_FORMAT.to_be_bytes()) && writer.is_counted()?
         };
         write.abort().map_err(storage)?;
         if !is_ready {
@@ -335,9 +336,18 @@ mod tests {
         put(&memory, Part::Cell, FORMAT_KEY, &(FILE_FORMAT + 1).to_be_bytes());
         for _ in 0..2 {
             let refused = State::open(memory.database()).err().unwrap();
-            assert!(matches!(refused, Error::NewerFormat { found: 2, known: 1 }));
+            assert!(matches!(refused, Error::NewerFormat { found: 3, known: 2 }));
             assert!(refused.to_string().contains("run the newer version"));
         }
+    }
+
+    #[test]
+    fn a_file_of_an_older_format_is_marked_as_soon_as_it_is_opened() {
+        let memory = Memory::default();
+        drop(State::open(memory.database()).unwrap());
+        put(&memory, Part::Cell, FORMAT_KEY, &1_u32.to_be_bytes());
+        let disk = Disk::open(memory.database()).unwrap();
+        assert_eq!(disk.cell.get(FORMAT_KEY).unwrap().unwrap().value(), FILE_FORMAT.to_be_bytes());
     }
 
     #[test]

@@ -292,6 +292,28 @@ fn what_a_big_group_never_gave_to_mailboxes_is_recalled_from_none() {
 }
 
 #[test]
+fn edits_that_wait_bring_a_long_body_once_for_each_stay() {
+    [false, true].into_iter().for_each(edit_while_members_wait);
+}
+
+fn edit_while_members_wait(grows: bool) {
+    let (mut trip, long) = (Trip::new(GroupHistory::All), "x".repeat(2_000));
+    trip.change(MemberChange::Add);
+    trip.say("first");
+    trip.two.deliver(1);
+    (0..100).for_each(|number| trip.edit(1, &format!("{number}")));
+    if grows {
+        // Whoever has gone is not told of this one.
+        trip.grow();
+        trip.edit(1, "in a big group");
+    }
+    trip.change(MemberChange::Remove);
+    trip.edit(1, &long);
+    let copies = OTHERS.map(|name| trip.replayed(name).iter().filter(|entry| entry.contains(&long)).count());
+    assert_eq!(copies.iter().max(), Some(&2), "in the message, and in one edit: {copies:?}");
+}
+
+#[test]
 fn a_withdrawal_waits_for_a_body_that_is_on_its_way() {
     let mut trip = Trip::new(GroupHistory::Join);
     trip.change(MemberChange::Add);

@@ -14,12 +14,14 @@ use cell_protocol::{Answer, ErrorCode};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Body, ConversationId, Cseq, MemberChange, MemberRole, MessageId, PushRegistration, UserId};
+use cell_types::{
+    Body, ConversationId, ConversationKind, Cseq, MemberChange, MemberRole, MessageId, PushRegistration, UserId,
+};
 
 use super::convert;
 use super::missed::Word;
 use super::outlet::{Outlet, until_there_is_room};
-use super::pacing::{Cost, SHORT_LEN_MAX};
+use super::pacing::{Cost, Growing, MAILBOXES_MAX, SHORT_LEN_MAX};
 use super::refusal::{elsewhere, rejected, revoked, unavailable};
 use super::service::Home;
 
@@ -102,9 +104,12 @@ impl Home {
                 Ok(history?.map(|history| convert::history(conversation, page, history)).map_err(rejected))
             }),
             HomeCommand::MakeGroup { mid, name, users, history } => {
+                let answer = holding(Some(self.pacing.grows(ConversationId::group(&user, mid))), answer);
                 self.write(Command::MakeGroup(MakeGroup { maker: user, mid, name, history, users }), answer);
             }
             HomeCommand::AddMembers { conversation, mid, users } => {
+                let answer =
+                    holding(self.may_grow(&user, conversation).then(|| self.pacing.grows(conversation)), answer);
                 self.change_members((user, conversation, Some(mid)), MemberChange::Add, (users, None), answer);
             }
             HomeCommand::RemoveMembers { conversation, mid, users } => {
@@ -202,13 +207,25 @@ impl Home {
     /// Of a body for a conversation, which `is_new` or an edit. None for nearly all, unless conversations have a rate.
     fn cost(&self, from: &UserId, to: &HomeTarget, body: &Body, is_new: bool) -> Option<Cost> {
         let (len, counts) = (body.as_bytes().len(), is_new && self.pacing.counts_messages());
-        let mailboxes = match *to {
-            _ if !counts && len <= SHORT_LEN_MAX => return None,
-            HomeTarget::User(_) => 2,
-            // Anybody can name a conversation, and is refused; that must not silence its members.
-            HomeTarget::Conversation(id) => self.replica.query(|state| state.mailboxes_for(from, id))??,
+        if !counts && len <= SHORT_LEN_MAX {
+            return None;
+        }
+        let conversation = to.conversation(from);
+        // Before the state is read: it may be applied in between.
+        let is_growing = self.pacing.is_growing(conversation);
+        let applied = match to {
+            HomeTarget::User(_) => Some(2),
+            HomeTarget::Conversation(_) => self.replica.query(|state| state.mailboxes_for(from, conversation))?,
         };
-        Some(Cost::new(from.key(), counts.then(|| to.conversation(from)), len, mailboxes))
+        let mailboxes = if is_growing && applied != Some(0) { MAILBOXES_MAX } else { applied? };
+        // Anybody can name a conversation, and is refused; that must not silence its members.
+        Some(Cost::new(from.key(), applied.filter(|_| counts).map(|_| conversation), len, mailboxes))
+    }
+
+    /// Not by a stranger, who would slow its members down.
+    fn may_grow(&self, by: &UserId, id: ConversationId) -> bool {
+        let is_in = || self.replica.query(|state| state.mailboxes_for(by, id)).flatten().is_some();
+        id.kind() == ConversationKind::Group && (self.pacing.is_growing(id) || is_in())
     }
 
     fn amend(
@@ -275,6 +292,14 @@ impl Home {
             }
             answer(home.replica.query(query).unwrap_or_else(|| Err(elsewhere(STOPPED))));
         });
+    }
+}
+
+/// Until the answer, bodies for a group that grows count as for the largest one.
+fn holding<T>(growing: Option<Arc<Growing>>, answer: impl FnOnce(T)) -> impl FnOnce(T) {
+    move |result| {
+        drop(growing);
+        answer(result);
     }
 }
 

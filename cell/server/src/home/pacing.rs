@@ -1,6 +1,8 @@
 //! How fast a home takes bodies: so many messages into one conversation, and so many copies of one user's long ones (ADR 0036).
 
+use std::collections::HashMap;
 use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex, Weak};
 
 use cell_gateway::Rates;
 use cell_gateway::home::HomeError;
@@ -11,8 +13,11 @@ use tokio::time::Instant;
 /// Bytes of one body in all mailboxes together that do not count: 1 KiB for 256 members, 64 KiB for four.
 const COPIES_FREE: usize = 256 << 10;
 
-/// No group keeps so many copies of a body of up to this length that they would count.
-pub(super) const SHORT_LEN_MAX: usize = COPIES_FREE / 256;
+/// Members of the largest group whose mailboxes keep bodies.
+pub(super) const MAILBOXES_MAX: usize = 256;
+
+/// A body of up to this length never counts.
+pub(super) const SHORT_LEN_MAX: usize = COPIES_FREE / MAILBOXES_MAX;
 
 /// KiB of further copies that one user makes in a second. A burst has room for the largest body in the largest group that keeps copies.
 const COPIES_KIB_PER_S: NonZeroU32 = NonZeroU32::new(2_000).expect("it is not zero");
@@ -22,7 +27,11 @@ pub(super) struct Pacing {
     since: Instant,
     messages: Option<Rates<ConversationId>>,
     copies: Rates<UserKey>,
+    growing: Mutex<HashMap<ConversationId, Weak<Growing>>>,
 }
+
+/// Kept by whoever waits for a command that makes a group, or adds to it: what is applied does not say how large that is for the next one.
+pub(super) struct Growing;
 
 /// What a command counts for.
 #[derive(Debug, Clone, Copy)]
@@ -51,11 +60,27 @@ impl Pacing {
             since: Instant::now(),
             messages: conversation_rate.map(Rates::new),
             copies: Rates::new(COPIES_KIB_PER_S),
+            growing: Mutex::default(),
         }
     }
 
     pub(super) fn counts_messages(&self) -> bool {
         self.messages.is_some()
+    }
+
+    pub(super) fn grows(&self, group: ConversationId) -> Arc<Growing> {
+        let mut growing = self.growing.lock().expect("no panic happens under this lock");
+        if growing.len() == growing.capacity() {
+            growing.retain(|_, kept| kept.strong_count() > 0);
+        }
+        let kept = growing.get(&group).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Growing));
+        growing.insert(group, Arc::downgrade(&kept));
+        kept
+    }
+
+    pub(super) fn is_growing(&self, group: ConversationId) -> bool {
+        let growing = self.growing.lock().expect("no panic happens under this lock");
+        growing.get(&group).is_some_and(|kept| kept.strong_count() > 0)
     }
 
     /// # Errors

@@ -36,7 +36,7 @@ const BUSY_FOR: Duration = Duration::from_secs(1);
 const RETRY_FIRST: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(3600);
 
-/// Twelve tries take about three and a half hours. Then somebody has to look.
+/// Twelve tries take about two and a half hours. Then somebody has to look.
 const TRIES_MAX: u32 = 12;
 
 /// Tells devices of users who are away.

@@ -49,6 +49,11 @@ async fn a_conversation_takes_a_burst_and_sends_that_came_early_use_none_of_it()
         assert!(refusal["code"] == 429 && refusal["retry_ms"].as_u64() > Some(0), "{refusal}");
     }
     assert_eq!(ask(&mut client, to_all(1_000)).await?["cseq"], 2);
+    // Also those who are not in yet when it is sent.
+    let conv = &ask(&mut client, json!({"t": "mk", "mid": mid(), "name": "few", "users": []})).await?["conv"];
+    client.send(&json!({"t": "add", "id": 2, "conv": conv, "mid": mid(), "users": users})).await?;
+    let behind = json!({"t": "send", "to": {"conv": conv}, "mid": mid(), "body": "x".repeat(65_000)});
+    assert_eq!(ask(&mut client, behind).await?["code"], 429);
     replica.finish();
     Ok(())
 }

@@ -1,0 +1,176 @@
+//! Long bodies lie apart from their mailbox blocks, which stay small: most who read or change a block need none of them (ADR 0036).
+//!
+//! In the block such a body is empty, which no JSON is. Its row is there exactly as long as that is so.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cell_types::{Body, Useq, UserKey};
+
+use crate::Error;
+use crate::row::{LongBody, LongBodyKey, MailboxBlock, MailboxBlockKey};
+use crate::tables::{Tables, expect_row};
+use crate::view::{Amendment, MailboxEntry, MailboxKind};
+
+/// Bytes of a body in a block, which has 32 KiB of them at most. In tests many are long, and many not.
+const INLINE_LEN_MAX: usize = if cfg!(test) { 6 } else { 2 << 10 };
+
+impl Tables {
+    /// What the block gets of a new entry.
+    pub(crate) fn set_apart(&mut self, user: UserKey, useq: Useq, entry: &Arc<MailboxEntry>) -> Arc<MailboxEntry> {
+        let mut entry = Arc::clone(entry);
+        if let Some(body) = take_long(&mut entry) {
+            self.long_bodies.insert_new(LongBodyKey { user, useq }, body);
+        }
+        entry
+    }
+
+    /// An entry of a block, with its body.
+    pub(crate) fn whole(
+        &self,
+        user: UserKey,
+        useq: Useq,
+        entry: &Arc<MailboxEntry>,
+    ) -> Result<Arc<MailboxEntry>, Error> {
+        let mut entry = Arc::clone(entry);
+        if is_apart(&entry) {
+            let row = expect_row(self.long_bodies.get(&LongBodyKey { user, useq })?, "long body")?;
+            replace_body(&mut entry, row.0.clone());
+        }
+        Ok(entry)
+    }
+
+    /// The one way to change entries that are there: bodies may go, or be replaced. `None` if there is no such block.
+    pub(crate) fn change_mailbox<T>(
+        &mut self,
+        at: MailboxBlockKey,
+        change: impl FnOnce(&mut MailboxBlock) -> T,
+    ) -> Result<Option<T>, Error> {
+        let Some(block) = self.mailboxes.get_mut(&at)? else { return Ok(None) };
+        let were_apart: Vec<_> = block.entries.iter().map(|entry| is_apart(entry)).collect();
+        let result = change(block);
+        for ((number, entry), was_apart) in (at.first().get()..).zip(&mut block.entries).zip(were_apart) {
+            let key = LongBodyKey { user: at.user, useq: Useq::new(number) };
+            if was_apart && !is_apart(entry) {
+                self.long_bodies.remove(&key);
+            }
+            if let Some(body) = take_long(entry) {
+                self.long_bodies.insert_new(key, body);
+            }
+        }
+        Ok(Some(result))
+    }
+
+    /// Removes a user's blocks from the first one on, but not `end`, with their bodies. Before each block `goes_on` is told the
+    /// bytes of those of the one before. Returns the first one that is left.
+    pub(crate) fn remove_mailbox_blocks(
+        &mut self,
+        user: UserKey,
+        (first, end): (u64, u64),
+        mut goes_on: impl FnMut(usize) -> bool,
+    ) -> Result<u64, Error> {
+        if first >= end {
+            return Ok(first);
+        }
+        let key = |block| LongBodyKey { user, useq: MailboxBlockKey { user, block }.first() };
+        let (mut upto, mut keys, mut bytes) = (first, Vec::new(), 0);
+        // Blocks are not read for that: most have no such body.
+        let mut bodies = self.long_bodies.range(key(first), key(end))?.peekable();
+        while upto < end && goes_on(std::mem::take(&mut bytes)) {
+            upto += 1;
+            while let Some(row) = bodies.next_if(|row| !matches!(row, Ok((at, _)) if *at >= key(upto))) {
+                let (at, body) = row?;
+                bytes += body.0.as_bytes().len();
+                keys.push(at);
+            }
+        }
+        drop(bodies);
+        keys.iter().for_each(|key| self.long_bodies.remove(key));
+        (first..upto).for_each(|block| self.mailboxes.remove(&MailboxBlockKey { user, block }));
+        Ok(upto)
+    }
+}
+
+fn body_len(entry: &MailboxEntry) -> Option<usize> {
+    match &entry.kind {
+        MailboxKind::Message { message, .. } => message.body.as_ref().map(|body| body.as_bytes().len()),
+        MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => Some(body.as_bytes().len()),
+        _ => None,
+    }
+}
+
+/// Whether the body of a block's entry has a row of its own.
+pub(crate) fn is_apart(entry: &MailboxEntry) -> bool {
+    body_len(entry) == Some(0)
+}
+
+fn take_long(entry: &mut Arc<MailboxEntry>) -> Option<LongBody> {
+    body_len(entry).filter(|len| *len > INLINE_LEN_MAX)?;
+    replace_body(entry, Body::from_checked(Bytes::new())).map(LongBody)
+}
+
+/// Of an entry that has one.
+fn replace_body(entry: &mut Arc<MailboxEntry>, new: Body) -> Option<Body> {
+    match &mut Arc::make_mut(entry).kind {
+        MailboxKind::Message { message, .. } => message.body.replace(new),
+        MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => Some(std::mem::replace(body, new)),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::Cseq;
+
+    use super::*;
+    use crate::record::{Amend, AmendKind, EraseUser};
+    use crate::store::{Entity, RowKey};
+    use crate::test_cell::*;
+
+    /// The numbers of bob's entries whose bodies have a row.
+    fn apart(cell: &TestCell) -> Vec<u64> {
+        let (first, last) = LongBodyKey::bounds(Entity::user(user("bob").key())).unwrap();
+        cell.state.tables.long_bodies.range(first, last).unwrap().map(|row| row.unwrap().0.useq.get()).collect()
+    }
+
+    fn amend(cell: &mut TestCell, text: Option<&str>) {
+        let mid = cell.message("alice", "bob", "").mid;
+        let change = text.map_or(AmendKind::Delete, |text| AmendKind::Edit { mid, body: body(text) });
+        cell.apply(Amend { by: user("alice"), conversation: direct("alice", "bob"), cseq: Cseq::new(1), change });
+    }
+
+    #[test]
+    fn a_row_is_there_as_long_as_its_entry_has_a_long_body() {
+        for has_checkpoints in [false, true] {
+            let mut cell = TestCell::new();
+            cell.send("alice", "bob", "the first");
+            let steps: [(_, &[u64]); 4] =
+                [(Some("the second"), &[2, 3]), (Some("3"), &[3]), (Some("the fourth"), &[2, 3, 5]), (None, &[3, 5])];
+            for (text, rows) in steps {
+                if has_checkpoints {
+                    cell.checkpoint();
+                }
+                amend(&mut cell, text);
+                assert_eq!(apart(&cell), rows, "{text:?}");
+                assert!(cell.mailbox("bob")[1].contains(text.unwrap_or("message 1")), "{:?}", cell.mailbox("bob"));
+            }
+            cell.sweep();
+            cell.checkpoint();
+            cell.crash_and_replay();
+            assert_eq!(apart(&cell), [0; 0]);
+        }
+    }
+
+    #[test]
+    fn rows_go_with_their_blocks_and_blocks_stay_small() {
+        let (mut cell, text) = (TestCell::new(), "x".repeat(65_000));
+        (0..600).for_each(|_| drop(cell.send("alice", "bob", &text)));
+        let block = MailboxBlockKey::of(user("bob").key(), Useq::new(20));
+        assert!(cell.state.tables.mailboxes.get(&block).unwrap().unwrap().content_len() <= 16 * 128);
+        assert_eq!(cell.apply(EraseUser { user: user("bob") }), crate::Reply::GoesOn, "39 MB are too much at once");
+        let left = apart(&cell);
+        assert!(left[0] % 16 == 1 && left.ends_with(&[601]), "{left:?}");
+        cell.sweep();
+        assert_eq!(apart(&cell), [0; 0]);
+    }
+}
