@@ -10,6 +10,9 @@ use super::{Check, Seen, Truth, Violation, Who, name};
 
 type Place = (ConversationId, Cseq);
 
+/// Two that claim to be one device each have their own cursor, and show what they were told.
+type App = (UserId, DeviceId, u32);
+
 /// A message as a device shows it.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Shown {
@@ -23,8 +26,8 @@ struct Shown {
 #[derive(Default)]
 pub(super) struct AmendmentsArrive {
     /// What each device shows of direct conversations; those with a connection are up to date at the end.
-    devices: BTreeMap<(UserId, DeviceId), BTreeMap<Place, Shown>>,
-    connected: BTreeMap<u64, (UserId, DeviceId)>,
+    devices: BTreeMap<App, BTreeMap<Place, Shown>>,
+    connected: BTreeMap<u64, App>,
     /// The highest revision that was answered, and whether a deletion was.
     answered: BTreeMap<Place, (u32, bool)>,
 }
@@ -78,7 +81,7 @@ impl Check for AmendmentsArrive {
     }
 
     fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        let device = (who.user.clone(), who.device.clone());
+        let device = (who.user.clone(), who.device.clone(), who.app);
         match seen {
             Seen::Welcome(_) => drop(self.connected.insert(who.connection, device)),
             Seen::Closed { .. } => drop(self.connected.remove(&who.connection)),
