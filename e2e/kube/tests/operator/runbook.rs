@@ -145,6 +145,8 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
         let patch = format!(r#"[{{"op":"replace","path":"/spec/claimRef","value":{claim}}}]"#);
         cluster.kubectl(&format!("patch pv {volume} --type=json -p {patch}")).await?;
     }
+    // A pod that is placed before its claim is bound may get another node than its volume has, and never starts.
+    cluster.kubectl("cordon n1 n2 n3").await?;
     delete_with_volumes(cluster, &VICTIMS).await?;
     until("the claims have the volumes that were kept", HEAL_LIMIT, async || {
         let mut bound = 0;
@@ -155,6 +157,7 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
         Ok(bound == volumes.len())
     })
     .await?;
+    cluster.kubectl("uncordon n1 n2 n3").await?;
     settles(cluster).await?;
     load.end().await?;
     Ok(())
