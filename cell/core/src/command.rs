@@ -48,6 +48,7 @@ mod tell_head;
 mod withdrawn;
 
 pub(crate) use change_members::shown as shown_change;
+pub use fan_out::INLINE_MEMBERS_MAX;
 pub(crate) use fan_out::{blank_for, introduced_after, introduction, introduction_now};
 pub(crate) use personal::tell as tell_decided;
 pub(crate) use recall::last_in_full;

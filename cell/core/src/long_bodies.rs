@@ -91,21 +91,13 @@ impl Tables {
     }
 }
 
-fn body_len(entry: &MailboxEntry) -> Option<usize> {
-    match &entry.kind {
-        MailboxKind::Message { message, .. } => message.body.as_ref().map(|body| body.as_bytes().len()),
-        MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => Some(body.as_bytes().len()),
-        _ => None,
-    }
-}
-
 /// Whether the body of a block's entry has a row of its own.
 pub(crate) fn is_apart(entry: &MailboxEntry) -> bool {
-    body_len(entry) == Some(0)
+    entry.kind.body_len() == Some(0)
 }
 
 fn take_long(entry: &mut Arc<MailboxEntry>) -> Option<LongBody> {
-    body_len(entry).filter(|len| *len > INLINE_LEN_MAX)?;
+    entry.kind.body_len().filter(|len| *len > INLINE_LEN_MAX)?;
     replace_body(entry, Body::from_checked(Bytes::new())).map(LongBody)
 }
 

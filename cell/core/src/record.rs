@@ -17,7 +17,7 @@ use cell_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::view::{Amendment, MailboxKind, Setting, SigningKey};
+use crate::view::{MailboxKind, Setting, SigningKey};
 
 pub use amend::{Amend, AmendKind};
 pub use group::{ChangeMembers, MakeGroup, TellHead};
@@ -119,11 +119,7 @@ fn bytes_of(value: &Option<Bytes>) -> usize {
 }
 
 pub(crate) fn content_len(content: &MailboxKind) -> usize {
-    match content {
-        MailboxKind::Message { message, .. } => 128 + message.body.as_ref().map_or(0, |body| body.as_bytes().len()),
-        MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => 128 + body.as_bytes().len(),
-        _ => 128,
-    }
+    128 + content.body_len().unwrap_or(0)
 }
 
 /// What a cell can be asked to change. One file each under `command/`.

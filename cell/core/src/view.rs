@@ -215,10 +215,15 @@ pub enum MailboxKind {
 impl MailboxKind {
     /// Whether it says what somebody wrote.
     pub(crate) fn has_body(&self) -> bool {
+        self.body_len().is_some()
+    }
+
+    /// Bytes of that body.
+    pub(crate) fn body_len(&self) -> Option<usize> {
         match self {
-            Self::Message { message, .. } => message.body.is_some(),
-            Self::Amended { amendment, .. } => matches!(amendment, Amendment::Edited(_)),
-            _ => false,
+            Self::Message { message, .. } => message.body.as_ref().map(|body| body.as_bytes().len()),
+            Self::Amended { amendment: Amendment::Edited(body), .. } => Some(body.as_bytes().len()),
+            _ => None,
         }
     }
 

@@ -13,7 +13,7 @@ use crate::view::{Amendment, Lineage, MailboxEntry, MailboxKind};
 use crate::{Effect, Error};
 
 /// Members of a group who get every event. Above it they are told how far it has got.
-const INLINE_MEMBERS_MAX: usize = 256;
+pub const INLINE_MEMBERS_MAX: usize = 256;
 
 /// Whether a group with so many members is a big one.
 pub(super) fn is_big(members: usize) -> bool {

@@ -7,7 +7,7 @@ use cell_core::record::{
     SetTimer, ShowPresence,
 };
 use cell_core::view::HistoryPage;
-use cell_core::{Command, Reply, State};
+use cell_core::{Command, INLINE_MEMBERS_MAX, Reply, State};
 use cell_gateway::home::{FromHome, HomeCommand, HomeError, HomeTarget, RequestId, SessionId, TraceId};
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{Answer, ErrorCode};
@@ -21,7 +21,7 @@ use cell_types::{
 use super::convert;
 use super::missed::Word;
 use super::outlet::{Outlet, until_there_is_room};
-use super::pacing::{Cost, Growing, MAILBOXES_MAX, SHORT_LEN_MAX};
+use super::pacing::{Cost, Growing, SHORT_LEN_MAX};
 use super::refusal::{elsewhere, rejected, revoked, unavailable};
 use super::service::Home;
 
@@ -217,7 +217,7 @@ impl Home {
             HomeTarget::User(_) => Some(2),
             HomeTarget::Conversation(_) => self.replica.query(|state| state.mailboxes_for(from, conversation))?,
         };
-        let mailboxes = if is_growing && applied != Some(0) { MAILBOXES_MAX } else { applied? };
+        let mailboxes = if is_growing && applied != Some(0) { INLINE_MEMBERS_MAX } else { applied? };
         // Anybody can name a conversation, and is refused; that must not silence its members.
         Some(Cost::new(from.key(), applied.filter(|_| counts).map(|_| conversation), len, mailboxes))
     }

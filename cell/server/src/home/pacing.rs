@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, Weak};
 
+use cell_core::INLINE_MEMBERS_MAX;
 use cell_gateway::Rates;
 use cell_gateway::home::HomeError;
 use cell_protocol::ErrorCode;
@@ -13,11 +14,8 @@ use tokio::time::Instant;
 /// Bytes of one body in all mailboxes together that do not count: 1 KiB for 256 members, 64 KiB for four.
 const COPIES_FREE: usize = 256 << 10;
 
-/// Members of the largest group whose mailboxes keep bodies.
-pub(super) const MAILBOXES_MAX: usize = 256;
-
 /// A body of up to this length never counts.
-pub(super) const SHORT_LEN_MAX: usize = COPIES_FREE / MAILBOXES_MAX;
+pub(super) const SHORT_LEN_MAX: usize = COPIES_FREE / INLINE_MEMBERS_MAX;
 
 /// KiB of further copies that one user makes in a second. A burst has room for the largest body in the largest group that keeps copies.
 const COPIES_KIB_PER_S: NonZeroU32 = NonZeroU32::new(2_000).expect("it is not zero");
