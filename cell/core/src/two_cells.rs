@@ -19,7 +19,7 @@ use crate::record::*;
 use crate::test_cell::*;
 use crate::transfer::{CopyProgress, RangeDigest, RunningDigest};
 use crate::view::{Opening, Why};
-use crate::{Command, Due, DueKey, DueKind, KnownGroup, Rejection, Reply, State};
+use crate::{Command, Due, DueKey, DueKind, DueLook, Rejection, Reply, State};
 
 /// The key space in two parts, with two of the four users in each.
 fn halves() -> [String; 2] {
@@ -36,7 +36,7 @@ struct Two {
 fn pack(state: &State) -> (Vec<DueKey>, TakeParcels) {
     let (mut keys, mut take) = (Vec::new(), TakeParcels { contents: Vec::new(), parcels: Vec::new() });
     for key in state.due_keys(None, usize::MAX) {
-        let Some(Due { conversation, lineage, to, what }) = state.due(&key, 1_000, &mut KnownGroup::default()).unwrap()
+        let Some(Due { conversation, lineage, to, what }) = state.due(&key, 1_000, &mut DueLook::default()).unwrap()
         else {
             continue;
         };

@@ -26,6 +26,9 @@ const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
 /// Bytes of a body that a group's member gets with each edit that waits, as it is now.
 const REPEATED_LEN_MAX: usize = 1 << 10;
 
+/// Read from disk for one parcel, or under one lock: a few milliseconds.
+const DECODED_BYTES_MAX: usize = 4 << 20;
+
 /// A blank for an edit whose long body `comes` with a later one: else each of many short edits would copy the last one's to every member.
 fn event_for(
     stored: &mut Events<'_>,
@@ -55,10 +58,20 @@ pub struct Due {
     pub what: DueKind,
 }
 
-/// The group that was looked at last, so that its rows, which may be many, are read once for many of its members. Of one moment
-/// only: no entry may be applied between two uses.
+/// One look at what is due for several users. Of one moment only: no entry may be applied between two uses.
 #[derive(Debug, Default)]
-pub struct KnownGroup(Option<Known>);
+pub struct DueLook {
+    /// The group that was looked at last, so that its rows, which may be many, are read once for many of its members.
+    group: Option<Known>,
+    decoded_bytes: usize,
+}
+
+impl DueLook {
+    /// So much has been read from disk that entries have waited long enough.
+    pub fn has_read_enough(&self) -> bool {
+        self.decoded_bytes > DECODED_BYTES_MAX
+    }
+}
 
 #[derive(Debug)]
 struct Known {
@@ -187,16 +200,16 @@ impl State {
     }
 
     /// What is behind a name, about so many bytes of it. `None`: nothing is due there any more, or another cell sees to it.
-    pub fn due(&self, key: &DueKey, bytes_max: usize, known: &mut KnownGroup) -> Result<Option<Due>, Error> {
+    pub fn due(&self, key: &DueKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
         let bytes = key.0.as_slice();
         if !Entity::of_key(bytes).is_some_and(|entity| self.tables.owns(entity.placement())) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {
-            return self.due_events(key, bytes_max, known);
+            return self.due_events(key, bytes_max, look);
         }
         if let Some(key) = WithdrawalKey::from_bytes(bytes) {
-            return self.due_withdrawal(key);
+            return self.due_withdrawal(key, look);
         }
         if let Some(key) = ReadMarkKey::from_bytes(bytes) {
             let mark = self.tables.read_marks.get(&key)?;
@@ -226,14 +239,14 @@ impl State {
         }))
     }
 
-    fn due_events(&self, key: OutboxKey, bytes_max: usize, known: &mut KnownGroup) -> Result<Option<Due>, Error> {
+    fn due_events(&self, key: OutboxKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
         let Some(row) = self.tables.outboxes.get(&key)? else { return Ok(None) };
         let id = key.conversation;
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
-        if known.0.as_ref().is_none_or(|known| known.id != id) {
-            known.0 = Some(Known { id, introduction: None, changes: None, small_upto: None });
+        if look.group.as_ref().is_none_or(|known| known.id != id) {
+            look.group = Some(Known { id, introduction: None, changes: None, small_upto: None });
         }
-        let known = known.0.as_mut().expect("it was just set");
+        let known = look.group.as_mut().expect("it was just set");
         let group = self.tables.group(id)?;
         let (to, introduction) = match &group {
             None => addressee_of_two(key, &conversation)?,
@@ -250,7 +263,7 @@ impl State {
                 event_for(&mut stored, member, (eseq, conversation.eseq), comes)?
             };
             bytes += entry_bytes(&shown);
-            if bytes > bytes_max && !events.is_empty() {
+            if (bytes > bytes_max || stored.decoded_bytes > DECODED_BYTES_MAX) && !events.is_empty() {
                 left_out = Some(shown);
                 break;
             }
@@ -282,6 +295,7 @@ impl State {
             }
             last = eseq;
         }
+        look.decoded_bytes += stored.decoded_bytes;
         let coming = events.iter().map(|(_, event)| event).chain(&left_out);
         let introduction = introduced_after(introduction, member.map_or(Cseq::ZERO, |member| since(member, coming)));
         Ok(Some(Due {
@@ -293,7 +307,7 @@ impl State {
     }
 
     /// Not beyond what the mailbox has taken of the member's own events: a body that is still on its way would come after its withdrawal.
-    fn due_withdrawal(&self, key: WithdrawalKey) -> Result<Option<Due>, Error> {
+    fn due_withdrawal(&self, key: WithdrawalKey, look: &mut DueLook) -> Result<Option<Due>, Error> {
         let Some(row) = self.tables.withdrawals.get(&key)? else { return Ok(None) };
         let id = key.conversation;
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
@@ -306,10 +320,11 @@ impl State {
         let last = last.min(Eseq::new(upto.get() + EVENTS_LOOKED_AT_MAX));
         let mut stored = Events::of(&self.tables, id, &conversation, Some(&group));
         let mut messages = Vec::new();
-        while upto < last && messages.len() < WITHDRAWN_MAX {
+        while upto < last && messages.len() < WITHDRAWN_MAX && stored.decoded_bytes <= DECODED_BYTES_MAX {
             upto = upto.next();
             messages.extend(stored.deleted_by(upto)?);
         }
+        look.decoded_bytes += stored.decoded_bytes;
         let what = DueKind::Withdrawn { messages, upto };
         Ok(Some(Due { conversation: id, lineage: conversation.lineage, to: member.user.clone(), what }))
     }

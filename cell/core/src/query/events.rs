@@ -17,6 +17,8 @@ pub(super) struct Events<'a> {
     group: Option<&'a Group>,
     events: Blocks<'a, EventBlockKey, EventBlock>,
     messages: Blocks<'a, MessageBlockKey, MessageBlock>,
+    /// Of the messages that were read from disk so far. One short event can take a block of a mebibyte.
+    pub(super) decoded_bytes: usize,
 }
 
 impl<'a> Events<'a> {
@@ -27,7 +29,7 @@ impl<'a> Events<'a> {
         group: Option<&'a Group>,
     ) -> Self {
         let (events, messages) = (Blocks::of(&tables.events), Blocks::of(&tables.messages));
-        Self { tables, id, conversation, group, events, messages }
+        Self { tables, id, conversation, group, events, messages, decoded_bytes: 0 }
     }
 
     pub(super) fn get(&mut self, eseq: Eseq) -> Result<MailboxKind, Error> {
@@ -94,7 +96,8 @@ impl<'a> Events<'a> {
 
     /// `None` for one that retention has removed.
     fn message(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
-        let Some(block) = self.messages.get(MessageBlockKey::of(self.id, cseq))? else {
+        let count = |block: &MessageBlock| self.decoded_bytes += block.content_len();
+        let Some(block) = self.messages.get_noting(MessageBlockKey::of(self.id, cseq), count)? else {
             return expect_row((cseq <= self.conversation.floor.cseq).then_some(None), "message");
         };
         Ok(Some(Message::clone(expect_row(block.get(cseq), "message")?).shown(self.tables.position.log_time)))

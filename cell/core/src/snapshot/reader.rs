@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Chunk;
-use crate::cell::Position;
+use crate::cell::{Cell, Position};
 use crate::store::Disk;
 use crate::store::codec::check_sum;
 use crate::store::disk::{FILE_FORMAT, Part};
+use crate::transfer::Transfers;
 use crate::{Error, LogPosition};
 
 /// What a snapshot is of.
@@ -55,7 +56,7 @@ impl SnapshotReader {
     }
 
     /// The rows after a key (none: from the beginning), about `bytes_max` of them but at least one if there is any.
-    /// [`Error::Corrupt`] if a row of a user or conversation is damaged: in another replica it would stop both at the same entry.
+    /// [`Error::Corrupt`] if a row is damaged: it would stop the other replica, too. Rows of indexes have no sums.
     pub fn chunk(&self, after: Option<&[u8]>, bytes_max: usize) -> Result<Chunk, Error> {
         let (first, mut key) = match after {
             None => (Part::Cell, &[][..]),
@@ -78,9 +79,9 @@ impl SnapshotReader {
                 }
                 fits
             })?;
-            if part == Part::Rows {
-                rows[before..].iter().try_for_each(|(key, value)| check_sum(&key[1..], value))?;
-            }
+            let has_sum = |key: &[u8]| part == Part::Rows || [Cell::KEY, Position::KEY, Transfers::KEY].contains(&key);
+            let read = rows[before..].iter().map(|(key, value)| (&key[1..], value));
+            read.filter(|(key, _)| has_sum(key)).try_for_each(|(key, value)| check_sum(key, value))?;
             if !is_end {
                 return Ok(Chunk::new(self.header.id, after, rows, false));
             }

@@ -379,6 +379,19 @@ mod tests {
     }
 
     #[test]
+    fn damage_to_the_cells_own_rows_is_neither_sent_nor_skipped() {
+        let damaged = |key: &[u8]| {
+            let memory = TestCell::new().memory;
+            put(&memory, Part::Cell, key, b"what was never written");
+            memory.database()
+        };
+        let reader =
+            crate::SnapshotReader::new(Disk::open(damaged(b"transfers")).unwrap(), &Default::default()).unwrap();
+        assert!(matches!(reader.chunk(None, usize::MAX), Err(Error::Corrupt(_))));
+        assert!(matches!(State::open(damaged(b"end/?")), Err(Error::Corrupt(why)) if why.contains("index")));
+    }
+
+    #[test]
     fn a_damaged_row_is_found_when_it_is_read() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");

@@ -27,11 +27,12 @@ pub(crate) struct Index<K> {
 
 impl<K: IndexKey> Index<K> {
     pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
-        let mut all = BTreeSet::new();
-        disk.scan(Part::Cell, K::PREFIX, |key, _| match key.strip_prefix(K::PREFIX).and_then(K::read) {
-            Some(key) => all.insert(key),
-            None => false,
+        let mut all = Vec::new();
+        disk.scan(Part::Cell, K::PREFIX, |key, _| {
+            key.strip_prefix(K::PREFIX).map(|key| all.push(K::read(key))).is_some()
         })?;
+        let damaged = || Error::Corrupt(format!("a key of the index `{}` cannot be read", K::PREFIX.escape_ascii()));
+        let all = all.into_iter().collect::<Option<_>>().ok_or_else(damaged)?;
         Ok(Self { all, changed: BTreeMap::new() })
     }
 

@@ -314,6 +314,23 @@ fn edit_while_members_wait(grows: bool) {
 }
 
 #[test]
+fn short_events_of_long_messages_on_disk_go_a_few_at_a_time() {
+    let (mut trip, long) = (Trip::new(GroupHistory::All), "x".repeat(65_000));
+    trip.change(MemberChange::Add);
+    (0..32).for_each(|_| trip.say(&long));
+    trip.two.deliver(1);
+    (0..40).for_each(|number| trip.edit(1 + number % 2 * 16, &format!("{number}")));
+    let home = trip.two.home(trip.id.home());
+    (0..2).for_each(|_| home.checkpoint());
+    let (key, mut look) = (home.state.due_keys(None, 1).remove(0), DueLook::default());
+    let due = home.state.due(&key, usize::MAX, &mut look).unwrap().unwrap();
+    assert!(matches!(due.what, DueKind::Events { events, .. } if events.len() < 6) && look.has_read_enough());
+    for name in OTHERS {
+        assert_eq!(trip.replayed(name).len(), 32 + 40, "{name}");
+    }
+}
+
+#[test]
 fn a_withdrawal_waits_for_a_body_that_is_on_its_way() {
     let mut trip = Trip::new(GroupHistory::Join);
     trip.change(MemberChange::Add);

@@ -49,10 +49,16 @@ impl Queue {
             return Vec::new();
         }
         self.commands += 1;
+        let keys = self.take_out(count_max);
+        self.on_its_way.extend(keys.iter().cloned());
+        keys
+    }
+
+    /// Forgets the names that have waited longest.
+    pub(super) fn take_out(&mut self, count_max: usize) -> Vec<DueKey> {
         let keys: Vec<_> = self.waiting.drain(..count_max.min(self.waiting.len())).collect();
         for key in &keys {
             self.is_waiting.remove(key);
-            self.on_its_way.insert(key.clone());
         }
         keys
     }

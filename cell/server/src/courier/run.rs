@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::record::{Receipt, SettleParcels, TakeParcels};
-use cell_core::{Command, DueKey, KnownGroup, State};
+use cell_core::{Command, DueKey, DueLook, State};
 use cell_raft::Role;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
@@ -143,6 +143,7 @@ impl Courier {
             }
             if seen != looked {
                 self.look_at_all().await;
+                self.drop_what_has_left().await;
                 looked = seen;
             }
             let ended = tokio::select! {
@@ -165,6 +166,20 @@ impl Courier {
             last = Some(newest);
             self.queue_due(&keys);
             yield_now().await;
+        }
+    }
+
+    /// Names of a range that has moved are its new owner's business. Carriers find that out, too, but only a few each second while
+    /// the cell that they are for is down.
+    async fn drop_what_has_left(self: &Arc<Self>) {
+        let targets: Vec<_> = self.targets().values().cloned().collect();
+        for target in targets {
+            let looks = target.queue().len() / LOOK_MAX;
+            for _ in 0..looks {
+                let keys = target.queue().take_out(LOOK_MAX);
+                self.queue_due(&keys);
+                yield_now().await;
+            }
         }
     }
 
@@ -311,13 +326,13 @@ impl Courier {
         let mut found = Vec::with_capacity(keys.len());
         for keys in keys.chunks(PARCELS_PER_LOOK) {
             let looked = self.caller.replica.query(|state| {
-                let mut known = KnownGroup::default();
+                let mut look = DueLook::default();
                 for key in keys {
                     // What does not fit any more is looked at with the next one.
                     let due =
-                        if bytes_left == 0 { Err(()) } else { Ok(state.due(key, PARCEL_BYTES_MAX, &mut known)?) };
+                        if bytes_left == 0 { Err(()) } else { Ok(state.due(key, PARCEL_BYTES_MAX, &mut look)?) };
                     if let Ok(Some(due)) = &due {
-                        bytes_left = bytes_left.saturating_sub(due.weight());
+                        bytes_left = if look.has_read_enough() { 0 } else { bytes_left.saturating_sub(due.weight()) };
                     }
                     found.push(due);
                 }
