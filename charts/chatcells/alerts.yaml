@@ -58,6 +58,24 @@
   labels: { severity: critical }
   annotations:
     summary: "a range could not move out of {{ $labels.pod }}: its copy was not the same. Nothing is lost; a disk or a bug is to be found"
+- alert: ChatcellsRangeContested
+  expr: max by (namespace, pod) (chatcells_ranges_contested) > 0
+  for: 1m
+  labels: { severity: critical }
+  annotations:
+    summary: "{{ $labels.pod }} serves a range that another cell owns by a later epoch"
+- alert: ChatcellsClockOff
+  expr: max by (namespace, pod) (chatcells_clock_offset_seconds) > 5
+  for: 5m
+  labels: { severity: warning }
+  annotations:
+    summary: "the clock of {{ $labels.pod }} differs from those of its cell: one more wrong clock can do lasting harm"
+- alert: ChatcellsLogTimeAhead
+  expr: max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_log_time_ahead_seconds) > 300
+  for: 1m
+  labels: { severity: critical }
+  annotations:
+    summary: "the time of {{ $labels.chatcells_dev_cell }} in {{ $labels.chatcells_dev_cluster }} is in the future: messages are dated wrongly, and removed early"
 - alert: ChatcellsSendsSlow
   expr: histogram_quantile(0.99, sum by (namespace, chatcells_dev_cluster, le) (rate(chatcells_commit_seconds_bucket[5m]))) > 0.5
   for: 10m

@@ -35,6 +35,8 @@ pub struct Options {
     /// Connections that are not yet WebSockets; above, a new one is dropped at once, because even an answer costs. All clients of
     /// another replica may come at once, and whoever is dropped comes again.
     pub handshakes_max: usize,
+    /// Connections of both kinds together, each of which is an open file; more are dropped.
+    pub sockets_max: usize,
     /// What is served beside WebSockets, if anything.
     pub site: Option<Arc<dyn Site>>,
     /// Whose pages may connect.
@@ -52,6 +54,7 @@ impl Default for Options {
         Self {
             connections_max: cell_types::replica::CONNECTIONS_MAX as usize,
             handshakes_max: 10_000,
+            sockets_max: usize::MAX,
             site: None,
             origins: Origins::Any,
             vapid: None,
@@ -131,7 +134,10 @@ impl Gateway {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let counters = self.shared.counters();
-        if read(&counters.handshakes) >= self.shared.options.handshakes_max as u64 {
+        let (handshakes, options) = (read(&counters.handshakes), &self.shared.options);
+        if handshakes >= options.handshakes_max as u64
+            || handshakes + read(&counters.connections) >= options.sockets_max as u64
+        {
             counters.refusal(Refusal::HandshakesMax);
             return;
         }

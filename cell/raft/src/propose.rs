@@ -122,8 +122,12 @@ struct Entry {
     is_bulk: bool,
 }
 
-/// Runs until it is dropped; `stamp` is the log time stamp for an entry made now.
-pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machine>, stamp: impl Fn() -> Timestamp) {
+/// Runs until it is dropped; `stamp` is the log time stamp for an entry made now. While there is none, commands are refused.
+pub(crate) async fn run(
+    waiting: Waiting,
+    raft: openraft::Raft<TypeConfig, Machine>,
+    stamp: impl Fn() -> Option<Timestamp>,
+) {
     let Waiting(mut waiting) = waiting;
     let mut arrived = Vec::new();
     let mut pending = VecDeque::new();
@@ -159,9 +163,14 @@ pub(crate) async fn run(waiting: Waiting, raft: openraft::Raft<TypeConfig, Machi
                 }
             }
             () = ready(()), if may_propose => {
-                let entry = pack(&mut pending, stamp());
-                next_at = entry.first_try + pace.interval(entry.askers.len());
-                in_flight.push_back(write(&raft, entry).await);
+                if let Some(stamp) = stamp() {
+                    let entry = pack(&mut pending, stamp);
+                    next_at = entry.first_try + pace.interval(entry.askers.len());
+                    in_flight.push_back(write(&raft, entry).await);
+                } else {
+                    let refuse = |proposal: Proposal| proposal.asker.tell(Err(Unavailable::NotLeader { leader: None }));
+                    pending.drain(..).for_each(refuse);
+                }
                 is_urgent &= !pending.is_empty();
             }
             taken = waiting.recv_many(&mut arrived, ENTRY_EFFORT_MAX), if pending.len() < ENTRY_EFFORT_MAX => {

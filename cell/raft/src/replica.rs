@@ -229,6 +229,12 @@ impl Replica {
         self.inner.time()
     }
 
+    /// How far this machine's clock is from [`Self::time`], ahead or behind.
+    pub fn clock_offset(&self) -> Duration {
+        let (own, time) = (self.inner.seams.clock.now(), self.time());
+        own.since(time).max(time.since(own))
+    }
+
     /// Writes everything applied so far to the state file now. False if this replica is not running or cannot.
     pub async fn checkpoint(&self) -> bool {
         match self.inner.running() {

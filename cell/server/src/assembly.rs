@@ -10,7 +10,7 @@ use cell_raft::{Replica, Seams};
 use cell_types::ReplicaName;
 use tokio::sync::mpsc;
 
-use crate::calls::{self, Caller};
+use crate::calls::{self, Caller, Room};
 use crate::courier::Courier;
 use crate::gossip::{self, Board, Contacts};
 use crate::health::ReplicaHealth;
@@ -87,34 +87,35 @@ impl Assembly {
         let (cell, own, slots) = (options.cell.clone(), options.replica.clone(), options.peers.clone());
         // About twice what the log has when checkpoints keep up.
         let log_bytes_max = 2 * (options.checkpoint_bytes + options.log_tail_bytes) + ENTRY_LEN_MAX;
+        let room = Room { volume: volume.clone(), log_bytes_max };
         let mesh = Mesh::new(wire, belonging);
         let seams =
             Seams { volume: volume.clone(), peers: mesh.clone(), clock: clock.clone(), entropy: entropy.clone() };
         let slot = Arc::new(HomeSlot::default());
         let replica = Replica::start(options, seams, slot.clone()).await?;
         let (meters, board) = (Arc::new(Meters::default()), Arc::new(Board::default()));
-        let home = Home::new(replica.clone(), limits.home, clock.clone(), meters.clone(), &slot);
+        let home = Home::new(replica.clone(), limits.home, meters.clone(), &slot);
         let caller = Caller { replica: replica.clone(), board: board.clone(), mesh: mesh.clone() };
         let courier = Courier::start(caller.clone(), home.cell_changes());
         home.employ(courier.clone());
         if let Some(carrier) = carrier {
             home.push_by(Pushes::start(replica.clone(), carrier, meters.clone()));
         }
-        let sessions = SessionServer::new(home.clone(), replica.clone(), board.clone());
-        spawn(take_peers(mesh.listen(), caller.clone(), log_bytes_max, sessions.clone(), home.clone()));
+        let sessions = SessionServer::new(home.clone(), replica.clone(), cell.clone(), board.clone());
+        spawn(take_peers(mesh.listen(), caller.clone(), room, sessions.clone(), home.clone()));
 
         let arrivals = Arrivals::new(meters.clone(), clock.clone(), board.clone());
         let names = (cell.clone(), own);
         let uplink = Uplink::new(replica.clone(), names, board.clone(), mesh.clone(), home.clone(), sessions, arrivals);
         let keyring = Keyring::new();
         let known = (board.clone(), cell);
-        tokens::follow(replica.clone(), clock.clone(), keyring.clone(), known, home.keyring_changes());
+        tokens::follow(replica.clone(), keyring.clone(), known, home.keyring_changes());
         let token_keys = rules.keys().clone();
         let verifier = Verifier::new(rules, keyring, GRACE_DEFAULT);
         let gateway = gateway(limits.gateway, verifier, replica.clone(), entropy.clone(), uplink.clone());
         uplink.start(&gateway);
         let siblings = slots.iter().filter(|slot| **slot != mesh.belonging().replica).cloned().collect();
-        gossip::follow(replica.clone(), slots, board.clone(), mesh.clone(), home.cell_changes());
+        gossip::follow(replica.clone(), slots, board.clone(), mesh.clone(), meters.clone(), home.cell_changes());
         home.start_chores(Keys::new(entropy.clone(), !neighbours.seeds.is_empty()));
         let moves = Arc::new(Progress::default());
         mover::start(caller, home.clone(), moves.clone(), neighbours.move_rate);
@@ -151,7 +152,7 @@ fn gateway(
 async fn take_peers(
     mut accepted: mpsc::Receiver<Accepted>,
     caller: Caller,
-    log_bytes_max: u64,
+    room: Room,
     sessions: Arc<SessionServer>,
     home: Arc<Home>,
 ) {
@@ -163,7 +164,7 @@ async fn take_peers(
             Purpose::Commands => {
                 let home = home.clone();
                 let is_idle = move || home.is_idle();
-                drop(spawn(calls::serve(replica.clone(), board.clone(), log_bytes_max, is_idle, from, connection)))
+                drop(spawn(calls::serve(replica.clone(), board.clone(), room.clone(), is_idle, from, connection)))
             }
             Purpose::Gossip => drop(spawn(gossip::answer(board.clone(), mesh.clone(), connection))),
         }

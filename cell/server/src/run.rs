@@ -35,16 +35,19 @@ use crate::users::ReplicaUsers;
 /// An election times out after this many to twice this many heartbeats: one lost heartbeat starts none.
 const HEARTBEATS_PER_ELECTION: u32 = 3;
 
+/// Open files that clients never get: for the store, peers, planners and probes. A quarter of all at most.
+const FILES_KEPT: usize = 256;
+
 /// Runs a replica until it is asked to end. Errors if it cannot start, or cannot go on.
 pub fn run(options: Options) -> anyhow::Result<()> {
     if let Some(parent) = options.die_with_parent {
         process::die_with_parent(parent).context("failed to tie this replica's life to its parent's")?;
     }
     logs::start(&options.log, options.log_format)?;
-    process::raise_open_files().context("failed to raise the limit of open files")?;
+    let files_max = process::raise_open_files().context("failed to raise the limit of open files")?;
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(workers()).enable_all().build().context("failed to start")?;
-    let result = runtime.block_on(serve(options));
+    let result = runtime.block_on(serve(options, files_max));
     // Connections that would not end must not keep the process.
     runtime.shutdown_timeout(Duration::from_millis(200));
     result
@@ -56,6 +59,22 @@ fn workers() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get() - 1).max(1)
 }
 
+/// How many sessions, and sockets in all, clients may have of so many open files. The difference is for telling them to come back.
+fn share_of_clients(connections_max: usize, files_max: u64) -> (usize, usize) {
+    let files_max = usize::try_from(files_max).unwrap_or(usize::MAX);
+    let kept = FILES_KEPT.min(files_max / 4);
+    let sockets_max = files_max - kept;
+    let connections = connections_max.min(sockets_max - kept / 4);
+    if connections < connections_max {
+        tracing::info!(
+            connections,
+            files_max,
+            "fewer clients are taken than wished: raise the hard limit of open files"
+        );
+    }
+    (connections, sockets_max)
+}
+
 struct Ports {
     client: TcpListener,
     peer: TcpListener,
@@ -63,7 +82,7 @@ struct Ports {
     metrics: TcpListener,
 }
 
-async fn serve(options: Options) -> anyhow::Result<()> {
+async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
     let ports = Ports {
         client: listen::listen("clients", options.client)?,
         peer: listen::listen("peers", options.peer)?,
@@ -95,8 +114,10 @@ async fn serve(options: Options) -> anyhow::Result<()> {
         carrier: pusher.clone().map(|pusher| pusher as Arc<dyn Carrier>),
     };
     let site = Arc::new(Website { sign_in: sign_in(&options)? });
+    let (connections_max, sockets_max) = share_of_clients(options.connections_max, files_max);
     let gateway = cell_gateway::Options {
-        connections_max: options.connections_max,
+        connections_max,
+        sockets_max,
         site: Some(site),
         origins: Origins::new(options.origins.clone()),
         vapid: pusher.and_then(|pusher| pusher.web_push_public_key().map(str::to_owned)),
@@ -223,5 +244,17 @@ fn pusher(settings: &Path) -> anyhow::Result<Pusher> {
 async fn report<E: std::fmt::Display>(what: &str, serving: impl Future<Output = Result<(), E>>) {
     if let Err(error) = serving.await {
         tracing::error!(%error, "{what} failed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_never_get_all_open_files() {
+        assert_eq!(share_of_clients(50_000, 1 << 20), (50_000, (1 << 20) - 256));
+        assert_eq!(share_of_clients(50_000, 20_000), (19_680, 19_744));
+        assert_eq!(share_of_clients(50_000, 256), (176, 192));
     }
 }

@@ -7,7 +7,6 @@ use cell_core::view::SigningKey;
 use cell_gateway::token::{self, Keyring};
 use cell_raft::Replica;
 use cell_raft::runtime::spawn;
-use cell_raft::seams::Clock;
 use cell_types::{CellName, Timestamp};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -26,7 +25,6 @@ const LEARNED_WITHIN: Duration = Duration::from_secs(15);
 /// Keeps `keyring` equal to the replicated keys, and those of the other cells, until the process ends.
 pub(crate) fn follow(
     replica: Replica,
-    clock: Arc<dyn Clock>,
     keyring: Keyring,
     (board, cell): (Arc<Board>, CellName),
     mut changes: watch::Receiver<u64>,
@@ -36,8 +34,11 @@ pub(crate) fn follow(
         let (mut current, began) = (None, Instant::now());
         loop {
             if let Some(own) = replica.query(|state| state.signing_keys()) {
-                let signing = signs_now(&own, clock.now()).map(|key| key.id);
-                let keys = Some((own, board.keys(&cell), signing));
+                let now = replica.time();
+                let signing = signs_now(&own, now).map(|key| key.id);
+                // A cell that has ended retires no keys.
+                let others: Vec<_> = board.keys(&cell).into_iter().filter(|key| now <= key.until).collect();
+                let keys = Some((own, others, signing));
                 if keys != current {
                     current = keys;
                     if let Some((own, others, signing)) = &current {

@@ -6,6 +6,11 @@ const BEFORE: &str = "its volume holds ";
 const BETWEEN: &str = " of ";
 const AFTER: &str = " bytes";
 
+/// What is to stay free for a cell's own users, and for its log: this much of a small volume, which on Kubernetes has been asked to
+/// grow before, and so many bytes of a large one.
+const RESERVE_PERCENT: u64 = 15;
+const RESERVE_BYTES_MAX: u64 = 1 << 30;
+
 /// Of the file system that a replica's files are in, which may hold others' files too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
@@ -15,6 +20,12 @@ pub struct Space {
 }
 
 impl Space {
+    /// Less than 15 % are free, and less than 1 GiB: no range is to move here.
+    pub fn is_nearly_full(self) -> bool {
+        let reserve = (self.size_bytes / 100 * RESERVE_PERCENT).min(RESERVE_BYTES_MAX);
+        self.size_bytes.saturating_sub(self.used_bytes) < reserve
+    }
+
     /// Finds what [`fmt::Display`] wrote in a longer text: a process that has ended leaves nothing but words.
     pub fn mentioned_in(text: &str) -> Option<Self> {
         let (used, size) = text.rsplit_once(BEFORE)?.1.split_once(AFTER)?.0.split_once(BETWEEN)?;
@@ -31,6 +42,14 @@ impl fmt::Display for Space {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_large_disk_is_nearly_full_later_than_a_small_one() {
+        let is_nearly_full =
+            |used: u64, size: u64| Space { used_bytes: used << 20, size_bytes: size << 20 }.is_nearly_full();
+        assert_eq!([84, 86].map(|used| is_nearly_full(used, 100)), [false, true]);
+        assert_eq!([98_000, 99_000].map(|used| is_nearly_full(used, 100_000)), [false, true]);
+    }
 
     /// Operators read the words of replicas of other versions.
     #[test]

@@ -40,7 +40,8 @@ pub struct Keyring {
 
 #[derive(Debug, Default)]
 struct Keys {
-    verifying: BTreeMap<u32, (ed25519_dalek::VerifyingKey, Timestamp)>,
+    /// Cells choose ids at random, so two may have the same.
+    verifying: BTreeMap<u32, Vec<(ed25519_dalek::VerifyingKey, Timestamp)>>,
     signing: Option<(u32, ed25519_dalek::SigningKey)>,
 }
 
@@ -50,14 +51,13 @@ impl Keyring {
     }
 
     /// Replaces all keys at once. A key whose bytes are no point of the curve verifies nothing.
-    pub fn replace(&self, verifying: impl IntoIterator<Item = VerifyingKey>, signing: Option<SigningKey>) {
-        let verifying = verifying
-            .into_iter()
-            .filter_map(|key| {
-                let public = ed25519_dalek::VerifyingKey::from_bytes(&key.public).ok()?;
-                Some((key.id, (public, key.until)))
-            })
-            .collect();
+    pub fn replace(&self, keys: impl IntoIterator<Item = VerifyingKey>, signing: Option<SigningKey>) {
+        let mut verifying = BTreeMap::<_, Vec<_>>::new();
+        for key in keys {
+            if let Ok(public) = ed25519_dalek::VerifyingKey::from_bytes(&key.public) {
+                verifying.entry(key.id).or_default().push((public, key.until));
+            }
+        }
         let signing = signing.map(|key| (key.id, ed25519_dalek::SigningKey::from_bytes(&key.secret)));
         let keys = Arc::new(Keys { verifying, signing });
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
@@ -90,15 +90,33 @@ impl Keyring {
         self.keys().verifying.contains_key(&id)
     }
 
-    /// Whether the key with this id, if it still verifies at `now`, signed `text`.
+    /// Whether a key with this id, if it still verifies at `now`, signed `text`.
     pub(super) fn verifies(&self, id: u32, now: Timestamp, text: &str, signature: &[u8; 64]) -> bool {
         let keys = self.keys();
-        let Some((key, until)) = keys.verifying.get(&id) else { return false };
+        let (mut known, signature) = (keys.verifying.get(&id).into_iter().flatten(), Signature::from_bytes(signature));
         // Strict: no key or signature of small order, one signature per message.
-        now <= *until && key.verify_strict(text.as_bytes(), &Signature::from_bytes(signature)).is_ok()
+        known.any(|(key, until)| now <= *until && key.verify_strict(text.as_bytes(), &signature).is_ok())
     }
 
     fn keys(&self) -> Arc<Keys> {
         Arc::clone(&self.keys.read().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_of_two_cells_with_the_same_id_both_verify() {
+        let (keyring, until) = (Keyring::new(), Timestamp::from_millis(1));
+        let secrets = [[1; 32], [2; 32]];
+        let public = |secret| ed25519_dalek::SigningKey::from_bytes(&secret).verifying_key().to_bytes();
+        let keys = || secrets.map(|secret| VerifyingKey { id: 7, public: public(secret), until });
+        for secret in secrets {
+            keyring.replace(keys(), Some(SigningKey { id: 7, secret }));
+            let (text, signature) = keyring.sign(|id| id.to_string()).unwrap();
+            assert!(keyring.verifies(7, until, &text, &signature));
+        }
     }
 }

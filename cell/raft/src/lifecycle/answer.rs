@@ -41,6 +41,14 @@ fn failed(error: impl std::fmt::Display) -> Refusal {
     Refusal::Failed(error.to_string())
 }
 
+/// The leader tries again and again; only here is it known why in vain.
+fn not_received(error: std::io::Error) -> Refusal {
+    if error.kind() == std::io::ErrorKind::StorageFull {
+        tracing::error!(%error, "no room for a snapshot beside this replica's state: make room, or empty its volume");
+    }
+    failed(error)
+}
+
 /// Questions to Raft: only the node that is meant answers.
 async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, Refusal> {
     let raft = inner.raft(to)?;
@@ -51,15 +59,15 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
         Request::TransferLeader(request) => {
             raft.handle_transfer_leader(request).await.map(Response::TransferLeader).map_err(failed)
         }
-        Request::OfferSnapshot(header) => running.receiver.offer(header).await.map_err(failed),
-        Request::SnapshotChunk(bytes) => running.receiver.chunk(bytes).await.map_err(failed),
+        Request::OfferSnapshot(header) => running.receiver.offer(header).await.map_err(not_received),
+        Request::SnapshotChunk(bytes) => running.receiver.chunk(bytes).await.map_err(not_received),
         Request::InstallSnapshot { vote, snapshot } => install(&running, vote, snapshot).await,
         Request::Join { .. } | Request::CheckBoot { .. } | Request::Tick(_) => Err(failed("answered elsewhere")),
     }
 }
 
 async fn install(running: &Running, vote: Vote, snapshot: u64) -> Result<Response, Refusal> {
-    let (incoming, _nothing_else_comes_in) = running.receiver.finish(snapshot).await.map_err(failed)?;
+    let (incoming, _nothing_else_comes_in) = running.receiver.finish(snapshot).await.map_err(not_received)?;
     let meta = snapshot_meta(&incoming.header).map_err(failed)?;
     let snapshot = openraft::alias::SnapshotOf::<TypeConfig, Snapshot> { meta, snapshot: Snapshot::Received(incoming) };
     let installed = running.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;

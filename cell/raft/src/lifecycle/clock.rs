@@ -7,9 +7,10 @@ use cell_types::Timestamp;
 /// How far log time may run ahead of the median of the voters' clocks.
 pub(crate) const AHEAD_MAX: Duration = Duration::from_secs(5);
 
-/// The leader's own clock, at most [`AHEAD_MAX`] ahead of the median of it and the other voters'.
+/// The leader's own clock: not behind the median of it and the other voters', and at most [`AHEAD_MAX`] ahead.
 pub(crate) fn stamp(own: Timestamp, others: &[Timestamp]) -> Timestamp {
-    own.min(median(own, others).plus(AHEAD_MAX))
+    let median = median(own, others);
+    own.clamp(median, median.plus(AHEAD_MAX))
 }
 
 /// A leader that is this far ahead hands over.
@@ -50,8 +51,8 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_behind_the_others_stamps_its_own() {
-        assert_eq!(stamped(&[60_000, 60_000]), 0);
+    fn a_leader_behind_the_others_stamps_their_time() {
+        assert_eq!(stamped(&[60_000, 3_600_000]), 60_000);
         assert!(!is_ahead(&[60_000, 60_000]));
     }
 
@@ -71,5 +72,6 @@ mod tests {
     #[test]
     fn of_two_clocks_the_earlier_counts() {
         assert_eq!(stamped(&[-60_000]), -55_000);
+        assert_eq!(stamped(&[60_000]), 0);
     }
 }

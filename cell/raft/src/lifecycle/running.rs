@@ -80,7 +80,7 @@ impl Running {
         let heard = PeersHeard::default();
         let running = Arc::new(Self { node, raft, machine, log, proposals, reads, heard, receiver, faults, is_over });
         let (stamping, seams) = (running.clone(), inner.seams.clone());
-        let stamp = move || clock::stamp(seams.clock.now(), &stamping.voters_clocks());
+        let stamp = move || stamping.stamp(seams.clock.now());
         tasks.spawn(propose::run(waiting, running.raft.clone(), stamp));
         tasks.spawn(read::run(readers, running.raft.clone(), inner.options.election.1));
         tasks.spawn(crate::machine::run_checkpoints(
@@ -138,6 +138,13 @@ impl Running {
     pub(crate) fn voters_clocks(&self) -> Vec<Timestamp> {
         let others = self.voters().into_iter().filter(|node| *node != self.node);
         others.filter_map(|node| self.heard.of(node)).map(|heard| heard.clock_now()).collect()
+    }
+
+    /// Of an entry made now. None until the clocks of a majority are known: log time never goes back, so one entry by a clock
+    /// that is years ahead would be for good.
+    fn stamp(&self, own: Timestamp) -> Option<Timestamp> {
+        let others = self.voters_clocks();
+        (others.len() >= self.raft.voter_ids().count() / 2).then(|| clock::stamp(own, &others))
     }
 
     /// Stops openraft, and waits until its clients have gone.

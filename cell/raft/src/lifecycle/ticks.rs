@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_types::NodeId;
-use futures_util::future::join_all;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::clock::median;
@@ -40,8 +41,10 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
         }
         let request = Request::Tick(own(&inner, &base, Some(running.node)));
         let request = &request;
-        let asked = inner.options.others().map(|peer| inner.links.ask(peer, request, ASK_TIMEOUT));
-        for answer in join_all(asked).await {
+        let mut asked: FuturesUnordered<_> =
+            inner.options.others().map(|peer| inner.links.ask(peer, request, ASK_TIMEOUT)).collect();
+        // As they come: a leader that has just started proposes nothing without them.
+        while let Some(answer) = asked.next().await {
             let Ok(Response::Tick { tick, you_are_retired, you_are_rolled_back }) = answer else { continue };
             if you_are_retired {
                 return running.faults.raise(Fault::Removed);
@@ -49,10 +52,19 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
             if you_are_rolled_back {
                 return running.faults.raise(Fault::RolledBack);
             }
-            running.heard.note(&tick);
+            hear(&inner, &running, &tick);
         }
-        inner.set_time(median(inner.seams.clock.now(), &running.voters_clocks()));
+        set_time(&inner, &running);
     }
+}
+
+fn hear(inner: &Inner, running: &Running, tick: &Tick) {
+    running.heard.note(tick);
+    set_time(inner, running);
+}
+
+fn set_time(inner: &Inner, running: &Running) {
+    inner.set_time(median(inner.seams.clock.now(), &running.voters_clocks()));
 }
 
 fn own(inner: &Inner, base: &Base, node: Option<NodeId>) -> Tick {
@@ -71,7 +83,7 @@ pub(super) async fn answer(inner: &Inner, tick: Tick) -> Result<Response, Refusa
     let running = inner.running();
     let (mut you_are_retired, mut you_are_rolled_back) = (false, false);
     if let (Some(running), Some(node)) = (&running, tick.node) {
-        running.heard.note(&tick);
+        hear(inner, running, &tick);
         you_are_retired = is_retired(running, node);
         // Peers remember the count durably. One of them may have been out of reach when this start was confirmed, and know
         // better.

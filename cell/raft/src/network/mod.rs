@@ -19,6 +19,13 @@ pub(crate) use snapshot::Receiver as SnapshotReceiver;
 
 use std::time::Duration;
 
+/// Whether a frame is a [`Tick`] that asks for another.
+#[cfg(test)]
+pub(crate) fn is_tick(frame: bytes::Bytes) -> bool {
+    let Ok(frame::Frame::Request { body, .. }) = frame::Frame::decode(frame) else { return false };
+    matches!(frame::decode(&body), Ok(Request::Tick(_)))
+}
+
 /// An append is answered after the follower's fsync, which takes long on a busy disk; a connection without any
 /// progress for this long is dead.
 const APPEND_PROGRESS_TIMEOUT: Duration = Duration::from_secs(3);

@@ -38,14 +38,14 @@ pub(crate) struct Slot {
 #[derive(Default)]
 pub(crate) struct SkewedClock {
     began: Mutex<Option<Instant>>,
-    pub(crate) skew_millis: Mutex<u64>,
+    pub(crate) skew_millis: Mutex<i64>,
 }
 
 impl Clock for SkewedClock {
     fn now(&self) -> Timestamp {
         let began = *self.began.lock().unwrap().get_or_insert_with(Instant::now);
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap();
-        Timestamp::from_millis(1_000_000_000 + millis + *self.skew_millis.lock().unwrap())
+        Timestamp::from_millis((1_000_000_000 + millis).strict_add_signed(*self.skew_millis.lock().unwrap()))
     }
 }
 

@@ -314,24 +314,6 @@ fn a_cell_grows_and_shrinks_with_its_setting() {
 }
 
 #[test]
-fn a_leader_with_a_clock_far_ahead_hands_over_and_log_time_stays_sane() {
-    run(|| async {
-        let mut world = World::founded(3).await;
-        world.send().await;
-        let wrong = world.leader().await;
-        sleep(Duration::from_secs(3)).await;
-        *world.slots[wrong].clock.skew_millis.lock().unwrap() = 3_600_000;
-        world.send().await;
-        sleep(Duration::from_secs(8)).await;
-        let right = world.leader().await;
-        assert_ne!(right, wrong);
-        let now = crate::seams::Clock::now(&*world.slots[right].clock);
-        let log_time = world.replica(right).read(|s| s.log_time()).unwrap();
-        assert!(log_time <= now.plus(Duration::from_secs(6)), "{log_time:?} at {now:?}");
-    });
-}
-
-#[test]
 fn a_restarted_replica_has_caught_up_once_a_leader_has_reached_it() {
     run(|| async {
         let mut world = World::founded(3).await;

@@ -6,6 +6,7 @@ mod net;
 mod process;
 mod volume;
 
+mod clocks;
 mod failures;
 mod life;
 mod recovery;

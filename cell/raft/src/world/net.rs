@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::Process;
 use crate::Replica;
+use crate::network::is_tick;
 use crate::seams::{Channel, Connection, PEER_FRAMES_QUEUED_MAX, Peers};
 
 #[derive(Default)]
@@ -24,6 +25,7 @@ struct State {
     bulk_carried: usize,
     hidden: Option<ReplicaName>,
     deaf: Option<ReplicaName>,
+    loses_ticks: bool,
 }
 
 #[derive(Clone)]
@@ -82,6 +84,11 @@ impl Net {
         self.state().deaf = Some(name);
     }
 
+    /// Nobody hears of another one's clock.
+    pub(crate) fn lose_ticks(&self, loses_ticks: bool) {
+        self.state().loses_ticks = loses_ticks;
+    }
+
     /// The next bulk connections break after so many frames in all.
     pub(crate) fn break_bulk_after(&self, frames: Option<usize>) {
         self.state().bulk_frames = frames;
@@ -134,7 +141,8 @@ impl Net {
                 frame = from.recv() => {
                     let Some(frame) = frame else { return };
                     tokio::time::sleep(Duration::from_micros(200)).await;
-                    if self.state().deaf.as_ref() == Some(&link.1) {
+                    let is_lost_tick = self.state().loses_ticks && is_tick(frame.clone());
+                    if is_lost_tick || self.state().deaf.as_ref() == Some(&link.1) {
                         continue;
                     }
                     if !self.carry(link.2) || to.send(frame).await.is_err() {

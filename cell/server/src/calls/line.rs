@@ -47,11 +47,12 @@ pub(crate) struct Line {
     hint: Option<ReplicaName>,
     attempt: usize,
     is_idle: bool,
+    lacks_room: bool,
 }
 
 impl Caller {
     pub(crate) fn line(&self, cell: CellName) -> Line {
-        Line { caller: self.clone(), cell, connection: None, hint: None, attempt: 0, is_idle: false }
+        Line { caller: self.clone(), cell, connection: None, hint: None, attempt: 0, is_idle: false, lacks_room: false }
     }
 }
 
@@ -71,8 +72,8 @@ impl Line {
                 () = self.caller.board.replaced(&lead) => None,
             };
             let (answer, postscript) = answered.and_then(|frame| Answer::decode(&frame).ok()).unzip();
-            let Postscript { owners, is_idle } = postscript.unwrap_or_default();
-            self.is_idle = is_idle;
+            let Postscript { owners, is_idle, lacks_room } = postscript.unwrap_or_default();
+            (self.is_idle, self.lacks_room) = (is_idle, lacks_room);
             if !owners.is_empty() {
                 self.caller.board.take_claims(&owners);
             }
@@ -101,6 +102,11 @@ impl Line {
     /// Whether the last call brought rows of a range, and the cell said that nobody gets messages there.
     pub(crate) fn is_idle(&self) -> bool {
         self.is_idle
+    }
+
+    /// Whether the last call brought rows of a range in vain, because a volume there is nearly full.
+    pub(crate) fn lacks_room(&self) -> bool {
+        self.lacks_room
     }
 
     async fn call_home(&self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {

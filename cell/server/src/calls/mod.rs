@@ -2,6 +2,7 @@
 //!
 //! They are the core's own commands, so that both ends mean the same; only those that a neighbour may give are taken.
 
+mod admit;
 mod line;
 mod serve;
 
@@ -13,6 +14,7 @@ use cell_types::{Claim, ReplicaName};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use admit::Room;
 pub(crate) use line::{Caller, Failed, Line};
 pub(crate) use serve::serve;
 
@@ -45,6 +47,8 @@ struct Postscript {
     owners: Vec<Claim>,
     /// To rows of a range: nobody gets messages in this cell, so nobody waits behind them.
     is_idle: bool,
+    /// To rows of a range: they were not taken, because the volume is nearly full.
+    lacks_room: bool,
 }
 
 impl Answer {
@@ -55,8 +59,9 @@ impl Answer {
     fn decode(frame: &[u8]) -> postcard::Result<(Self, Postscript)> {
         let (answer, rest) = postcard::take_from_bytes(frame)?;
         let (owners, rest) = take_if_there(rest)?;
-        let (is_idle, _) = take_if_there(rest)?;
-        Ok((answer, Postscript { owners, is_idle }))
+        let (is_idle, rest) = take_if_there(rest)?;
+        let (lacks_room, _) = take_if_there(rest)?;
+        Ok((answer, Postscript { owners, is_idle, lacks_room }))
     }
 }
 
@@ -89,11 +94,14 @@ mod tests {
     fn newer_programs_and_older_ones_understand_each_other() {
         let answer = || Answer::Told(vec![Told::Taken(vec![Receipt::Elsewhere])]);
         let owners = vec![Claim { range: KeyRange::ALL, cell: "c1".parse().unwrap(), epoch: Epoch::new(2) }];
-        let all = Postscript { owners: owners.clone(), is_idle: true };
+        let all = Postscript { owners: owners.clone(), is_idle: true, lacks_room: true };
         let (newer, older) = (answer().encode(&all), postcard::to_stdvec(&(answer(), &owners)).unwrap());
         let oldest = postcard::to_stdvec(&answer()).unwrap();
-        assert_eq!(Answer::decode(&newer), Ok((answer(), all.clone())));
-        assert_eq!(Answer::decode(&older), Ok((answer(), Postscript { is_idle: false, ..all })));
+        assert_eq!(Answer::decode(&newer), Ok((answer(), all)));
+        assert_eq!(
+            Answer::decode(&older),
+            Ok((answer(), Postscript { owners: owners.clone(), ..Postscript::default() }))
+        );
         assert_eq!(Answer::decode(&oldest), Ok((answer(), Postscript::default())));
         assert_eq!(postcard::from_bytes(&newer), Ok((answer(), owners)));
         assert_eq!(postcard::from_bytes(&newer), Ok(answer()));

@@ -1,36 +1,29 @@
 //! The accepting side: proposes what a neighbour's leader has, and answers.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cell_core::record::Receipt;
 use cell_core::{Command, Reply};
 use cell_raft::seams::Connection;
-use cell_raft::{Replica, Role, Unavailable};
+use cell_raft::{Replica, Unavailable};
 use cell_types::{Claim, ReplicaName};
-use tokio::time::{sleep, timeout};
 
+use super::admit::{Room, keep_own_time};
 use super::{Answer, Postscript, Told};
 use crate::gossip::Board;
 
-/// Rows wait for so long until the log is shorter; then their source is to ask again. Less than a caller's patience.
-const ROOM_WITHIN: Duration = Duration::from_secs(2);
-
-/// Between looks whether there is room.
-const ROOM_PAUSE: Duration = Duration::from_millis(20);
-
-/// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait while the log is longer
-/// than `log_bytes_max`, and their source is told whether this cell `is_idle`.
+/// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait for `room`, and
+/// their source is told whether this cell `is_idle`.
 pub(crate) async fn serve(
     replica: Replica,
     board: Arc<Board>,
-    log_bytes_max: u64,
+    room: Room,
     is_idle: impl Fn() -> bool,
     from: ReplicaName,
     mut connection: Connection,
 ) {
     while let Some(frame) = connection.incoming.recv().await {
-        let commands: Vec<Command> = match postcard::from_bytes(&frame) {
+        let mut commands: Vec<Command> = match postcard::from_bytes(&frame) {
             Ok(commands) => commands,
             Err(error) => {
                 tracing::error!(%error, %from, "another cell sent commands that cannot be read; is it of another version?");
@@ -41,15 +34,18 @@ pub(crate) async fn serve(
             tracing::error!(%from, "another cell sent a command that is not its business");
             return;
         }
+        keep_own_time(&mut commands, replica.time());
         // Nothing else waits for room: at a hand-over, people do.
         let are_rows = commands.iter().all(|command| matches!(command, Command::StageRows(_)));
-        let answer = if !are_rows || has_room(&replica, log_bytes_max).await {
+        let is_taken = !are_rows || room.is_there(&replica).await;
+        let answer = if is_taken {
             answer(replica.propose_many(commands).await)
         } else {
-            tracing::debug!(%from, "rows of a range are not taken now: the log is too long");
+            tracing::debug!(%from, "rows of a range are not taken now: the log is too long, or the volume nearly full");
             Answer::Unknown
         };
-        let postscript = Postscript { owners: owners(&board, &frame, &answer), is_idle: are_rows && is_idle() };
+        let (is_idle, lacks_room) = (are_rows && is_idle(), !is_taken && room.is_nearly_full());
+        let postscript = Postscript { owners: owners(&board, &frame, &answer), is_idle, lacks_room };
         if connection.outgoing.send(answer.encode(&postscript)).await.is_err() {
             return;
         }
@@ -68,21 +64,6 @@ fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
     let [Command::TakeParcels(take)] = &commands[..] else { return Vec::new() };
     let in_vain = take.parcels.iter().zip(receipts).filter(|(_, receipt)| **receipt == Receipt::Elsewhere);
     board.claims_of(in_vain.map(|(parcel, _)| parcel.to.placement()))
-}
-
-/// Whether rows of a range may go into the log now. The log gets shorter with each checkpoint, and a fast copy comes faster than those.
-async fn has_room(replica: &Replica, log_bytes_max: u64) -> bool {
-    let status = replica.status();
-    let is_full = || {
-        let status = status.borrow();
-        status.log_bytes > log_bytes_max && status.role == Role::Leader
-    };
-    let room = async {
-        while is_full() {
-            sleep(ROOM_PAUSE).await;
-        }
-    };
-    timeout(ROOM_WITHIN, room).await.is_ok()
 }
 
 fn may_come_from_elsewhere(command: &Command) -> bool {

@@ -8,9 +8,6 @@ use tokio::sync::watch;
 
 use super::card::{Card, PublicKey, Version};
 
-/// Cards that are told in one message: those of ten thousand cells would be more than a peer takes.
-pub(crate) const CARDS_AT_ONCE: usize = 1_000;
-
 /// Told which ranges have another owner, right when this is heard; must not block.
 type Listener = Arc<dyn Fn(&[KeyRange]) + Send + Sync>;
 
@@ -130,16 +127,27 @@ impl Board {
         cards.flat_map(|card| card.keys.iter().copied()).collect()
     }
 
+    /// How many cells were ever heard of.
+    pub(crate) fn count(&self) -> usize {
+        self.known().cards.len()
+    }
+
+    pub(crate) fn card(&self, cell: &CellName) -> Option<Card> {
+        self.known().cards.get(cell).cloned()
+    }
+
     pub fn versions(&self) -> Vec<(CellName, Version)> {
         self.known().cards.iter().map(|(cell, card)| (cell.clone(), card.version)).collect()
     }
 
-    /// Cards that somebody with these versions does not have.
+    /// Cards that somebody with these versions does not have; those of cells that have ended last.
     pub fn newer_than(&self, versions: &[(CellName, Version)]) -> Vec<Card> {
         let theirs: BTreeMap<_, _> = versions.iter().map(|(cell, version)| (cell, *version)).collect();
         let known = self.known();
         let is_newer = |card: &&Card| theirs.get(&card.cell).is_none_or(|version| *version < card.version);
-        known.cards.values().filter(is_newer).cloned().collect()
+        let mut cards: Vec<Card> = known.cards.values().filter(is_newer).cloned().collect();
+        cards.sort_by_key(|card| card.is_retired);
+        cards
     }
 
     /// Who owns these ranges, in as many pieces as it takes.

@@ -3,6 +3,9 @@
 use cell_types::{CellName, Claim, Incarnation, ReplicaName, Timestamp};
 use serde::{Deserialize, Serialize};
 
+/// Of the cards in one message, which has two seconds to arrive: about 200 of young cells.
+const BATCH_BYTES_MAX: usize = 512 << 10;
+
 /// Of two cards of one cell the one with the greater version counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
@@ -21,6 +24,25 @@ pub struct Card {
     pub is_retired: bool,
 }
 
+impl Card {
+    /// About as many bytes as it has in a message, or more. Its claims grow with every range that its cell has had.
+    pub(crate) fn weight(&self) -> usize {
+        512 * (1 + self.replicas.len()) + 64 * (self.claims.len() + self.keys.len())
+    }
+}
+
+/// Parts that each fit into one message, in the same order.
+pub(crate) fn batches(mut cards: &[Card]) -> impl Iterator<Item = &[Card]> {
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let fits = |card: &&Card| {
+            bytes += card.weight();
+            bytes <= BATCH_BYTES_MAX
+        };
+        cards.split_off(..cards.iter().take_while(fits).count().max(1))
+    })
+}
+
 /// The leader's Raft term, then how many cards it has written in it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Version(pub u64, pub u64);
@@ -32,4 +54,32 @@ pub struct PublicKey {
     pub public: [u8; 32],
     /// Verifies until here.
     pub until: Timestamp,
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_raft::seams::PEER_FRAME_LEN_MAX;
+    use cell_types::{Epoch, KeyRange};
+
+    use super::*;
+
+    #[test]
+    fn cards_of_cells_that_have_had_many_ranges_still_fit_into_messages() {
+        let cell: CellName = "c100000".parse().unwrap();
+        let range: KeyRange = "8000000000000000-f000000000000000".parse().unwrap();
+        let card = Card {
+            incarnation: Incarnation::new(1),
+            version: Version(1, 1),
+            leader: ReplicaName::in_cell(&cell, 0),
+            replicas: Vec::new(),
+            claims: vec![Claim { range, cell: cell.clone(), epoch: Epoch::new(100_000) }; 400],
+            cell,
+            keys: Vec::new(),
+            is_retired: false,
+        };
+        let cards = vec![card; 1_000];
+        let len = |cards: &[Card]| postcard::to_stdvec(cards).unwrap().len();
+        assert!(len(&cards) > PEER_FRAME_LEN_MAX && batches(&cards).all(|batch| len(batch) < BATCH_BYTES_MAX));
+        assert_eq!(batches(&cards).map(<[Card]>::len).sum::<usize>(), cards.len());
+    }
 }

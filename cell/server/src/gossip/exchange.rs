@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
-use super::{Board, CARDS_AT_ONCE, Card, Version};
+use super::{Board, Card, Version, batches};
 use crate::peers::{Mesh, Purpose};
 
 /// News reach a thousand cells in some ten rounds.
@@ -129,9 +129,7 @@ pub(crate) async fn answer(board: Arc<Board>, mesh: Arc<Mesh>, mut connection: C
 
 /// The next exchange goes on where this one ends.
 fn some_newer_than(board: &Board, versions: &[(CellName, Version)]) -> Vec<Card> {
-    let mut cards = board.newer_than(versions);
-    cards.truncate(CARDS_AT_ONCE);
-    cards
+    batches(&board.newer_than(versions)).next().unwrap_or_default().to_vec()
 }
 
 /// Takes cards in, and the addresses on those that are news.
@@ -196,8 +194,11 @@ mod tests {
     #[test]
     fn whoever_knows_nothing_of_thousands_of_cells_hears_of_them_in_parts() {
         let (old, new) = (Board::default(), Board::default());
-        old.take_cards((0..=2 * CARDS_AT_ONCE).map(card).collect());
-        let told: Vec<usize> = (0..4).map(|_| new.take_cards(some_newer_than(&old, &new.versions())).len()).collect();
-        assert_eq!(told, [CARDS_AT_ONCE, CARDS_AT_ONCE, 1, 0]);
+        old.take_cards((0..10_000).map(|number| Card { is_retired: number % 100 > 0, ..card(number) }).collect());
+        let hear = || new.take_cards(some_newer_than(&old, &new.versions())).len();
+        assert!(hear() < old.count());
+        assert_eq!(new.cells(), old.cells(), "those that have not ended come first");
+        while hear() > 0 {}
+        assert_eq!(new.versions(), old.versions());
     }
 }

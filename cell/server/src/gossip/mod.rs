@@ -7,7 +7,8 @@ mod exchange;
 mod own;
 
 pub use board::Board;
-pub(crate) use board::{CARDS_AT_ONCE, Lead};
+pub(crate) use board::Lead;
+pub(crate) use card::batches;
 pub use card::{Card, PublicKey, Version};
 pub(crate) use exchange::{Contacts, answer, learn, run as exchange};
 pub(crate) use own::follow;

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use super::Board;
 use super::card::{Card, PublicKey, Version};
 use super::exchange::announce;
+use crate::ops::Meters;
 use crate::peers::Mesh;
 
 /// A snapshot brings ranges whose effects this process has not seen: so they are looked at anyway.
@@ -25,6 +26,7 @@ pub(crate) fn follow(
     slots: Vec<ReplicaName>,
     board: Arc<Board>,
     mesh: Arc<Mesh>,
+    meters: Arc<Meters>,
     mut changes: watch::Receiver<u64>,
 ) {
     spawn(async move {
@@ -40,7 +42,10 @@ pub(crate) fn follow(
                 board.take_claims(&card.claims);
                 if role == Role::Leader && knows_its_term(&replica, term) {
                     report_contested(&replica, &board, &card.cell, &mut contested);
+                } else {
+                    contested.clear();
                 }
+                meters.set_ranges_contested(contested.len());
                 if role == Role::Leader
                     && let Some(card) = successor(written.as_ref(), card)
                 {

@@ -10,7 +10,7 @@ use cell_core::{Command, Reply, State};
 use cell_gateway::home::FromHome;
 use cell_raft::runtime::spawn;
 use cell_raft::{Role, Unavailable};
-use cell_types::{KeyRange, PlacementKey, Timestamp};
+use cell_types::{KeyRange, PlacementKey};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::keyring::Keys;
@@ -142,7 +142,7 @@ impl Home {
                 continue;
             }
             let Some(known) = self.replica.query(|state| state.signing_keys()) else { continue };
-            if let Some(step) = keys.next_step(&known, self.clock.now())
+            if let Some(step) = keys.next_step(&known, self.replica.time())
                 && let Err(error) = self.replica.propose(step).await
             {
                 tracing::debug!(%error, "the keyring was not changed now");
@@ -178,8 +178,9 @@ impl Home {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let has_ended = |next: Timestamp| next <= self.log_time_now();
-            while self.leads() && self.replica.read(|state| state.next_end()).flatten().is_some_and(has_ended) {
+            let now = self.replica.time();
+            let has_ended = |state: &State| state.next_end().is_some_and(|end| end <= now.max(state.log_time()));
+            while self.leads() && self.replica.read(has_ended) == Some(true) {
                 if let Err(error) = self.replica.propose(Command::RemoveEnded).await {
                     tracing::debug!(%error, "messages that have ended were not taken out now");
                     break;
@@ -188,17 +189,12 @@ impl Home {
         }
     }
 
-    /// How far an entry would bring log time now, at least. It carries the leader's clock, which may be behind the others.
-    fn log_time_now(&self) -> Timestamp {
-        self.replica.time().min(self.clock.now())
-    }
-
     /// Waits until the state may be shown to a client: it has all that a quorum has, and knows which messages have ended. Log time
     /// stands still while a cell has no leader.
     pub(super) async fn confirm(&self) -> Result<(), Unavailable> {
         self.replica.read_index().await?;
         // Not later: so one entry does for all who wait.
-        let now = self.log_time_now();
+        let now = self.replica.time();
         let is_behind = || {
             let is_late = |state: &State| {
                 state.log_time().plus(END_PERIOD) < now && state.next_end().is_some_and(|end| end <= now)

@@ -271,7 +271,7 @@ impl Home {
         };
         let newest = |state: &State| state.history(&send.sender, conversation, HistoryPage::Newest, 1, PAGE_BYTES_MAX);
         let last = self.replica.query(newest)?.ok()?.messages.pop()?;
-        Some(Answer::Sent { conversation, cseq: last.cseq.next(), ts: self.clock.now(), again: false })
+        Some(Answer::Sent { conversation, cseq: last.cseq.next(), ts: self.replica.time(), again: false })
     }
 
     fn read(

@@ -39,7 +39,8 @@ impl Keys {
         if let Some(expired) = keys.iter().find(|key| key.until < now) {
             return Some(Command::RetireSigningKey(RetireSigningKey { id: expired.id }));
         }
-        let newest = keys.iter().max_by_key(|key| key.from);
+        // One that was made by a clock far ahead does not sign before that day. It stays: the wrong clock may be today's.
+        let newest = keys.iter().filter(|key| key.from <= now.plus(2 * SPREAD)).max_by_key(|key| key.from);
         let from = match newest {
             None if self.has_neighbours => now.plus(SPREAD_FIRST),
             None => now,
@@ -92,6 +93,14 @@ mod tests {
         let second = added(keys().next_step(std::slice::from_ref(&first), later));
         assert_eq!(second.from, later.plus(SPREAD));
         assert_eq!(keys().next_step(&[first, second], later), None);
+    }
+
+    #[test]
+    fn a_key_of_the_future_does_not_count() {
+        let early = added(keys().next_step(&[], NOW.plus(VERIFY_FOR)));
+        let second = added(keys().next_step(std::slice::from_ref(&early), NOW));
+        assert_eq!(second.from, NOW);
+        assert_eq!(keys().next_step(&[early, second], NOW), None);
     }
 
     #[test]

@@ -9,7 +9,6 @@ use cell_core::view::{Amendment, MailboxKind, MailboxPage, OwnedRange};
 use cell_gateway::home::{FromHome, HomeError, SessionId, Stay, ToHome};
 use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event};
-use cell_raft::seams::Clock;
 use cell_raft::{EffectSink, Replica, Unavailable};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{DeviceId, KeyRange, RangeLoad, Useq, UserId};
@@ -45,7 +44,6 @@ const NOT_AT_HOME: &str = "its user is at home somewhere else";
 /// The leader-side service of a cell. Every replica has one; only the leader's holds sessions.
 pub struct Home {
     pub(super) replica: Replica,
-    pub(super) clock: Arc<dyn Clock>,
     pub(crate) meters: Arc<Meters>,
     inner: Mutex<Inner>,
     keyring_changed: watch::Sender<u64>,
@@ -105,17 +103,10 @@ impl EffectSink for HomeSlot {
 }
 
 impl Home {
-    pub fn new(
-        replica: Replica,
-        limits: Limits,
-        clock: Arc<dyn Clock>,
-        meters: Arc<Meters>,
-        slot: &HomeSlot,
-    ) -> Arc<Self> {
+    pub fn new(replica: Replica, limits: Limits, meters: Arc<Meters>, slot: &HomeSlot) -> Arc<Self> {
         let user_max = limits.user_connections_max.map(|max| max.get() as usize);
         let home = Arc::new(Self {
             replica,
-            clock,
             meters,
             inner: Mutex::new(Inner { table: Table::new(user_max), ..Inner::default() }),
             keyring_changed: watch::Sender::new(0),
@@ -255,7 +246,7 @@ impl Home {
     }
 
     pub(super) fn moment(&self) -> Moment {
-        Moment { instant: Instant::now(), wall: self.clock.now() }
+        Moment { instant: Instant::now(), wall: self.replica.time() }
     }
 
     fn acknowledge(self: &Arc<Self>, place: Place, upto: Useq) {

@@ -372,6 +372,11 @@ impl<'a> Copy<'a> {
                 Ok(Some(Told::Rejected(code, _))) if code == "no_such_move" => {
                     return Err(Stop::GivenUp("the target has given the range up"));
                 }
+                _ if line.lacks_room() && since.elapsed() > PATIENCE => {
+                    // The same range would fill it again and again.
+                    self.tools.progress.take_too_long(self.outgoing.range);
+                    return Err(Stop::GivenUp("the target's volume is nearly full"));
+                }
                 other => {
                     tracing::debug!(?other, "rows were not taken yet");
                     if since.elapsed() > PATIENCE {

@@ -11,6 +11,7 @@ use cell_types::Timestamp;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 use tokio::time::Instant;
@@ -26,6 +27,7 @@ pub struct Meters {
     delivery: Histogram,
     events: Counter<u64, AtomicU64>,
     copies_differ: Counter<u64, AtomicU64>,
+    ranges_contested: Gauge,
     pushes: Family<PushLabels, Counter>,
 }
 
@@ -42,6 +44,7 @@ impl Default for Meters {
             delivery: Histogram::new(LATENCY_BUCKETS),
             events: Counter::default(),
             copies_differ: Counter::default(),
+            ranges_contested: Gauge::default(),
             pushes: Family::default(),
         }
     }
@@ -56,6 +59,8 @@ impl Meters {
         registry.register("home_events_sent", "Mailbox entries sent to sessions", self.events.clone());
         let differ = "Ranges that stayed because their copy in another cell was not the same";
         registry.register("range_copies_differ", differ, self.copies_differ.clone());
+        let contested = "At the leader: ranges that it serves and another cell claims by a later epoch";
+        registry.register("ranges_contested", contested, self.ranges_contested.clone());
         registry.register("pushes", "Push notifications, by what the provider said", self.pushes.clone());
     }
 
@@ -76,6 +81,11 @@ impl Meters {
     /// How often that was so since the process started.
     pub fn copies_differed(&self) -> u64 {
         self.copies_differ.get()
+    }
+
+    /// So many ranges that this replica serves as a leader have a later owner.
+    pub fn set_ranges_contested(&self, ranges: usize) {
+        self.ranges_contested.set(i64::try_from(ranges).unwrap_or(i64::MAX));
     }
 
     /// A provider was asked to tell a device.

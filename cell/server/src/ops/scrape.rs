@@ -69,6 +69,16 @@ impl Collector for Live {
             waiting,
         )?;
         write.replica(&self.replica.status().borrow())?;
+        let now = self.replica.time();
+        if let Some(ahead) = self.replica.read(|state| state.log_time().since(now)) {
+            write.gauge(
+                "log_time_ahead_seconds",
+                "How far log time is ahead of the voters' clocks",
+                ahead.as_secs(),
+            )?;
+        }
+        let off = self.replica.clock_offset().as_secs();
+        write.gauge("clock_offset_seconds", "How far this machine's clock is from the voters', either way", off)?;
         if let Some(space) = self.volume.space() {
             write.gauge("volume_size_bytes", "Size of the file system with this replica's files", space.size_bytes)?;
             write.gauge("volume_used_bytes", "What is not free of it", space.used_bytes)?;

@@ -32,7 +32,7 @@ impl Weigh for Down {
             Self::Session(message) => message.weight(),
             Self::Leading | Self::Elsewhere { .. } | Self::Expect(_) => 64,
             Self::Moved(claims) => 64 * claims.len(),
-            Self::News(cards) => 1_024 * cards.len(),
+            Self::News(cards) => cards.iter().map(Card::weight).sum(),
         }
     }
 }

@@ -13,16 +13,27 @@ use cell_types::{CellName, KeyRange, ReplicaName};
 use super::down::Down;
 use super::frames;
 use super::queue::Queue;
-use crate::gossip::{Board, CARDS_AT_ONCE, Card};
+use crate::gossip::{Board, Card, batches};
 use crate::home::{Home, LinkId, Outlet};
+
+/// Up to so many cells a leader passes all news on to every gateway. In a larger cluster each card would be sent millions of times:
+/// gateways of other cells have them from their own leaders.
+const CELLS_FEW: usize = 100;
 
 /// Serves session links at a home.
 pub struct SessionServer {
     home: Arc<Home>,
     replica: Replica,
+    cell: CellName,
     board: Arc<Board>,
     last_link: AtomicU64,
-    links: Mutex<BTreeMap<LinkId, Arc<Queue<Down>>>>,
+    links: Mutex<BTreeMap<LinkId, Served>>,
+}
+
+/// A link to a gateway.
+struct Served {
+    queue: Arc<Queue<Down>>,
+    is_follower: bool,
 }
 
 struct RemoteOutlet(Arc<Queue<Down>>);
@@ -38,9 +49,9 @@ impl Outlet for RemoteOutlet {
 }
 
 impl SessionServer {
-    pub fn new(home: Arc<Home>, replica: Replica, board: Arc<Board>) -> Arc<Self> {
+    pub fn new(home: Arc<Home>, replica: Replica, cell: CellName, board: Arc<Board>) -> Arc<Self> {
         let (last_link, links) = (AtomicU64::new(0), Mutex::default());
-        let server = Arc::new(Self { home, replica, board, last_link, links });
+        let server = Arc::new(Self { home, replica, cell, board, last_link, links });
         let telling = Arc::downgrade(&server);
         server.board.listen(move |moved| {
             if let Some(server) = telling.upgrade() {
@@ -74,8 +85,13 @@ impl SessionServer {
             tracing::debug!(%from, link = link.0, "a gateway's sessions have their home here");
             let queue = Arc::new(Queue::default());
             queue.push(Down::Leading);
-            tell(&queue, &server.board.newer_than(&[]));
-            server.links().insert(link, queue.clone());
+            let served = Served { queue: queue.clone(), is_follower: from.cell().as_ref() == Some(&server.cell) };
+            if server.hears_all(&served) {
+                tell(&queue, &server.board.newer_than(&[]));
+            } else {
+                tell(&queue, server.board.card(&server.cell).as_slice());
+            }
+            server.links().insert(link, served);
             let outlet: Arc<dyn Outlet> = Arc::new(RemoteOutlet(queue.clone()));
             let read = frames::read(&mut incoming, |message| server.home.take(link, &outlet, message));
             tokio::select! {
@@ -100,14 +116,20 @@ impl SessionServer {
 
     /// Tells every gateway that has to do with this cell where one of its ranges is about to go.
     pub(super) fn tell_expected(&self, cell: &CellName) {
-        self.links().values().for_each(|queue| queue.push(Down::Expect(cell.clone())));
+        let card = self.board.card(cell);
+        for served in self.links().values() {
+            if !self.hears_all(served) {
+                tell(&served.queue, card.as_slice());
+            }
+            served.queue.push(Down::Expect(cell.clone()));
+        }
     }
 
     fn tell_moved(&self, moved: &[KeyRange]) {
         let links = self.links();
         if !links.is_empty() {
             let claims = self.board.claims(moved);
-            links.values().for_each(|queue| queue.push(Down::Moved(claims.clone())));
+            links.values().for_each(|served| served.queue.push(Down::Moved(claims.clone())));
         }
     }
 
@@ -121,12 +143,19 @@ impl SessionServer {
             let news = self.board.newer_than(&told);
             if !news.is_empty() {
                 told = versions;
-                self.links().values().for_each(|queue| tell(queue, &news));
+                let own = news.iter().find(|card| card.cell == self.cell).map(std::slice::from_ref).unwrap_or_default();
+                for served in self.links().values() {
+                    tell(&served.queue, if self.hears_all(served) { &news } else { own });
+                }
             }
         }
     }
 
-    fn links(&self) -> MutexGuard<'_, BTreeMap<LinkId, Arc<Queue<Down>>>> {
+    fn hears_all(&self, served: &Served) -> bool {
+        served.is_follower || self.board.count() <= CELLS_FEW
+    }
+
+    fn links(&self) -> MutexGuard<'_, BTreeMap<LinkId, Served>> {
         self.links.lock().expect("no panic happens under this lock")
     }
 
@@ -141,5 +170,5 @@ impl SessionServer {
 }
 
 fn tell(queue: &Queue<Down>, news: &[Card]) {
-    news.chunks(CARDS_AT_ONCE).for_each(|cards| queue.push(Down::News(cards.to_vec())));
+    batches(news).for_each(|cards| queue.push(Down::News(cards.to_vec())));
 }

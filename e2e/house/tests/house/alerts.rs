@@ -103,6 +103,24 @@ fn cases() -> Vec<Case> {
             says: "a range could not move out of demo-c0-0: its copy was not the same. Nothing is lost; a disk or a bug is to be found",
         },
         Case {
+            alert: "ChatcellsRangeContested",
+            series: vec![(cell("chatcells_ranges_contested", ""), "1x200")],
+            labels: whole(&of_pod, json!({ "severity": "critical" })),
+            says: "demo-c0-0 serves a range that another cell owns by a later epoch",
+        },
+        Case {
+            alert: "ChatcellsClockOff",
+            series: vec![(cell("chatcells_clock_offset_seconds", ""), "60x200")],
+            labels: whole(&of_pod, warning.clone()),
+            says: "the clock of demo-c0-0 differs from those of its cell: one more wrong clock can do lasting harm",
+        },
+        Case {
+            alert: "ChatcellsLogTimeAhead",
+            series: vec![(cell("chatcells_log_time_ahead_seconds", ""), "86400x200")],
+            labels: whole(&of_cell, json!({ "severity": "critical" })),
+            says: "the time of c0 in demo is in the future: messages are dated wrongly, and removed early",
+        },
+        Case {
             alert: "ChatcellsSendsSlow",
             series: vec![
                 (cell("chatcells_commit_seconds_bucket", r#",le="0.5""#), "0x200"),

@@ -43,6 +43,14 @@ async fn above_the_connection_limit_handshakes_are_answered_503() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn sessions_and_handshakes_share_the_open_files() {
+    let world = World::with(Options { sockets_max: 2, ..Options::default() }, keyring(), 0);
+    let _open = (world.alice().await, world.dial(64));
+    let _third = world.dial(64);
+    assert!(world.gateway.counters().refusals.contains(&("handshakes_max", 1)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn above_the_handshake_limit_connections_are_dropped() {
     let world = World::with(Options { handshakes_max: 2, ..Options::default() }, keyring(), 0);
     let _waiting = (world.dial(64), world.dial(64));

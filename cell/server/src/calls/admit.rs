@@ -1,0 +1,86 @@
+//! What a cell does not take from another one as it comes: rows that it has no room for, and a time that cannot be.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cell_core::Command;
+use cell_raft::seams::Volume;
+use cell_raft::{Replica, Role};
+use cell_types::{Space, Timestamp};
+use tokio::time::{sleep, timeout};
+
+/// Rows wait for so long until there is room; then their source is to ask again. Less than a caller's patience.
+const ROOM_WITHIN: Duration = Duration::from_secs(2);
+
+/// Between looks whether there is room.
+const ROOM_PAUSE: Duration = Duration::from_millis(20);
+
+/// A range brings its log time along if that is no further ahead. Log time stands still for as long afterwards.
+const AHEAD_MAX: Duration = Duration::from_secs(300);
+
+/// Where the rows of a range go that is copied here.
+#[derive(Clone)]
+pub(crate) struct Room {
+    pub(crate) volume: Arc<dyn Volume>,
+    /// The log gets shorter with each checkpoint, and a fast copy comes faster than those.
+    pub(crate) log_bytes_max: u64,
+}
+
+impl Room {
+    /// A full volume would stop this cell, for its own users too.
+    pub(super) fn is_nearly_full(&self) -> bool {
+        self.volume.space().is_some_and(Space::is_nearly_full)
+    }
+
+    /// Whether rows may go into the log now, or after a short wait.
+    pub(super) async fn is_there(&self, replica: &Replica) -> bool {
+        let status = replica.status();
+        let is_full = || {
+            let (role, log_bytes) = {
+                let status = status.borrow();
+                (status.role, status.log_bytes)
+            };
+            role == Role::Leader && (log_bytes > self.log_bytes_max || self.is_nearly_full())
+        };
+        let room = async {
+            while is_full() {
+                sleep(ROOM_PAUSE).await;
+            }
+        };
+        timeout(ROOM_WITHIN, room).await.is_ok()
+    }
+}
+
+/// Log time never goes back. So one cell whose clocks were wrong once would pass that on with every range, to all that is here (ADR 0037).
+pub(super) fn keep_own_time(commands: &mut [Command], now: Timestamp) {
+    if let Some(Command::InstallRange(install)) = commands.last_mut()
+        && install.log_time > now.plus(AHEAD_MAX)
+    {
+        let (range, source, seconds) = (install.range, &install.source, install.log_time.since(now).as_secs());
+        tracing::error!(%range, %source, seconds, "a range comes from a cell whose time is far ahead; this cell keeps its own");
+        install.log_time = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_core::record::InstallRange;
+    use cell_types::{Attempt, Epoch, KeyRange};
+
+    use super::*;
+
+    #[test]
+    fn a_time_far_ahead_is_not_taken_over() {
+        let install = |log_time| {
+            let (source, attempt, epoch) = ("c1".parse().unwrap(), Attempt::new(1), Epoch::new(1));
+            let (range, digest) = (KeyRange::ALL, Default::default());
+            [Command::InstallRange(InstallRange { source, attempt, range, epoch, term: 1, digest, log_time, load: 0 })]
+        };
+        let now = Timestamp::from_millis(1_000);
+        for (brought, taken) in [(now.plus(AHEAD_MAX), now.plus(AHEAD_MAX)), (now.plus(2 * AHEAD_MAX), now)] {
+            let mut commands = install(brought);
+            keep_own_time(&mut commands, now);
+            assert_eq!(commands, install(taken));
+        }
+    }
+}
