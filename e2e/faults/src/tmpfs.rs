@@ -43,6 +43,13 @@ impl SmallDisk {
         Ok(())
     }
 
+    /// Takes all but so much of the space that is left.
+    pub fn fill_but(&self, free_mib: u64) -> anyhow::Result<()> {
+        self.fill()?;
+        let ballast = File::options().write(true).open(self.ballast())?;
+        Ok(ballast.set_len(ballast.metadata()?.len().saturating_sub(free_mib << 20))?)
+    }
+
     /// Gives the space back.
     pub fn free(&self) -> anyhow::Result<()> {
         fs::remove_file(self.ballast()).context("failed to free the disk")

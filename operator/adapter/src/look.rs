@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Status;
-use cell_types::{CellName, ReplicaName, VolumeId};
+use cell_types::{CellName, ReplicaName, Space, VolumeId};
 use operator_plan::{FoundingRecord, Observed, ObservedCell, Process, ReplicaStatus, Slot};
 
 use crate::names::number_after;
@@ -104,6 +104,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         retired: status.retired,
         serving: status.serving && !status.catching_up,
         lacks_token_keys: status.lacks_token_keys,
+        lacks_room: status.space.is_some_and(Space::is_nearly_full),
         messages: status.messages,
     }
 }

@@ -4,6 +4,7 @@
 mod support;
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
 use std::process::Stdio;
 
 use rustix::process::Signal;
@@ -52,6 +53,43 @@ async fn a_replica_that_is_killed_is_started_again() {
     signal(killed, Signal::KILL);
     let back = |replica: &Value| replica["role"] != "down" && replica["pid"] != killed;
     folder.status_until("the replica is back", |code, status| code == 0 && replicas(status).iter().all(back)).await;
+}
+
+#[tokio::test]
+async fn under_nohup_a_cluster_outlives_its_terminal() {
+    let folder = Folder::new();
+    let mut nohup = tokio::process::Command::new("nohup");
+    nohup.args([env!("CARGO_BIN_EXE_chatctl"), "up", "--log", "info", "--data"]).arg(folder.path()).args(ONE_REPLICA);
+    nohup.stderr(Stdio::piped());
+    let mut up = folder.start_by(nohup);
+    up.line_with("ready").await;
+    drop(up.child.stderr.take());
+    signal(up.pid(), Signal::HUP);
+    assert!(folder.run(&["scale", "2"]).await.status.success());
+    assert_eq!(std::fs::metadata(folder.path()).unwrap().mode() & 0o777, 0o700);
+}
+
+#[tokio::test]
+async fn a_port_that_is_taken_while_a_replica_is_down_is_named() {
+    let folder = Folder::new();
+    let mut up = folder.up(ONE_REPLICA).await;
+    let replica = replicas(&folder.status().await.1)[0].clone();
+    let address = replica["admin"].as_str().unwrap();
+    signal(up.pid(), Signal::STOP);
+    signal(pid_of(&replica), Signal::KILL);
+    let bind = async {
+        loop {
+            match std::net::TcpListener::bind(address) {
+                Ok(taken) => return taken,
+                Err(_) => sleep(PATIENCE / 1_000).await,
+            }
+        }
+    };
+    let taken = tokio::time::timeout(PATIENCE, bind).await.unwrap();
+    signal(up.pid(), Signal::CONT);
+    up.line_with(&format!("failed to start c0-0: {address} is in use")).await;
+    drop(taken);
+    folder.status_until("it is back", |code, _| code == 0).await;
 }
 
 #[tokio::test]

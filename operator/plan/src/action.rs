@@ -129,7 +129,7 @@ pub enum Gate {
     QuorumLost,
     /// A replica says that it cannot go on.
     ReplicaFailed,
-    /// Every cell is to be empty, and somebody must own the ranges.
+    /// Ranges are to move, and every cell that could take them is to be empty or has no room.
     NobodyTakes,
 }
 

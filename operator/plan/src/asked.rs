@@ -8,7 +8,7 @@ use cell_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, Desired, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, range_text};
+use crate::{Action, Desired, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, range_text, room};
 
 /// All of it at once.
 const PERMILLE: u32 = 1000;
@@ -97,11 +97,11 @@ pub fn has_owners(observed: &Observed, range: KeyRange) -> bool {
     covers(&owned(observed), range)
 }
 
-/// The keys that no cell that answers owns, in key order.
-pub fn unowned(observed: &Observed) -> Vec<KeyRange> {
+/// The keys between ranges that are in key order.
+pub fn unowned(owned: &[Owned<'_>]) -> Vec<KeyRange> {
     let gap = |start: u128, end: u128| KeyRange::new(PlacementKey::new(start.try_into().ok()?), end).ok();
     let (mut gaps, mut next) = (Vec::new(), 0);
-    for Owned { range, .. } in owned(observed) {
+    for Owned { range, .. } in owned {
         gaps.extend(gap(next, range.start().get().into()));
         next = next.max(range.end());
     }
@@ -168,6 +168,8 @@ impl WantedMove {
         for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
             if *owned.cell == self.to {
                 actions.extend(stay(owned));
+            } else if let Some(full) = observed.cells.get(&self.to).and_then(ObservedCell::lacking_room) {
+                return vec![room::blocked(full, &format!("{} does not go there", self.range))];
             } else if self.can_arrive(observed) {
                 actions.extend(self.next_of(owned, sending));
             } else {

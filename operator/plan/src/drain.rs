@@ -4,7 +4,7 @@ use crate::action::Gate;
 use crate::cell::Purpose;
 use crate::ledger::{Ledger, Piece};
 use crate::pieces::{self, TOLERANCE};
-use crate::{Action, Verb};
+use crate::{Action, Verb, room};
 
 /// The least that a range may weigh to be cut on its way out, as a part of the mean: smaller ones are taken as they are, and
 /// the cluster evens out later.
@@ -16,8 +16,12 @@ pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
     let givers = ledger.givers(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaves && sure));
     let givers = givers.into_iter().filter(|giver| !ledger.carriers[*giver].pieces.is_empty());
     let givers: Vec<usize> = givers.collect();
-    if !givers.is_empty() && !ledger.cells.all.iter().any(|cell| cell.purpose == Purpose::Serves) {
-        return vec![nobody_takes(ledger, givers[0])];
+    let staying = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves);
+    // None if one of them has room.
+    let full: Option<Vec<_>> = staying.map(|cell| cell.seen.lacking_room()).collect();
+    if let Some((giver, full)) = givers.first().zip(full) {
+        let waits = format!("no cell takes what {} has", ledger.carriers[*giver].cell.name);
+        return vec![full.first().map_or_else(|| nobody_takes(ledger, *giver), |full| room::blocked(full, &waits))];
     }
     let mut actions = Vec::new();
     for (from, to) in givers.into_iter().zip(ledger.takers()) {

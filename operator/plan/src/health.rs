@@ -7,7 +7,7 @@ use cell_types::ReplicaName;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::ledger::Ledger;
-use crate::{Action, Desired, Observed, Policy, Verb, balance, drain, ownership, plan, renew};
+use crate::{Action, Desired, Observed, Policy, Verb, balance, drain, ownership, plan, renew, room};
 
 /// More names than this say less.
 const NAMES_MAX: usize = 3;
@@ -166,7 +166,7 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
     let (drains, moves_wanted) = (drain::give_away(&mut ledger), balance::even_out(&mut ledger, Policy::Automatic));
     let is_silent =
         |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.is_founded() && cell.serving_leader().is_none();
-    match drains.first().or(moves_wanted.first()) {
+    match drains.first().or(moves_wanted.first()).or(room::stay_empty(&ledger).first()) {
         _ if moves > 0 => condition(false, "Moving", format!("ranges on their way: {moves}; {carries}")),
         None if let Some(cell) = cells.all.iter().find(is_silent) => condition(
             false,

@@ -24,6 +24,7 @@ pub mod recovery;
 mod renew;
 mod replace;
 mod replicas;
+mod room;
 mod voters;
 mod weight;
 
@@ -45,6 +46,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Vec<Action> {
     let mut ledger = Ledger::of(&cells);
     actions.extend(moves::follow(&ledger));
     actions.extend(drain::give_away(&mut ledger));
+    actions.extend(room::stay_empty(&ledger));
     actions.extend(ending::retire(&ledger));
     actions.extend(renew::renew(&cells, desired.updates));
     actions.extend(even_out(&mut ledger, desired.balance));

@@ -64,6 +64,6 @@ fn cut(verb: &Verb, observed: &Observed) -> Option<Action> {
     let half = u64::try_from(u128::from(range.start().get()) + range.len() / 2).map(PlacementKey::new).ok();
     let middle = load.and_then(|load| load.middle).or(half)?;
     let at = pieces::between_slices(*range, middle).or(range.split(middle).map(|_| middle))?;
-    let why = format!("{range} could not be handed over in time, so it goes in two parts");
+    let why = format!("{range} was too much to hand over at once, so it goes in two parts");
     Some(Action { verb: Verb::Split { cell: cell.clone(), leader: leader.clone(), at }, why })
 }

@@ -44,6 +44,11 @@ impl ObservedCell {
         self.leader().filter(|(_, status)| status.serving && self.has_quorum(&status.voters))
     }
 
+    /// A replica for whose sake no range is to move here.
+    pub(crate) fn lacking_room(&self) -> Option<&ReplicaName> {
+        self.answers().find(|(_, status)| status.lacks_room).map(|(replica, _)| replica)
+    }
+
     /// The founding is committed. One replica that has seen the cell alive is enough.
     pub(crate) fn is_founded(&self) -> bool {
         self.founding_confirmed || self.answers().any(|(_, status)| status.has_seen_founding())
@@ -153,6 +158,8 @@ pub struct ReplicaStatus {
     pub serving: bool,
     /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
     pub lacks_token_keys: bool,
+    /// Its volume is nearly full.
+    pub lacks_room: bool,
     pub messages: Vec<String>,
 }
 

@@ -1,4 +1,5 @@
-//! A disk without space under one replica: of a follower, then of the leader. The cell goes on with the rest.
+//! A disk without space under one replica: of a follower, then of the leader. The cell goes on with the rest. And disks
+//! without room for logs, or for a range.
 
 use std::time::Duration;
 
@@ -43,5 +44,40 @@ async fn a_replica_without_disk_space_is_done_without_and_comes_back_with_it() -
     let verdict = chat.end().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cell_serves_without_room_for_its_log() -> anyhow::Result<()> {
+    if !may_administer("a small disk") {
+        return Ok(());
+    }
+    let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
+    let logs = SmallDisk::mount(&data.path().join("logs"), 1)?;
+    logs.fill()?;
+    let options = Options { replicas: 1, data: Some(data.path().to_owned()), ..Options::default() };
+    let mut cluster = LocalCluster::start(options).await?;
+    let mut chat = Chat::start(&mut cluster).await?;
+    chat.goes_on().await?;
+    chat.end().await.assert_clean();
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room() -> anyhow::Result<()> {
+    if !may_administer("a small disk") {
+        return Ok(());
+    }
+    let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
+    let disk = SmallDisk::mount(data.path(), DISK_MIB)?;
+    let options = Options { replicas: 1, data: Some(data.path().to_owned()), ..Options::default() };
+    let mut cluster = LocalCluster::start(options).await?;
+    disk.fill_but(u64::from(DISK_MIB / 8))?;
+    let refused = format!("{:#}", cluster.scale(2).await.expect_err("there is no room"));
+    assert!(refused.contains("the volume of c1-0 is nearly full, so c1 stays empty"), "{refused}");
+    disk.free()?;
+    cluster.scale(2).await?;
+    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    assert!(status.cells.iter().all(|cell| !cell.ranges.is_empty()), "{status}");
     cluster.finish().await
 }

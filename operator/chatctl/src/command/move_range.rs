@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use operator_plan::{Observed, Policy};
+use operator_plan::{Observed, Policy, Verb};
 use operator_show::amount::{bar, percent};
 
 use super::waiting::{State, wait};
@@ -51,6 +51,9 @@ fn judge(wanted: &WantedMove, moves: &MoveList, observed: &Observed) -> State {
     let Some(first) = next.first().filter(|_| !moves.has_arrived(wanted)) else {
         return State::Done(format!("{range} is in {to}"));
     };
+    if matches!(first.verb, Verb::Blocked { .. }) {
+        return State::GivenUp(format!("it does not go on by itself: {first}"));
+    }
     if !moves.wanted().iter().any(|move_on| move_on.to == *to && move_on.range.overlaps(*range)) {
         let why = "another request for the same range came later, or the cell is to go";
         return State::GivenUp(format!("{range} does not go to {to} any more: {why}; look at `chatctl status`"));

@@ -7,6 +7,7 @@ use anyhow::Context;
 use cell_types::{ReplicaCount, ReplicaName};
 use crds::ChatCluster;
 use crds::chat_cluster::{Limits, Push, Spec};
+use futures_util::future::OptionFuture;
 use operator_show::amount::counted;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -23,6 +24,8 @@ use crate::local::run_file::RunFile;
 use crate::local::{addresses, leftovers};
 
 pub(crate) fn run(args: UpArgs) -> anyhow::Result<ExitCode> {
+    // Two for each replica.
+    cell_server::os::process::raise_open_files().context("failed to raise the limit of open files")?;
     super::runtime()?.block_on(up(args))
 }
 
@@ -33,7 +36,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
     let file = args.file.as_deref().map(read_file).transpose()?;
     let dir = DataDir::create(&args.data.data)?;
     let lock = Lock::acquire(&dir).await?;
-    let mut report = Report::to_stdout();
+    let mut report = Report::to_stdout()?;
     for line in leftovers::wait_for_end(&dir).await {
         report.line(&line);
     }
@@ -108,7 +111,7 @@ fn read_file(path: &Path) -> anyhow::Result<ChatCluster> {
 async fn stop<W: std::io::Write>(processes: &mut Processes, asked: &mut AskedToStop, report: &mut Report<W>) -> bool {
     let stopped = tokio::select! {
         stopped = processes.stop_all() => Some(stopped),
-        _ = asked.next() => None,
+        () = asked.again() => None,
     };
     let Some(stopped) = stopped else {
         report.line("forced: killing all replicas");
@@ -167,7 +170,8 @@ fn tell_how_to_chat<W: std::io::Write>(report: &mut Report<W>, executor: &Execut
 struct AskedToStop {
     interrupt: Signal,
     terminate: Signal,
-    hangup: Signal,
+    /// None under `nohup`.
+    hangup: Option<Signal>,
 }
 
 impl AskedToStop {
@@ -175,7 +179,7 @@ impl AskedToStop {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hangup: signal(SignalKind::hangup())?,
+            hangup: (!ignores_hangup()).then(|| signal(SignalKind::hangup())).transpose()?,
         })
     }
 
@@ -184,7 +188,20 @@ impl AskedToStop {
         tokio::select! {
             _ = self.interrupt.recv() => "Ctrl-C",
             _ = self.terminate.recv() => "SIGTERM",
-            _ = self.hangup.recv() => "SIGHUP",
+            Some(_) = OptionFuture::from(self.hangup.as_mut().map(Signal::recv)) => "SIGHUP",
         }
     }
+
+    /// A terminal that closes may say so twice, and means no haste by it.
+    async fn again(&mut self) {
+        self.hangup = None;
+        self.next().await;
+    }
+}
+
+/// Whether whoever started this process wants it to outlive its terminal. SIGHUP is the lowest bit of that mask (`proc_pid_status(5)`).
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & 1 == 1)
 }

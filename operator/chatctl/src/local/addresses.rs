@@ -53,6 +53,11 @@ pub(crate) fn is_free(address: SocketAddr) -> bool {
     TcpListener::bind(address).is_ok()
 }
 
+/// One that another program has taken since it was chosen.
+pub(crate) fn first_taken(&Addresses { client, peer, admin, metrics }: &Addresses) -> Option<SocketAddr> {
+    [client, peer, admin, metrics].into_iter().find(|address| !is_free(*address))
+}
+
 /// Chooses; `is_free` looks at the machine.
 pub(crate) fn choose(wish: &Wish<'_>, is_free: impl Fn(SocketAddr) -> bool) -> Result<Chosen, Error> {
     let mut search = Search { is_free, used: BTreeSet::new(), next_own: wish.seed % (OWN_PORTS.end - OWN_PORTS.start) };

@@ -1,6 +1,7 @@
 //! The folder of a local cluster, and where in it everything lies.
 
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use cell_types::{CellName, ReplicaName, UserId};
@@ -20,9 +21,10 @@ pub(crate) struct DataDir {
 }
 
 impl DataDir {
-    /// Makes the folder if it is missing.
+    /// Makes the folder if it is missing, for its owner alone: everybody's messages are in it.
     pub(crate) fn create(path: &Path) -> Result<Self, file::Error> {
-        std::fs::create_dir_all(path).map_err(|source| file::Error::new("make the folder", path, source))?;
+        let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+        made.map_err(|source| file::Error::new("make the folder", path, source))?;
         Self::canonical(path)
     }
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::SocketAddr;
 
 use cell_types::{Incarnation, ReplicaName};
 use operator_adapter::Call;
-use operator_plan::{Desired, FoundingRecord, Observed, Verb};
+use operator_plan::{Desired, FoundingRecord, Observed, Process, Verb};
 
 use super::ask::Asker;
 use super::cluster_file::{self, ClusterFile};
@@ -23,8 +24,10 @@ pub(crate) enum Error {
     Cluster(#[from] cluster_file::Error),
     #[error(transparent)]
     Addresses(#[from] addresses::Error),
-    #[error("failed to start {replica}: {source}")]
-    Start { replica: ReplicaName, source: io::Error },
+    #[error("no process could be made: {0}")]
+    Start(io::Error),
+    #[error("{0} is in use; end what has it, or start `chatctl up` again, which chooses another port")]
+    Taken(SocketAddr),
     #[error("failed to stop {replica}: {source}")]
     Stop { replica: ReplicaName, source: io::Error },
     #[error("{replica}: {source}")]
@@ -89,10 +92,14 @@ impl Executor {
         if !self.cluster.replicas.contains_key(replica) {
             self.find_addresses(replica)?;
         }
+        if self.processes.state(replica) != Process::Running
+            && let Some(address) = self.cluster.replicas.get(replica).and_then(addresses::first_taken)
+        {
+            return Err(Error::Taken(address));
+        }
         let log = self.log.as_deref();
         let mut command = replica_command::build(&self.dir, &self.desired, &self.cluster, replica, log)?;
-        let started = self.processes.start(replica, &mut command);
-        started.map_err(|source| Error::Start { replica: replica.clone(), source })?;
+        self.processes.start(replica, &mut command).map_err(Error::Start)?;
         self.started_as.extend(self.incarnation(replica).map(|incarnation| (replica.clone(), incarnation)));
         Ok(())
     }

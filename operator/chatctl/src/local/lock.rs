@@ -64,7 +64,9 @@ impl Drop for Lock {
     /// Closing the file is not enough: a child that is just being started has it open too.
     fn drop(&mut self) {
         if let Err(error) = self.file.unlock() {
-            eprintln!("failed to unlock the data folder, which is free when this process has ended: {error}");
+            super::outlet::complain(format_args!(
+                "failed to unlock the data folder, which is free when this process has ended: {error}"
+            ));
         }
     }
 }

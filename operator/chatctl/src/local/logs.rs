@@ -40,9 +40,14 @@ pub(crate) fn rotate<'a>(
     Ok(())
 }
 
-/// Copies, then empties: the process keeps the file open. A line written in between is lost, which a log bears.
+/// Copies, then empties: the process keeps the file open. A line written in between is lost, which a log bears. Without room
+/// for the copy all of them are.
 fn rotate_one(path: &Path) -> io::Result<()> {
-    std::fs::copy(path, earlier(path))?;
+    if let Err(error) = std::fs::copy(path, earlier(path))
+        && error.kind() != io::ErrorKind::StorageFull
+    {
+        return Err(error);
+    }
     OpenOptions::new().write(true).open(path)?.set_len(0)
 }
 
@@ -127,6 +132,15 @@ mod tests {
         log.write_all(b"after\n").unwrap();
         assert_eq!(std::fs::read(dir.log(&replica)).unwrap(), b"after\n");
         assert_eq!(std::fs::metadata(earlier(&dir.log(&replica))).unwrap().len(), LOG_LEN_MAX + 1);
+    }
+
+    #[test]
+    fn a_log_is_emptied_also_without_room_for_its_copy() {
+        let (_temp, dir, replica) = dir();
+        open(&dir, &replica).unwrap().set_len(LOG_LEN_MAX + 1).unwrap();
+        std::os::unix::fs::symlink("/dev/full", earlier(&dir.log(&replica))).unwrap();
+        rotate(&dir, [&replica]).unwrap();
+        assert_eq!(std::fs::metadata(dir.log(&replica)).unwrap().len(), 0);
     }
 
     #[test]

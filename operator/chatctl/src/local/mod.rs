@@ -21,6 +21,7 @@ pub(crate) mod lock;
 pub(crate) mod logs;
 pub(crate) mod move_list;
 pub(crate) mod observe;
+pub(crate) mod outlet;
 pub(crate) mod prepare;
 pub(crate) mod processes;
 pub(crate) mod reconcile;

@@ -141,7 +141,7 @@ impl Processes {
             if let Entry::Running { child, .. } = entry
                 && let Err(error) = child.process.kill().await
             {
-                eprintln!("chatctl: failed to end a replica: {error}");
+                super::outlet::complain(format_args!("failed to end a replica: {error}"));
             }
         }
         self.entries.clear();

@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use super::control::{Answer, Request};
 use super::execute::{Executor, Outcome};
 use super::logs::{self, Shown};
+use super::outlet::Outlet;
 use super::report::Report;
 use super::run_file::RunFile;
 use super::{file, observe, requests};
@@ -43,7 +44,7 @@ pub(crate) struct Reconciler {
     /// What `run.json` says.
     written: RunFile,
     /// With `--log`: what of the replicas' logs was shown.
-    shown: Option<Shown>,
+    shown: Option<(Shown, Outlet)>,
 }
 
 /// What a step found.
@@ -54,10 +55,11 @@ pub(crate) struct Step {
 }
 
 impl Reconciler {
-    pub(crate) fn new(executor: Executor) -> Result<Self, file::Error> {
+    pub(crate) fn new(executor: Executor) -> Result<Self, Error> {
         let written = RunFile { up: std::process::id(), ..RunFile::default() };
         written.write(&executor.dir)?;
         let shown = executor.log.is_some().then(|| Shown::from_now(&executor.dir, executor.cluster.replicas.keys()));
+        let shown = shown.map(|shown| Outlet::to(io::stderr()).map(|outlet| (shown, outlet))).transpose()?;
         Ok(Self { executor, observed: Observed::default(), written, shown })
     }
 
@@ -79,7 +81,10 @@ impl Reconciler {
         let became_ready = report.health(&assess_every_cell(&self.executor.desired, &self.observed), &actions);
         let failed = self.perform(&actions, report).await?;
         self.write_run_file(failed, report);
-        self.look_after_logs()?;
+        // No reason to end a cluster.
+        if let Err(error) = self.look_after_logs() {
+            report.line_once(&format!("{:#}", anyhow::Error::new(error)));
+        }
         Ok(Step { next_in: if actions.is_empty() { PACE_CALM } else { PACE_BUSY }, became_ready })
     }
 
@@ -195,11 +200,9 @@ impl Reconciler {
 
     fn look_after_logs(&mut self) -> Result<(), file::Error> {
         let Executor { dir, cluster, .. } = &self.executor;
-        if let Some(shown) = &mut self.shown {
+        if let Some((shown, outlet)) = &mut self.shown {
             shown.follow(cluster.replicas.keys());
-            for line in shown.added(dir)? {
-                eprintln!("{line}");
-            }
+            shown.added(dir)?.into_iter().for_each(|line| outlet.say((line + "\n").into_bytes()));
         }
         logs::rotate(dir, cluster.replicas.keys())
     }

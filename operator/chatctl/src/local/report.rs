@@ -10,6 +10,7 @@ use operator_plan::{Action, ConditionKind, Health, Verb};
 use operator_show::amount::counted;
 use tokio::time::Instant;
 
+use super::outlet::Outlet;
 use super::processes::Ended;
 
 /// What passes within this time is not worth a line: an election, a restart.
@@ -18,8 +19,6 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// Says each thing once.
 pub(crate) struct Report<W> {
     out: W,
-    /// Nobody reads any more; `up` goes on.
-    mute: bool,
     started: BTreeSet<ReplicaName>,
     /// Said since the last time all was well.
     said: BTreeSet<String>,
@@ -34,28 +33,20 @@ enum Ready {
     NoMore,
 }
 
-impl Report<io::Stdout> {
-    pub(crate) fn to_stdout() -> Self {
-        Self::new(io::stdout())
+impl Report<Outlet> {
+    pub(crate) fn to_stdout() -> io::Result<Self> {
+        Outlet::to(io::stdout()).map(Self::new)
     }
 }
 
 impl<W: Write> Report<W> {
     fn new(out: W) -> Self {
-        Self {
-            out,
-            mute: false,
-            started: BTreeSet::new(),
-            said: BTreeSet::new(),
-            ready: Ready::NotYet,
-            unwell_since: None,
-        }
+        Self { out, started: BTreeSet::new(), said: BTreeSet::new(), ready: Ready::NotYet, unwell_since: None }
     }
 
     pub(crate) fn line(&mut self, text: &str) {
-        if !self.mute {
-            self.mute = writeln!(self.out, "{text}").and_then(|()| self.out.flush()).is_err();
-        }
+        // Nobody reads any more; `up` goes on.
+        drop(self.out.write_all(format!("{text}\n").as_bytes()));
     }
 
     /// A line that is not repeated until all was well in between.
@@ -74,6 +65,7 @@ impl<W: Write> Report<W> {
 
     pub(crate) fn ended(&mut self, ended: &Ended, log: &Path) {
         let Ended { replica, status, again_in } = ended;
+        self.said.remove(&format!("starting {replica} again"));
         let (seconds, log) = (again_in.as_secs_f64(), log.display());
         self.line(&format!("{replica} ended ({status}), see {log}; it is started again in {seconds:.1} s"));
     }
@@ -83,7 +75,7 @@ impl<W: Write> Report<W> {
         match &action.verb {
             Verb::StartReplica { replica } => {
                 let again = if self.started.insert(replica.clone()) { "" } else { " again" };
-                self.line(&format!("starting {replica}{again}"));
+                self.line_once(&format!("starting {replica}{again}"));
             }
             Verb::RecordFounders(record) => {
                 self.line(&format!("founding {} with {}", record.cell, counted(record.founders.len(), "replica")));
@@ -216,8 +208,7 @@ mod tests {
     fn a_replica_is_started_and_then_started_again() {
         let mut report = Report::new(Vec::new());
         let start = action(Verb::StartReplica { replica: "c0-0".parse().unwrap() });
-        report.action(&start);
-        report.action(&start);
+        (0..3).for_each(|_| report.action(&start));
         assert_eq!(said(&report), ["starting c0-0", "starting c0-0 again"]);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Token;
 use cell_types::{CellName, MoveStatus, ReplicaName, Role};
+use operator_plan::asked::{Owned, owned_by, unowned};
 use operator_plan::{Desired, Health, Observed, Process, ReplicaStatus, assess_every_cell};
 
 use super::ask::Asker;
@@ -28,6 +29,18 @@ pub(crate) struct View {
 impl View {
     /// None if nothing runs there, or if the folder has no token yet: `up` has only just begun.
     pub(crate) async fn look(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
+        match Self::look_once(dir, cluster).await? {
+            Some(view) if view.is_torn() => Self::look_once(dir, view.cluster).await,
+            view => Ok(view),
+        }
+    }
+
+    /// The target of a move has answered before it had the range, and the source after it had let go.
+    fn is_torn(&self) -> bool {
+        self.health.is_ready() && !unowned(&self.owned()).is_empty()
+    }
+
+    async fn look_once(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
         if holder_of(dir)? == Holder::Nobody || !dir.peer_token().exists() {
             return Ok(None);
         }
@@ -52,8 +65,13 @@ impl View {
         self.speakers().flat_map(|(cell, (_, status))| status.moves.iter().map(move |under_way| (cell, under_way)))
     }
 
+    /// Who owns which range, in key order; also during an election.
+    pub(crate) fn owned(&self) -> Vec<Owned<'_>> {
+        owned_by(self.speakers())
+    }
+
     /// Who knows best how each cell is: its leader, or else the replica that has applied most.
-    pub(crate) fn speakers(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
+    fn speakers(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
         let applied = |replica| self.statuses.get(replica).map(|status| status.applied_index);
         self.observed.cells.iter().filter_map(move |(cell, seen)| {
             Some((cell, seen.leader().or_else(|| seen.answers().max_by_key(|(replica, _)| applied(*replica)))?))

@@ -74,7 +74,12 @@ impl Folder {
     pub(crate) fn start(&self, arguments: &[&str]) -> Up {
         let mut all = vec!["up"];
         all.extend(arguments);
-        let mut child = self.chatctl(&all).stdout(Stdio::piped()).spawn().unwrap();
+        self.start_by(self.chatctl(&all))
+    }
+
+    /// The same with a command that becomes `up`.
+    pub(crate) fn start_by(&self, mut command: Command) -> Up {
+        let mut child = command.kill_on_drop(true).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         Up { child, lines, said: Vec::new(), folder: self.path() }
     }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use cell_types::{CellName, ClusterId, KeyRange, MoveStatus, ReplicaName, Role};
-use operator_plan::asked::{Owned, WantedMove, owned_by};
+use operator_plan::asked::{Owned, WantedMove};
 use operator_plan::{Condition, ObservedCell};
 use operator_show::amount::WHOLE;
 use serde::Serialize;
@@ -75,8 +75,9 @@ struct ReplicaForm {
 
 impl Report {
     pub(super) fn of(view: &View) -> Self {
-        // While a range is handed over two cells may name it: the later owner counts.
-        let owned = owned_by(view.speakers());
+        let owned = view.owned();
+        // A ready cluster's cell without a leader owns nothing, and is going.
+        let cells = view.observed.cells.iter().filter(|(_, cell)| !view.health.is_ready() || cell.leader().is_some());
         let under_way = view.moves().map(|(from, under_way)| MoveForm::of(from, under_way));
         let wanted = view.cluster.moves.wanted().iter();
         let waiting = wanted.flat_map(|wanted| owned.iter().filter_map(|owned| MoveForm::waiting(wanted, owned)));
@@ -84,7 +85,7 @@ impl Report {
             cluster: Some(view.cluster.cluster.to_string()),
             ready: view.health.is_ready(),
             conditions: view.health.conditions.iter().map(condition).collect(),
-            cells: view.observed.cells.iter().map(|(name, cell)| CellForm::of(view, &owned, name, cell)).collect(),
+            cells: cells.map(|(name, cell)| CellForm::of(view, &owned, name, cell)).collect(),
             moves: under_way.chain(waiting).collect(),
         }
     }
@@ -173,6 +174,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use cell_types::MovePhase;
+    use operator_plan::assess_every_cell;
     use operator_plan::{Desired, assess};
 
     use super::*;
@@ -249,14 +251,26 @@ mod tests {
         let follower = status(&mut view.observed, "c0");
         follower.moves = vec![under_way("0-10000000000000000", "c1", MovePhase::Copying, 0)];
         follower.role = Role::Follower;
+        view.health = assess_every_cell(&view.desired, &view.observed);
         let Report { cells, moves, .. } = Report::of(&view);
         assert_eq!((&cells[0].leader, cells[0].ranges.len(), moves.len()), (&None, 1, 1));
+    }
+
+    #[test]
+    fn every_cell_that_a_ready_cluster_lists_has_a_leader() {
+        let mut view = view();
+        let ended = ObservedCell { founding_confirmed: true, end_confirmed: true, ..ObservedCell::default() };
+        view.observed.cells.insert("c1".parse().unwrap(), ended);
+        view.health = assess_every_cell(&view.desired, &view.observed);
+        let Report { ready, cells, .. } = Report::of(&view);
+        assert_eq!((ready, cells.len()), (true, 1));
     }
 
     #[test]
     fn a_cell_without_a_leader_says_null_and_so_does_a_replica_without_a_process() {
         let mut view = view();
         view.observed.cells.values_mut().for_each(|cell| cell.slots.clear());
+        view.health = assess_every_cell(&view.desired, &view.observed);
         view.pids.clear();
         let report = serde_json::to_value(Report::of(&view)).unwrap();
         assert!(report["cells"][0]["leader"].is_null() && report["cells"][0]["replicas"][0]["pid"].is_null());

@@ -1,13 +1,12 @@
 //! The status as people read it.
 
 use cell_types::{KeyRange, ReplicaName};
-use operator_plan::Observed;
 use operator_show::amount::{bytes, thousandths};
 use operator_show::table::align;
 
 use crate::local::view::View;
 use crate::show::moves;
-use operator_plan::asked::{Owned, owned, unowned};
+use operator_plan::asked::{Owned, unowned};
 
 /// Conditions that are as they should be are not worth a line.
 fn worth_a_line(condition: &operator_plan::Condition) -> bool {
@@ -26,7 +25,9 @@ pub(super) fn of(view: &View) -> String {
         view.cluster.replicas.iter().map(|(replica, addresses)| row(view, replica, addresses.client.to_string())),
     );
     lines.extend(align(&rows));
-    lines.extend(ranges(&view.observed));
+    if !view.observed.cells.is_empty() {
+        lines.extend(ranges(&view.owned()));
+    }
     lines.extend(view.moves().map(|(from, under_way)| moves::line(from, under_way)));
     for (replica, status) in &view.statuses {
         lines.extend(status.messages.iter().map(|message| format!("{replica}: {message}")));
@@ -53,11 +54,8 @@ fn row(view: &View, replica: &ReplicaName, client: String) -> [String; 8] {
     }
 }
 
-/// With the keys whose owner does not answer: their users are the ones who notice. Nothing before there is a cell.
-fn ranges(observed: &Observed) -> Vec<String> {
-    if observed.cells.is_empty() {
-        return Vec::new();
-    }
+/// With the keys whose owner does not answer: their users are the ones who notice.
+fn ranges(owned: &[Owned<'_>]) -> Vec<String> {
     let heads = ["RANGE", "CELL", "EPOCH", "MESSAGES/S", "SIZE", "SESSIONS"];
     let row = |owned: &Owned<'_>| {
         let mut row = [owned.range.to_string(), owned.cell.to_string(), owned.epoch.to_string()].to_vec();
@@ -68,28 +66,29 @@ fn ranges(observed: &Observed) -> Vec<String> {
         <[String; 6]>::try_from(row).expect("three and three are six")
     };
     let unknown = |range: KeyRange| [&range.to_string(), "unknown", "-", "-", "-", "-"].map(str::to_owned);
-    let mut rows: Vec<_> = owned(observed).iter().map(|owned| (owned.range, row(owned))).collect();
-    rows.extend(unowned(observed).into_iter().map(|range| (range, unknown(range))));
+    let mut rows: Vec<_> = owned.iter().map(|owned| (owned.range, row(owned))).collect();
+    rows.extend(unowned(owned).into_iter().map(|range| (range, unknown(range))));
     rows.sort_by_key(|(range, _)| *range);
     align(&[heads.map(str::to_owned)].into_iter().chain(rows.into_iter().map(|(_, row)| row)).collect::<Vec<_>>())
 }
 
 #[cfg(test)]
 mod tests {
+    use operator_plan::asked::owned;
+
     use super::*;
     use crate::local::example::observed;
 
     #[test]
     fn every_range_has_a_line_in_the_order_of_the_keys() {
-        let lines = ranges(&observed(&[("c0", &["8-10000000000000000", "0-4"]), ("c1", &["4-8"])]));
+        let lines = ranges(&owned(&observed(&[("c0", &["8-10000000000000000", "0-4"]), ("c1", &["4-8"])])));
         let cells: Vec<&str> = lines.iter().filter_map(|line| line.split_whitespace().nth(1)).collect();
         assert_eq!(cells, ["CELL", "c0", "c1", "c0"]);
-        assert_eq!(ranges(&observed(&[])), [""; 0]);
     }
 
     #[test]
     fn keys_that_no_cell_that_answers_owns_have_a_line_too() {
-        let lines = ranges(&observed(&[("c0", &["4-8", "8-a"]), ("c1", &["c-e"])]));
+        let lines = ranges(&owned(&observed(&[("c0", &["4-8", "8-a"]), ("c1", &["c-e"])])));
         let cells: Vec<&str> = lines.iter().filter_map(|line| line.split_whitespace().nth(1)).collect();
         assert_eq!(cells, ["CELL", "unknown", "c0", "c0", "unknown", "c1", "unknown"]);
         assert!(lines[4].starts_with("000000000000000a-000000000000000c "), "{lines:#?}");

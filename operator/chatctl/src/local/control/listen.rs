@@ -13,6 +13,7 @@ use super::path::SocketPath;
 use super::{Answer, LINE_LEN_MAX, Request};
 use crate::local::data_dir::{DataDir, SOCKET};
 use crate::local::file;
+use crate::local::outlet::complain;
 
 /// For the owner of the folder only: whoever can ask can move everybody's messages.
 const MODE: u32 = 0o600;
@@ -66,7 +67,7 @@ impl Control {
 impl Drop for Control {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.dir) {
-            eprintln!("chatctl: {error}");
+            complain(error);
         }
     }
 }
@@ -102,7 +103,7 @@ async fn serve(listener: UnixListener, calls: mpsc::Sender<Call>) {
             }
         };
         if let Err(error) = served {
-            eprintln!("chatctl: a request broke off: {error}");
+            complain(format_args!("a request broke off: {error}"));
         }
     }
 }
