@@ -4,6 +4,7 @@ mod blocks;
 pub(crate) mod checkpoint;
 pub(crate) mod codec;
 pub(crate) mod disk;
+mod guarded;
 mod index;
 pub(crate) mod key;
 mod long_rows;

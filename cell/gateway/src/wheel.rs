@@ -96,7 +96,8 @@ impl Wheel {
         let mut due = Vec::new();
         // After a long pause of the process every slot is due, once.
         for tick in inner.fired + 1..=upto.min(inner.fired + SLOTS as u64) {
-            due.append(&mut inner.slots[slot(tick)]);
+            // With its memory: after each failover another slot has all sessions.
+            due.extend(std::mem::take(&mut inner.slots[slot(tick)]));
         }
         inner.fired = inner.fired.max(upto);
         due

@@ -15,6 +15,8 @@ pub(crate) enum Fault {
     Diverged(String),
     /// openraft stopped by itself.
     Raft(String),
+    /// A bug: nobody may look at the state any more.
+    Panicked,
     /// The cell has replaced this node id for ever.
     Removed,
     /// A peer knows a later start of this volume than the one that runs, of which no other had heard when this one began.

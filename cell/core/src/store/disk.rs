@@ -5,11 +5,11 @@ use std::sync::Arc;
 use cell_types::KeyRange;
 use cell_types::planted::{Planted, is_planted};
 use redb::{
-    AccessGuard, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata,
-    TableDefinition,
+    Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition,
 };
 
 use super::codec::{self, Row};
+use super::guarded::{self, Found};
 use super::key::{RowKey, hex};
 use super::sizes::{Growth, Sizes};
 use crate::Error;
@@ -55,8 +55,8 @@ impl Part {
 
 /// A row as it was found in the file.
 pub(crate) struct StoredRow {
-    key: AccessGuard<'static, Bytes>,
-    value: AccessGuard<'static, Bytes>,
+    key: Found,
+    value: Found,
 }
 
 impl StoredRow {
@@ -115,18 +115,18 @@ impl Disk {
 
     pub(crate) fn get<K: RowKey, R: Row>(&self, key: &K) -> Result<Option<R>, Error> {
         let key = key.to_bytes();
-        let found = self.rows.get(key.as_slice()).map_err(storage)?;
+        let found = guarded::get(&self.rows, key.as_slice())?;
         found.map(|bytes| codec::decode(key.as_slice(), bytes.value())).transpose()
     }
 
     pub(crate) fn get_cell<R: Row>(&self, key: &[u8]) -> Result<Option<R>, Error> {
-        let found = self.cell.get(key).map_err(storage)?;
+        let found = guarded::get(&self.cell, key)?;
         found.map(|bytes| codec::decode(key, bytes.value())).transpose()
     }
 
     /// The stored bytes of a row that is led by a placement key.
     pub(crate) fn raw(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.rows.get(key).map_err(storage)?.map(|value| value.value().to_vec()))
+        Ok(guarded::get(&self.rows, key)?.map(|value| value.value().to_vec()))
     }
 
     /// Rows from `first` to `last`, both included, in key order. None is decoded yet.
@@ -136,9 +136,9 @@ impl Disk {
         last: &K,
     ) -> Result<impl Iterator<Item = Result<(K, StoredRow), Error>> + use<K>, Error> {
         let (first, last) = (first.to_bytes(), last.to_bytes());
-        let rows = self.rows.range::<&[u8]>(first.as_slice()..=last.as_slice()).map_err(storage)?;
+        let rows = guarded::range(&self.rows, first.as_slice()..=last.as_slice())?;
         Ok(rows.map(|row| {
-            let (key, value) = row.map_err(storage)?;
+            let (key, value) = row?;
             let typed = K::from_bytes(key.value())
                 .ok_or_else(|| Error::Corrupt(format!("a row has a malformed key: {}", hex(key.value()))))?;
             Ok((typed, StoredRow { key, value }))
@@ -147,8 +147,7 @@ impl Disk {
 
     /// The first key of `rows` at or after these bytes.
     pub(crate) fn seek(&self, from: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        let mut rows = self.rows.range::<&[u8]>(from..).map_err(storage)?;
-        let first = rows.next().transpose().map_err(storage)?;
+        let first = guarded::range(&self.rows, from..)?.next().transpose()?;
         Ok(first.map(|(key, _)| key.value().to_vec()))
     }
 
@@ -166,8 +165,8 @@ impl Disk {
     ) -> Result<bool, Error> {
         use std::ops::Bound::{Excluded, Unbounded};
         let table = if part == Part::Cell { &self.cell } else { &self.rows };
-        for row in table.range::<&[u8]>((Excluded(after), Unbounded)).map_err(storage)? {
-            let (key, value) = row.map_err(storage)?;
+        for row in guarded::range(table, (Excluded(after), Unbounded))? {
+            let (key, value) = row?;
             if !take(key.value(), value.value()) {
                 return Ok(false);
             }
@@ -311,7 +310,7 @@ fn check_format(cell: &impl ReadableTable<Bytes, Bytes>) -> Result<(), Error> {
     if found > FILE_FORMAT { Err(Error::NewerFormat { found, known: FILE_FORMAT }) } else { Ok(()) }
 }
 
-fn storage(error: impl Into<redb::Error>) -> Error {
+pub(super) fn storage(error: impl Into<redb::Error>) -> Error {
     match error.into() {
         redb::Error::Corrupted(why) => Error::Corrupt(why),
         error => Error::Storage(Arc::new(error)),

@@ -76,6 +76,10 @@ impl Session {
 
     /// Without an `id` nothing is answered: all that is heard is news.
     pub(super) fn watch_these(&mut self, turn: &mut Turn<'_>, users: Vec<UserId>, id: Option<u32>) {
+        // Its home may have said this just before: nobody would end these watches.
+        if self.is_closed() {
+            return;
+        }
         self.answer_watch(turn);
         let mut watching = self.watching.take().unwrap_or_default();
         let wanted: BTreeSet<UserId> = users.into_iter().collect();

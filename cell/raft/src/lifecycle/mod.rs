@@ -353,6 +353,9 @@ async fn ended(inner: &Inner, fault: Fault) -> End {
         Fault::Removed => End::SetAside("the cell has replaced this replica".to_owned()),
         Fault::RolledBack => End::SetAside("a peer knows a later start: the volume was rolled back".to_owned()),
         Fault::Storage(reason) => End::Failed(reason),
+        Fault::Panicked => {
+            End::Failed("the state machine panicked; that is a bug, please report it with this log".to_owned())
+        }
         Fault::Raft(reason) => End::Failed(format!("openraft stopped: {reason}")),
     }
 }

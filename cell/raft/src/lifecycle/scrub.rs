@@ -21,6 +21,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(2);
 pub(super) async fn run(running: Arc<Running>) {
     loop {
         tokio::time::sleep(PERIOD).await;
+        if let Err(error) = running.receiver.remove_abandoned().await {
+            tracing::warn!(%error, "failed to remove a part of a snapshot that nobody sends any more");
+        }
         let Err(error) = round(&running).await else { continue };
         if error.kind() != std::io::ErrorKind::InvalidData || can_be_spared(&running) {
             return running.faults.raise_io("the scrub found the state file damaged", &error);
@@ -36,7 +39,7 @@ fn can_be_spared(running: &Running) -> bool {
     heard.filter(|heard| heard.at.elapsed() <= SILENCE_MAX).count() > voters.len() / 2
 }
 
-/// Every row of the last checkpoint is read; the core checks those of users and conversations.
+/// Every row of the last checkpoint is read; the core checks their sums.
 async fn round(running: &Running) -> std::io::Result<()> {
     let reader = Arc::new(running.machine.read(cell_core::State::snapshot).map_err(core_error)?);
     let mut after = None;

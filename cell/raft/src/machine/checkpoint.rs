@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::{Machine, Shared, Slot, Snapshot};
 use crate::leisure::{at_leisure, give_way};
 use crate::log::Log;
-use crate::runtime::run_blocking;
+use crate::runtime::{run_blocking, spawn};
 use crate::types::{LogId, Metrics, TypeConfig};
 use crate::volume::{core_error, guarded};
 
@@ -89,7 +89,9 @@ pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeCon
 async fn write(machine: &Machine, written: &Notify) {
     loop {
         machine.until_due().await;
-        if machine.write_checkpoint(machine.leisure()).await.is_err() {
+        // In a task that is not dropped with this one: a replica that stops writes its last checkpoint after this one's end.
+        let (writer, leisure) = (machine.clone(), machine.leisure());
+        if !matches!(spawn(async move { writer.write_checkpoint(leisure).await }).await, Ok(Ok(()))) {
             return;
         }
         written.notify_one();

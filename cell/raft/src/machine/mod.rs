@@ -96,7 +96,9 @@ impl Machine {
 
     fn slot(&self) -> MutexGuard<'_, Slot> {
         // A panic inside the core leaves a state that nobody may look at.
-        self.shared.slot.lock().expect("the core does not panic")
+        // The process must end then, or it would seem well while its tasks die here one by one.
+        let broken = |_: &_| self.shared.faults.raise(Fault::Panicked);
+        self.shared.slot.lock().inspect_err(broken).expect("the core does not panic")
     }
 
     /// Reads what may turn out to be damaged; then this replica stops, and there is no answer here.

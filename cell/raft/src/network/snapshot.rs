@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use cell_core::{Chunk, SnapshotHeader, SnapshotReader, SnapshotWriter};
@@ -65,16 +66,19 @@ pub(crate) struct Receiver {
     volume: Arc<dyn Volume>,
     cache_bytes: usize,
     writer: tokio::sync::Mutex<Option<SnapshotWriter>>,
+    /// Something was offered or has come since the last look for an abandoned one.
+    is_wanted: AtomicBool,
 }
 
 impl Receiver {
     pub(crate) fn new(volume: Arc<dyn Volume>, cache_bytes: usize) -> Self {
-        Self { volume, cache_bytes, writer: tokio::sync::Mutex::new(None) }
+        Self { volume, cache_bytes, writer: tokio::sync::Mutex::new(None), is_wanted: AtomicBool::new(false) }
     }
 
     /// Begins, or finds what is there of the same snapshot.
     pub(crate) async fn offer(&self, header: SnapshotHeader) -> io::Result<Response> {
         let mut slot = self.writer.lock().await;
+        self.is_wanted.store(true, Ordering::Relaxed);
         let current = slot.take();
         let (volume, cache_bytes) = (self.volume.clone(), self.cache_bytes);
         let writer = run_blocking(move || guarded(|| begin(&*volume, cache_bytes, current, header))).await?;
@@ -86,6 +90,7 @@ impl Receiver {
 
     pub(crate) async fn chunk(&self, bytes: Bytes) -> io::Result<Response> {
         let mut slot = self.writer.lock().await;
+        self.is_wanted.store(true, Ordering::Relaxed);
         let mut writer = slot.take().ok_or_else(|| io::Error::other("no snapshot was offered"))?;
         let write = move || {
             let chunk = Chunk::decode(&bytes).map_err(core_error)?;
@@ -110,6 +115,18 @@ impl Receiver {
         let header = writer.header().clone();
         let database = run_blocking(move || guarded(|| writer.finish().map_err(core_error))).await?;
         Ok((Incoming { database, header }, slot))
+    }
+
+    /// Removes a part of a snapshot of which nothing has come since the last call: its sender has gone, and the next leader's log was
+    /// enough. It can be as large as the state.
+    pub(crate) async fn remove_abandoned(&self) -> io::Result<()> {
+        let mut slot = self.writer.lock().await;
+        if self.is_wanted.swap(false, Ordering::Relaxed) {
+            return Ok(());
+        }
+        let writer = slot.take();
+        run_blocking(move || drop(writer)).await;
+        self.remove_unused().await
     }
 
     /// Removes a snapshot that was not installed, because this replica had got so far by itself. Under the guard of [`Self::finish`].
@@ -151,11 +168,28 @@ mod tests {
     use crate::volume::STATE_FILE;
     use crate::world::{MemoryVolume, run};
 
+    fn snapshot() -> SnapshotReader {
+        let sender = open_database(&MemoryVolume::default(), STATE_FILE, 1 << 20, |_| Ok(())).unwrap();
+        cell_core::State::open(sender).unwrap().snapshot().unwrap()
+    }
+
+    #[test]
+    fn a_snapshot_that_does_not_go_on_is_removed_at_the_second_look() {
+        run(|| async {
+            let volume = MemoryVolume::default();
+            let receiver = Receiver::new(Arc::new(volume.clone()), 1 << 20);
+            receiver.offer(snapshot().header().clone()).await.unwrap();
+            for is_there in [true, false] {
+                receiver.remove_abandoned().await.unwrap();
+                assert_eq!(volume.exists(INCOMING_FILE).unwrap(), is_there);
+            }
+        });
+    }
+
     #[test]
     fn while_a_snapshot_is_installed_nothing_touches_its_file() {
         run(|| async {
-            let sender = open_database(&MemoryVolume::default(), STATE_FILE, 1 << 20, |_| Ok(())).unwrap();
-            let reader = cell_core::State::open(sender).unwrap().snapshot().unwrap();
+            let reader = snapshot();
             let volume = MemoryVolume::default();
             let receiver = Receiver::new(Arc::new(volume.clone()), 1 << 20);
             let header = reader.header().clone();

@@ -403,3 +403,15 @@ fn a_removed_replica_learns_it_when_it_comes_back() {
         world.agree().await;
     });
 }
+
+#[test]
+fn a_panic_under_the_lock_of_the_state_ends_a_quiet_replica() {
+    run(|| async {
+        let world = World::founded(1).await;
+        let bug = std::panic::AssertUnwindSafe(|| world.replica(0).read(|_| panic!("a bug")));
+        assert!(std::panic::catch_unwind(bug).is_err());
+        world
+            .until(0, "it has stopped", |status| status.fatal.as_ref().is_some_and(|why| why.contains("panicked")))
+            .await;
+    });
+}

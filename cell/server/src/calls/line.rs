@@ -17,6 +17,9 @@ use crate::peers::{Mesh, Purpose};
 /// Longer than any election and commit; whoever asked asks again, because every command may be repeated.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
+/// A long frame has more time: one that cannot arrive in time would be sent again for ever, as long as it is.
+const BYTES_PER_MS_MIN: u64 = 50;
+
 /// Replicas that are asked in one call until one of them leads.
 const HOPS_MAX: usize = 4;
 
@@ -144,6 +147,7 @@ impl Line {
 }
 
 async fn ask(connection: &mut Connection, frame: Bytes) -> Option<Bytes> {
+    let patience = ANSWER_MAX.max(Duration::from_millis(frame.len() as u64 / BYTES_PER_MS_MIN));
     connection.outgoing.send(frame).await.ok()?;
-    timeout(ANSWER_MAX, connection.incoming.recv()).await.ok().flatten()
+    timeout(patience, connection.incoming.recv()).await.ok().flatten()
 }

@@ -7,6 +7,9 @@ use cell_core::DueKey;
 /// Names that are worth a command of their own while another one is on its way: each costs both cells an entry.
 const WORTH_A_COMMAND: usize = 64;
 
+/// Names that an empty queue keeps its memory for.
+const ROOM_KEPT: usize = 8_192;
+
 /// Names that a cell would not take go their own way, at their own pace, so that nothing waits behind them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
@@ -90,6 +93,10 @@ impl Queue {
     /// A command is not on its way any more.
     pub(super) fn ends(&mut self) {
         self.commands = self.commands.saturating_sub(1);
+        // After an outage: it had room for up to a million.
+        if self.len() == 0 && self.waiting.capacity() + self.on_its_way.capacity() > ROOM_KEPT {
+            self.clear();
+        }
     }
 
     /// Its answer is there, or there will be none. It waits again if there is more of it.

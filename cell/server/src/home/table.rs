@@ -169,7 +169,7 @@ impl Table {
 
     /// Takes everything out.
     pub(super) fn drain(&mut self) -> impl Iterator<Item = (Place, Subscription)> + use<> {
-        std::mem::take(self).subscriptions.into_iter()
+        std::mem::replace(self, Self::new(self.user_max)).subscriptions.into_iter()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -274,6 +274,8 @@ mod tests {
     #[test]
     fn a_user_has_so_many_connections_and_a_device_that_comes_again_is_no_further_one() {
         let mut table = Table::new(Some(2));
+        // Also for a replica that has led before.
+        assert_eq!(table.drain().count(), 0);
         for (n, device) in ["phone", "laptop", "phone"].into_iter().enumerate() {
             let entered = table.enter(place(1, n as u64), subscription(device, 1_000 * n as u64));
             assert!(matches!(entered, Entered::In { .. }), "{device}");

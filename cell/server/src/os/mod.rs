@@ -8,6 +8,7 @@ mod file;
 mod gathered;
 pub mod key_set;
 pub mod listen;
+mod names;
 pub mod process;
 pub mod signals;
 pub mod tls;

@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, FramedWrite, LengthDelimitedCodec};
 
+use super::names::Names;
 use crate::options::PeerAddress;
 
 /// A peer that does not answer a SYN within this is treated as down; an election takes as long.
@@ -38,13 +39,14 @@ pub struct TcpWire {
     /// Those of the own cell and the seeds as this process was told, all others as they are heard of.
     addresses: RwLock<BTreeMap<ReplicaName, String>>,
     own: BTreeSet<ReplicaName>,
+    names: Names,
 }
 
 impl TcpWire {
     pub fn new(listener: TcpListener, peers: &[PeerAddress], seeds: &[PeerAddress]) -> Self {
         let known = peers.iter().chain(seeds).map(|peer| (peer.replica.clone(), peer.address.clone())).collect();
         let own = peers.iter().map(|peer| peer.replica.clone()).collect();
-        Self { listener, addresses: RwLock::new(known), own }
+        Self { listener, addresses: RwLock::new(known), own, names: Names::default() }
     }
 
     fn known(&self, of: &ReplicaName) -> Option<String> {
@@ -58,8 +60,8 @@ impl Wire for TcpWire {
             io::Error::new(io::ErrorKind::NotFound, format!("no address is known for the replica {to}"))
         });
         Box::pin(async move {
-            // Names are resolved at each dial: a restarted pod has another address.
-            let dialled = timeout(DIAL_TIMEOUT, TcpStream::connect(address?)).await;
+            let addresses = self.names.resolve(address?).await?;
+            let dialled = timeout(DIAL_TIMEOUT, TcpStream::connect(&addresses[..])).await;
             let stream = dialled.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
             connection(stream)
         })

@@ -131,7 +131,8 @@ impl Pushes {
                 let status = status.borrow();
                 (status.role == Role::Leader).then_some(status.term)
             };
-            if leads != term_led {
+            // A follower is told of messages, too, and has nothing to keep.
+            if leads != term_led || leads.is_none() {
                 term_led = leads;
                 *self.lock() = Inner::default();
                 self.scan(KeyRange::ALL);

@@ -20,6 +20,9 @@ use crate::home::{Home, LinkId, Outlet};
 /// gateways of other cells have them from their own leaders.
 const CELLS_FEW: usize = 100;
 
+/// Of cards at one time: an eighth of what may wait on a link.
+const BATCHES_MAX: usize = 16;
+
 /// Serves session links at a home.
 pub struct SessionServer {
     home: Arc<Home>,
@@ -169,6 +172,7 @@ impl SessionServer {
     }
 }
 
+/// What is more than a link may hold is left to gossip.
 fn tell(queue: &Queue<Down>, news: &[Card]) {
-    batches(news).for_each(|cards| queue.push(Down::News(cards.to_vec())));
+    batches(news).take(BATCHES_MAX).for_each(|cards| queue.push(Down::News(cards.to_vec())));
 }

@@ -26,7 +26,11 @@ use crate::local::{addresses, leftovers};
 pub(crate) fn run(args: UpArgs) -> anyhow::Result<ExitCode> {
     // Two for each replica.
     cell_server::os::process::raise_open_files().context("failed to raise the limit of open files")?;
-    super::runtime()?.block_on(up(args))
+    let runtime = super::runtime()?;
+    let ended = runtime.block_on(up(args));
+    // A complaint may still wait for its reader.
+    runtime.shutdown_background();
+    ended
 }
 
 async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {

@@ -26,18 +26,19 @@ pub(crate) fn open(dir: &DataDir, replica: &ReplicaName) -> Result<File, file::E
     open.map_err(|source| file::Error::new("open", &path, source))
 }
 
-/// Keeps the logs of these replicas short.
+/// Keeps the logs of these replicas short; errors with the first that cannot be.
 pub(crate) fn rotate<'a>(
     dir: &DataDir,
     replicas: impl IntoIterator<Item = &'a ReplicaName>,
 ) -> Result<(), file::Error> {
+    let mut outcome = Ok(());
     for replica in replicas {
         let path = dir.log(replica);
         if std::fs::metadata(&path).is_ok_and(|log| log.len() > LOG_LEN_MAX) {
-            rotate_one(&path).map_err(|source| file::Error::new("rotate", &path, source))?;
+            outcome = outcome.and(rotate_one(&path).map_err(|source| file::Error::new("rotate", &path, source)));
         }
     }
-    Ok(())
+    outcome
 }
 
 /// Copies, then empties: the process keeps the file open. A line written in between is lost, which a log bears. Without room

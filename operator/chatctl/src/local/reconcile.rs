@@ -45,6 +45,8 @@ pub(crate) struct Reconciler {
     written: RunFile,
     /// With `--log`: what of the replicas' logs was shown.
     shown: Option<(Shown, Outlet)>,
+    /// Of the last step: it is said once.
+    logs_failure: Option<String>,
 }
 
 /// What a step found.
@@ -60,7 +62,7 @@ impl Reconciler {
         written.write(&executor.dir)?;
         let shown = executor.log.is_some().then(|| Shown::from_now(&executor.dir, executor.cluster.replicas.keys()));
         let shown = shown.map(|shown| Outlet::to(io::stderr()).map(|outlet| (shown, outlet))).transpose()?;
-        Ok(Self { executor, observed: Observed::default(), written, shown })
+        Ok(Self { executor, observed: Observed::default(), written, shown, logs_failure: None })
     }
 
     /// Call after at least one step.
@@ -82,9 +84,9 @@ impl Reconciler {
         let failed = self.perform(&actions, report).await?;
         self.write_run_file(failed, report);
         // No reason to end a cluster.
-        if let Err(error) = self.look_after_logs() {
-            report.line_once(&format!("{:#}", anyhow::Error::new(error)));
-        }
+        let failure = self.look_after_logs().err().map(|error| error.to_string());
+        failure.iter().filter(|_| failure != self.logs_failure).for_each(|failure| report.line(failure));
+        self.logs_failure = failure;
         Ok(Step { next_in: if actions.is_empty() { PACE_CALM } else { PACE_BUSY }, became_ready })
     }
 

@@ -103,7 +103,8 @@ async fn serve(listener: UnixListener, calls: mpsc::Sender<Call>) {
             }
         };
         if let Err(error) = served {
-            complain(format_args!("a request broke off: {error}"));
+            // Not on this thread, which would wait with whoever does not read.
+            tokio::task::spawn_blocking(move || complain(format_args!("a request broke off: {error}")));
         }
     }
 }
