@@ -253,7 +253,9 @@ impl Spec {
         let mut desired = Desired::new(earlier.cluster.clone(), cells, replicas, tokens, limits)?;
         desired.offline = self.offline.clone().unwrap_or_else(|| earlier.offline.clone());
         desired.origins = self.origins.clone().unwrap_or_else(|| earlier.origins.clone());
-        desired.push_file = self.push.clone().map_or_else(|| earlier.push_file.clone(), |push| push.file);
+        // A Secret is for Kubernetes, and says nothing of the file.
+        let push = self.push.clone().filter(|push| push.file.is_some() || push.secret.is_none());
+        desired.push_file = push.map_or_else(|| earlier.push_file.clone(), |push| push.file);
         desired.balance = self.balance.map_or(earlier.balance, Into::into);
         desired.updates = self.updates.map_or(earlier.updates, Into::into);
         let Retention { direct_days, group_days } = self.retention.unwrap_or_default();

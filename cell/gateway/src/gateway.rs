@@ -215,9 +215,10 @@ impl Gateway {
         self.shared.sessions().len()
     }
 
-    /// Whether clients can be served: there is a key to sign resume tokens with, and no drain.
+    /// Whether clients can be served: there is a key to sign resume tokens with, and no drain. Also while it has as many as it takes:
+    /// nothing moves out of a cell that does not serve, and none of its replicas is renewed.
     pub fn is_ready(&self) -> bool {
-        self.shared.admits().is_ok()
+        matches!(self.shared.admits(), Ok(()) | Err(Refusal::ConnectionsMax))
     }
 
     pub fn counters(&self) -> CountersSnapshot {

@@ -74,8 +74,11 @@ impl Pusher {
 
     /// Tells one device, once, within 10 s. Whoever tries again uses the same notification, with the same id.
     pub async fn push(&self, address: &Address, notification: &Notification) -> Outcome {
-        if let Err(error) = self.accepts(address) {
-            return Outcome::refused(error.to_string());
+        match self.accepts(address) {
+            Ok(()) => {}
+            // Another replica has taken the registration: this one may get the same settings at its next start.
+            Err(error @ Error::NotConfigured(_)) => return Outcome::later(error.to_string()),
+            Err(error) => return Outcome::refused(error.to_string()),
         }
         // Tokens and `Retry-After` count in seconds since 1970.
         let now = (self.clock)().as_millis() / 1000;

@@ -102,8 +102,21 @@ const NAME_LEN_MAX: usize = 50;
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident, $what:literal) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, PartialEq, Eq, Hash)]
         pub struct $name(String);
+
+        /// Shorter ones first: `c2` comes before `c10`.
+        impl Ord for $name {
+            fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+                (self.0.len(), &self.0).cmp(&(other.0.len(), &other.0))
+            }
+        }
+
+        impl PartialOrd for $name {
+            fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+                Some(self.cmp(other))
+            }
+        }
 
         impl $name {
             pub fn as_str(&self) -> &str {
@@ -183,6 +196,12 @@ impl ReplicaName {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cells_and_their_replicas_are_ordered_by_number() {
+        let [second, tenth] = ["c2", "c10"].map(|name| name.parse::<CellName>().unwrap());
+        assert!(second < tenth && ReplicaName::in_cell(&second, 4) < ReplicaName::in_cell(&tenth, 0));
+    }
 
     #[test]
     fn a_slot_names_its_cell() {

@@ -128,6 +128,8 @@ pub fn permille(wanted: &[WantedMove], observed: &Observed) -> u32 {
 #[derive(Debug, Default)]
 pub struct ByHand {
     wanted: Vec<WantedMove>,
+    /// Those of them whose cells can take them now. The others must not keep a cell from being emptied.
+    possible: Vec<WantedMove>,
     actions: Vec<Action>,
     sending: BTreeSet<CellName>,
 }
@@ -138,15 +140,24 @@ impl ByHand {
         let owned = owned(observed);
         let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.sending)).collect();
         self.wanted.extend(wanted.iter().cloned());
+        let has_room = |to| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
+        self.possible
+            .extend(wanted.iter().filter(|wanted| wanted.can_arrive(observed) && has_room(&wanted.to)).cloned());
         let before = self.actions.len();
         self.actions.extend(moves::in_parts(next, observed));
         &self.actions[before..]
     }
 
+    /// Whether something that was added wants some of these keys elsewhere. Both together would take each other back for ever.
+    pub fn is_against(&self, wanted: &[WantedMove]) -> bool {
+        let differ = |a: &WantedMove, b: &WantedMove| a.to != b.to && a.range.overlaps(b.range);
+        self.wanted.iter().any(|earlier| wanted.iter().any(|wanted| differ(earlier, wanted)))
+    }
+
     /// The whole plan: a person's moves come before what the planner would do with the same ranges, or send from the same cells.
     pub fn over(self, mut planned: Vec<Action>) -> Vec<Action> {
         let sends = |verb: &Verb| matches!(verb, Verb::Move { cell, .. } if self.sending.contains(cell));
-        planned.retain(|action| !sends(&action.verb) && !self.wanted.iter().any(|wanted| wanted.minds(&action.verb)));
+        planned.retain(|action| !sends(&action.verb) && !self.possible.iter().any(|wanted| wanted.minds(&action.verb)));
         planned.extend(self.actions);
         planned
     }

@@ -21,11 +21,14 @@ pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
     if ledger.cells.all_heard { ledger.carriers.iter().filter(has_nothing).map(retire).collect() } else { Vec::new() }
 }
 
-/// The volumes say that their cell has ended. Once they are gone nobody else does, and it would be taken for one that has
-/// lost everything.
+/// The volumes say that their cell has ended, or that nothing is left of it. Once they are gone or silent nobody else does, and it would
+/// be taken for one that has lost everything.
 pub(crate) fn remember(cell: &Cell<'_>) -> Option<Action> {
-    let is_news = cell.seen.has_ended() && !cell.seen.end_confirmed;
-    let why = || format!("a replica of {} says that it has ended", cell.name);
+    let is_news = (cell.seen.has_ended() || cell.seen.has_begun()) && !cell.seen.end_confirmed;
+    let why = || match cell.seen.has_ended() {
+        true => format!("a replica of {} says that it has ended", cell.name),
+        false => format!("nothing is left of {}, and other cells own everything", cell.name),
+    };
     is_news.then(|| Action { verb: Verb::ConfirmEnd { cell: cell.name.clone() }, why: why() })
 }
 

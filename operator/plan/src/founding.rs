@@ -46,7 +46,9 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
     }
     // The cell was not wanted for a moment.
     let doomed = cell.slots_of(cell.desired.replicas).into_iter().filter(|replica| cell.slot(replica).volume_ending);
-    let restarts: Vec<Action> = doomed.map(start_on_another_volume).collect();
+    let mut restarts: Vec<Action> = doomed.map(start_on_another_volume).collect();
+    let is_outdated = |replica: &ReplicaName| cell.slot(replica).outdated && !cell.slot(replica).volume_ending;
+    restarts.extend(cell.slots_of(cell.desired.replicas).into_iter().filter(is_outdated).map(start_as_wished));
     if !restarts.is_empty() {
         return restarts;
     }
@@ -72,6 +74,11 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
 fn start_on_another_volume(replica: ReplicaName) -> Action {
     let why =
         format!("the empty volume of {replica} is being deleted, and a cell is founded only on volumes that stay");
+    Action { verb: Verb::RestartReplica { replica, restart: Restart::Now }, why }
+}
+
+fn start_as_wished(replica: ReplicaName) -> Action {
+    let why = format!("{replica} is empty, was started with older settings, and may not know all other founders");
     Action { verb: Verb::RestartReplica { replica, restart: Restart::Now }, why }
 }
 

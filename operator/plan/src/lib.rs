@@ -58,14 +58,16 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Vec<Action> {
 pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
     let cells = Cells::of(desired, observed);
     let mut ledger = Ledger::of(&cells);
-    let is_silent =
-        |cell: &&Cell<'_>| cell.purpose == Purpose::Serves && cell.is_founded() && cell.serving_leader().is_none();
+    let is_silent = |cell: &&Cell<'_>| cell.purpose == Purpose::Serves && cell.serving_leader().is_none();
     let wait = |cell: &Cell<'_>| Action {
         verb: Verb::Wait { object: cell.name.to_string() },
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
     let mut actions: Vec<Action> = cells.all.iter().filter(is_silent).map(wait).collect();
     actions.extend(moves::follow(&ledger));
+    // How even the load is shows only when cells that are to be empty are.
+    let draining = drain::give_away(&mut ledger).into_iter();
+    actions.extend(draining.filter(|action| !matches!(action.verb, Verb::Blocked { .. })));
     actions.extend(even_out(&mut ledger, Policy::Automatic));
     moves::in_parts(actions, observed)
 }

@@ -23,7 +23,16 @@ pub(crate) fn follow(ledger: &Ledger<'_>) -> Vec<Action> {
         }
     };
     let moves = ledger.carriers.iter().flat_map(|carrier| carrier.status.moves.iter().map(move |one| (carrier, one)));
-    moves.map(|(carrier, under_way)| follow(carrier, under_way)).collect()
+    let forgets = ledger.carriers.iter().filter_map(|carrier| forget(ledger, carrier));
+    moves.map(|(carrier, under_way)| follow(carrier, under_way)).chain(forgets).collect()
+}
+
+/// A cell that is to be empty is not, until it has heard that a copy was taken back.
+fn forget(ledger: &Ledger<'_>, carrier: &Carrier<'_>) -> Option<Action> {
+    let cell = carrier.cell;
+    let range = carrier.status.receives.first().filter(|_| cell.purpose != Purpose::Serves)?;
+    let why = format!("it is to be empty, and still has a part of a copy of {range}");
+    (!ledger.cells.is_target(&cell.name)).then(|| Action { verb: Verb::Wait { object: cell.name.to_string() }, why })
 }
 
 fn take_back(carrier: &Carrier<'_>, under_way: &MoveStatus) -> Action {

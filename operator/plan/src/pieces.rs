@@ -10,8 +10,11 @@ use crate::ledger::Piece;
 /// more than it evens out.
 pub(crate) const TOLERANCE: f64 = 1.15;
 
-/// More ranges than a cell ever needs to give its load away. What so many cuts did not divide belongs to one user.
-const PIECES_MAX: usize = 64;
+/// More ranges than a cell ever needs to give its load away. What so many cuts did not divide within a slice belongs to one user.
+const NARROW_PIECES_MAX: usize = 64;
+
+/// People may have made many by hand. A cell refuses to have more than 1,024.
+const PIECES_MAX: usize = 1_000;
 
 /// The range whose weight is nearest to what is wished, of those that are allowed.
 pub(crate) fn nearest(pieces: &[Piece], wish: f64, allowed: RangeInclusive<f64>) -> Option<&Piece> {
@@ -22,9 +25,10 @@ pub(crate) fn nearest(pieces: &[Piece], wish: f64, allowed: RangeInclusive<f64>)
 /// The lightest range that is too heavy and can be cut, and the key at which to cut it.
 pub(crate) fn too_heavy(pieces: &[Piece], wish: f64) -> Option<(&Piece, PlacementKey)> {
     let heavy = pieces.iter().filter(|piece| piece.weight.total() > wish * TOLERANCE && piece.range.len() > 1);
-    let cuts = heavy.filter_map(|piece| Some((piece, cut(piece, wish)?)));
-    let lightest = cuts.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()));
-    lightest.filter(|_| pieces.len() < PIECES_MAX)
+    let is_wide = |piece: &Piece| piece.range.start().slice() < piece.range.last().slice();
+    let may_be_cut = heavy.filter(|piece| pieces.len() < if is_wide(piece) { PIECES_MAX } else { NARROW_PIECES_MAX });
+    let cuts = may_be_cut.filter_map(|piece| Some((piece, cut(piece, wish)?)));
+    cuts.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()))
 }
 
 /// A load need not lie evenly over the keys: half of it is before the middle, and more is not known. Keys and bytes mostly do, so
@@ -107,6 +111,15 @@ mod tests {
         assert_eq!((at(11, None), at(11, Some(5 * SLICE + 70))), (Some(3 * SLICE), Some(5 * SLICE)));
         assert_eq!((at(2, None), at(2, Some(70))), (Some(SLICE), Some(SLICE)));
         assert_eq!((at(1, None), at(1, Some(70))), (None, Some(70)));
+    }
+
+    #[test]
+    fn crumbs_beside_a_wide_range_do_not_keep_it_whole() {
+        let is_cut = |end| {
+            let crumbs = (0..100).map(|key| piece(range(2 * key, (2 * key + 1).into()), 0.0, None));
+            too_heavy(&crumbs.chain([piece(range(200, end), 4.0, Some(250))]).collect::<Vec<_>>(), UNIT).is_some()
+        };
+        assert_eq!([1 << 60, 300].map(is_cut), [true, false]);
     }
 
     #[test]

@@ -47,14 +47,16 @@ pub enum Refusal {
         "several replicas are left: name the one to go on from, which should be the one with the longest log ({0})"
     )]
     Several(String),
-    #[error("{0} does not say what it owns: every other cell has to, before this one goes on with what it knows")]
+    #[error(
+        "{0} does not say what it owns: every other cell has to, before this one goes on with what it knows. If most of its volumes are lost too, remove them, so that their replicas start empty"
+    )]
     Unheard(CellName),
     #[error(
         "{range} has moved to {owner} since, and the replica that is left does not know: this cannot be recovered yet"
     )]
     MovedAway { range: KeyRange, owner: CellName },
     #[error(
-        "nobody owns the key {0}: its range came to this cell, and the replica that is left never had it; this cannot be recovered yet"
+        "nobody owns the key {0}: its range came to a cell, and no replica that is left of it ever had it; this cannot be recovered yet"
     )]
     NeverHad(PlacementKey),
 }
@@ -99,10 +101,16 @@ pub fn recover(
 fn check_ranges(observed: &Observed, name: &CellName, ranges: &[crate::OwnedRange]) -> Result<(), Refusal> {
     let others =
         || observed.cells.iter().filter(|(other, seen)| *other != name && seen.has_begun() && !seen.has_ended());
-    if let Some((unheard, _)) = others().find(|(_, seen)| seen.leader().is_none()) {
-        return Err(Refusal::Unheard(unheard.clone()));
-    }
     let mut directory = ownership::directory(others());
+    for (other, seen) in others().filter(|(_, seen)| seen.leader().is_none()) {
+        if !seen.has_lost_most() {
+            return Err(Refusal::Unheard(other.clone()));
+        }
+        // It will never have a leader before it is recovered itself, and nobody knows better than what is left of it.
+        for (range, epoch) in seen.answers().flat_map(|(_, status)| &status.ranges) {
+            directory.merge(&Claim { range: *range, cell: other.clone(), epoch: *epoch });
+        }
+    }
     for (range, epoch) in ranges {
         directory.merge(&Claim { range: *range, cell: name.clone(), epoch: *epoch });
     }
@@ -130,6 +138,12 @@ pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
 }
 
 impl ObservedCell {
+    /// Every volume answers, and most are empty.
+    fn has_lost_most(&self) -> bool {
+        let left = self.answers().filter(|(_, status)| status.holds_a_part()).count();
+        self.slots.values().all(|slot| slot.status.is_some() || !slot.volume_exists) && 2 * left < self.slots.len()
+    }
+
     /// A majority of the voters answers: a leader without them goes on calling itself one, and can do nothing.
     pub(crate) fn has_quorum(&self, voters: &BTreeSet<ReplicaName>) -> bool {
         let runs = |replica: &&ReplicaName| {

@@ -165,3 +165,22 @@ fn it_is_known_which_cells_a_move_leaves_empty_and_to_be_filled_again() {
     desired.offline.insert(cell("c0"));
     assert_eq!(wanted("0-30", "c2").refilled(&desired, &seen), []);
 }
+
+#[test]
+fn a_wish_for_the_same_keys_in_another_cell_is_against_an_earlier_one() {
+    let mut by_hand = ByHand::default();
+    by_hand.add(&[wanted("0-20", "c1")], &observed(&[("c0", &[LOW]), ("c1", &[HIGH])]));
+    let later = [("10-30", "c0"), ("10-30", "c1"), ("20-30", "c0")];
+    assert_eq!(later.map(|(text, to)| by_hand.is_against(&[wanted(text, to)])), [true, false, false]);
+}
+
+#[test]
+fn nobody_is_told_that_all_is_done_while_a_cell_is_to_be_emptied() {
+    let mut seen = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
+    assert_ne!(operator_plan::rebalance(&wish(1, 1), &seen), []);
+    seen = observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
+    status(&mut seen, "c1").receives = vec![range(HIGH)];
+    let planned: Vec<_> =
+        operator_plan::plan(&wish(1, 1), &seen).iter().map(|action| action.verb.to_string()).collect();
+    assert_eq!(planned, ["wait for c1"]);
+}

@@ -75,3 +75,18 @@ fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
     let planned = seen.planned(3);
     assert_eq!(planned[..3], ["restart c0-0", "restart c0-1", "restart c0-2"]);
 }
+
+#[test]
+fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other() {
+    let both = |other: Seen, owned: &str| {
+        let (mut first, mut other) = (lost(), other);
+        first.status(1).ranges = vec![(range("0-80"), Epoch::new(1))];
+        other.status(1).ranges = vec![(range(owned), Epoch::new(2))];
+        let seen = Observed { cells: [(cell("c0"), first.0), (cell("c1"), other.0)].into(), next_cell: 2 };
+        recover(&seen, &cell("c0"), None, None).map(drop)
+    };
+    assert_eq!(both(lost(), "80-10000000000000000"), Ok(()));
+    let moved = Refusal::MovedAway { range: range("40-80"), owner: cell("c1") };
+    assert_eq!(both(lost(), "40-10000000000000000"), Err(moved));
+    assert_eq!(both(lost().silent(2), "80-10000000000000000"), Err(Refusal::Unheard(cell("c1"))));
+}

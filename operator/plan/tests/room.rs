@@ -3,7 +3,7 @@
 
 mod support;
 
-use operator_plan::asked::WantedMove;
+use operator_plan::asked::{ByHand, WantedMove};
 use operator_plan::{Action, Observed, plan, rebalance};
 use support::cluster::wish;
 use support::example::{cell, observed, range, status};
@@ -35,4 +35,13 @@ fn a_new_cell_without_room_is_filled_neither_by_itself_nor_by_hand() {
     assert_eq!(verbs(&plan(&wish(2, 1), &seen)), ["blocked at c1-0"]);
     assert_eq!(verbs(&WantedMove { range: range(HIGH), to: cell("c1") }.next(&seen)), ["blocked at c1-0"]);
     assert_eq!(rebalance(&wish(2, 1), &seen), [], "that request ends");
+}
+
+#[test]
+fn a_move_by_hand_that_waits_for_room_does_not_keep_a_cell_from_being_emptied() {
+    let seen = with_full(observed(&[("c0", &["0-10"]), ("c1", &["20-10000000000000000"]), ("c2", &["10-20"])]), "c0");
+    let mut by_hand = ByHand::default();
+    by_hand.add(&[WantedMove { range: range("10-20"), to: cell("c0") }], &seen);
+    let moves = format!("move {} from c2 to c1", range("10-20"));
+    assert_eq!(verbs(&by_hand.over(plan(&wish(2, 1), &seen))), [moves.as_str(), "blocked at c0-0"]);
 }

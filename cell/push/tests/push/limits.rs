@@ -43,14 +43,14 @@ async fn a_provider_that_cannot_be_reached_is_tried_later() {
 }
 
 #[tokio::test]
-async fn a_provider_without_settings_is_refused() {
+async fn a_provider_without_settings_is_tried_again() {
     let world = World::new(json!({}));
     for provider in Provider::ALL {
         assert!(!world.pusher.supports(provider));
     }
     assert_eq!(world.pusher.web_push_public_key(), None);
-    let refused = Outcome::Refused { why: "the settings have nothing for fcm".into() };
-    assert_eq!(world.push(Provider::Fcm, "token").await, refused);
+    let later = Outcome::Later { after: None, why: "the settings have nothing for fcm".into() };
+    assert_eq!(world.push(Provider::Fcm, "token").await, later);
 }
 
 #[tokio::test]

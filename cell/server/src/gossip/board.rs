@@ -59,6 +59,8 @@ impl Board {
     /// Who owns a range, or some of it, by a later epoch than this claim says: perhaps the same cell.
     pub fn successor(&self, claim: &Claim) -> Option<CellName> {
         let known = self.known();
+        // Mostly there is none, and that is quickly seen.
+        known.directory.highest_epoch(claim.range).filter(|epoch| *epoch > claim.epoch)?;
         let mut later = known.directory.claims().filter(|other| other.epoch > claim.epoch);
         later.find(|other| other.range.overlaps(claim.range)).map(|other| other.cell)
     }

@@ -155,14 +155,18 @@ impl Home {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // The first tick comes at once, while the cell has better things to do.
         ticks.tick().await;
+        // Kept when a sweep ends early: else the last keys of a large cell might never have their turn.
+        let mut from = Vec::new();
         loop {
             ticks.tick().await;
-            let mut from = Vec::new();
             while self.leads() {
-                let sweep = Command::Sweep(Sweep { from: std::mem::take(&mut from), entities_max: SWEEP_ENTITIES_MAX });
+                let sweep = Command::Sweep(Sweep { from: from.clone(), entities_max: SWEEP_ENTITIES_MAX });
                 match self.replica.propose(sweep).await {
                     Ok(Reply::Swept { next }) if !next.is_empty() => from = next,
-                    Ok(_) => break,
+                    Ok(_) => {
+                        from.clear();
+                        break;
+                    }
                     Err(error) => {
                         tracing::debug!(%error, "a sweep ended early");
                         break;

@@ -2,9 +2,14 @@
 
 use std::process::ExitCode;
 
-use super::{EXIT_NOTHING_RUNS, asking, goes_on, waiting};
+use operator_plan::action::Gate;
+use operator_plan::{Action, ObservedCell, Verb};
+
+use super::waiting::{State, converged, wait_despite};
+use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::RecoverArgs;
 use crate::local::control::Request;
+use crate::local::view::View;
 
 pub(crate) fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(recover(args))
@@ -18,5 +23,14 @@ async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return Ok(goes_on());
     }
-    waiting::wait(&args.data, waiting::converged).await
+    // Each of several cells is recovered by a command of its own.
+    let is_of_another = |action: &Action| matches!(&action.verb, Verb::Blocked { object, gate: Gate::QuorumLost, .. } if object != args.cell.as_str());
+    let judge = |view: &View, actions: &[Action]| {
+        let serves = view.observed.cells.get(&args.cell).and_then(ObservedCell::serving_leader).is_some();
+        match actions.iter().find(|action| is_of_another(action)) {
+            Some(other) if serves => State::Done(format!("{} goes on; the cluster is still {other}", args.cell)),
+            _ => converged(view, actions),
+        }
+    };
+    wait_despite(&args.data, is_of_another, judge).await
 }

@@ -50,7 +50,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         replicas: args.replicas,
         limits: Some(Limits { connections_max, move_rate_mb, ..Limits::default() }),
         origins: args.origins.map(|origins| origins.into_iter().collect()),
-        push: args.push.as_deref().map(push).transpose()?,
+        push: args.push.as_deref().map(absolute).transpose()?.map(|file| Push { file: Some(file), secret: None }),
         ..Spec::default()
     };
     let ask = Ask { file, flags, listen: args.listen, log: args.log };
@@ -99,16 +99,19 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
     Ok(if forced { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// The next `up` may be started elsewhere.
-fn push(file: &Path) -> anyhow::Result<Push> {
+/// Of the push settings: the next `up` may be started elsewhere.
+fn absolute(file: &Path) -> anyhow::Result<String> {
     let file = file.canonicalize().with_context(|| format!("failed to find {}", file.display()))?;
-    let file = file.to_str().context("the path of the push settings is not UTF-8")?;
-    Ok(Push { file: Some(file.to_owned()), secret: None })
+    Ok(file.to_str().context("the path of the push settings is not UTF-8")?.to_owned())
 }
 
 fn read_file(path: &Path) -> anyhow::Result<ChatCluster> {
     let text = std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))?;
-    crds::from_yaml(&text).with_context(|| path.display().to_string())
+    let mut cluster = crds::from_yaml(&text).with_context(|| path.display().to_string())?;
+    if let Some(file) = cluster.spec.push.as_mut().and_then(|push| push.file.as_mut()) {
+        *file = absolute(Path::new(file))?;
+    }
+    Ok(cluster)
 }
 
 /// True if somebody lost patience.

@@ -44,9 +44,18 @@ pub(super) enum State {
 
 /// Waits until `judge` says that it is done. Meanwhile it says what the planner does, and what `up` fails to do.
 pub(super) async fn wait(data: &Data, judge: impl Fn(&View, &[Action]) -> State) -> anyhow::Result<ExitCode> {
+    wait_despite(data, |_| false, judge).await
+}
+
+/// The same, and what is blocked ends the waiting only unless it `is_beside_the_point`.
+pub(super) async fn wait_despite(
+    data: &Data,
+    is_beside_the_point: impl Fn(&Action) -> bool,
+    judge: impl Fn(&View, &[Action]) -> State,
+) -> anyhow::Result<ExitCode> {
     let mut progress = Progress::to_stdout();
     let ended = tokio::select! {
-        ended = follow(data, judge, &mut progress) => ended,
+        ended = follow(data, is_beside_the_point, judge, &mut progress) => ended,
         interrupted = tokio::signal::ctrl_c() => {
             interrupted?;
             progress.close()?;
@@ -66,6 +75,7 @@ pub(super) async fn wait(data: &Data, judge: impl Fn(&View, &[Action]) -> State)
 /// None if the cluster was stopped.
 async fn follow(
     data: &Data,
+    is_beside_the_point: impl Fn(&Action) -> bool,
     judge: impl Fn(&View, &[Action]) -> State,
     progress: &mut Progress<std::io::Stdout>,
 ) -> anyhow::Result<Option<String>> {
@@ -79,7 +89,8 @@ async fn follow(
         for action in actions.iter().filter(|action| is_step(&action.verb)) {
             progress.say(&action.verb.to_string(), &action.to_string())?;
         }
-        let blocked = actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. }));
+        let blocked =
+            actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. }) && !is_beside_the_point(action));
         match blocked {
             None => blocked_since = None,
             Some(action) => {

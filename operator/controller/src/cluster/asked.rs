@@ -20,6 +20,8 @@ const PARTS_MAX: usize = 1_000;
 
 const HELD: &str = "nothing more begins until spec.state is Go";
 
+const WAITS: &str = "it waits for an older RangeMove, which takes some of these keys elsewhere";
+
 /// Those of a cluster that are not over, the oldest first.
 pub(crate) async fn list(client: &Client, namespace: &str, cluster: &str) -> kube::Result<Vec<RangeMoveObject>> {
     let all = list_known::<RangeMoveObject>(client, namespace, &ListParams::default()).await?.unwrap_or_default();
@@ -57,6 +59,14 @@ fn next(
         Err(why) => return Status { phase: Phase::Refused, message: why, ..before },
     };
     let state = asked.spec.state.unwrap_or_default();
+    let waits = match state {
+        State::Go => by_hand.is_against(std::slice::from_ref(&wanted)),
+        State::Back => by_hand.is_against(&origins),
+        State::Hold => false,
+    };
+    if waits {
+        return Status { phase: Phase::Moving, message: WAITS.into(), ..before };
+    }
     if origins.is_empty() {
         return begin(observed, wanted.range, state, before);
     }

@@ -78,6 +78,10 @@ pub(crate) fn of_cluster(names: &Names, owner: &Owner, wish: &Wish) -> Vec<Value
         "selector": pods,
         "ports": [{ "name": "chat", "port": CLIENT_PORT, "targetPort": "chat", "protocol": "TCP" }],
     });
+    if wish.desired.limits.address_rate.is_some() && gateway["spec"]["type"] != "ClusterIP" {
+        // Else clients come with the address of the node that has passed them on.
+        gateway["spec"]["externalTrafficPolicy"] = json!("Local");
+    }
     let mut policy = object("networking.k8s.io/v1", "NetworkPolicy", &names.0, names.labels(None), owner);
     let port = |port: u16| json!([{ "port": port, "protocol": "TCP" }]);
     policy["spec"] = json!({

@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
-use super::waiting::{State, wait_unless_stuck};
+use super::waiting::{State, refuse_if_paused, wait_unless_stuck};
 use crate::cli::DrainArgs;
 use crate::place::Place;
 
@@ -29,7 +29,9 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
         println!("{name} gives its ranges away; `kubectl chat status --watch` shows how far it is");
         return Ok(ExitCode::SUCCESS);
     }
-    wait_unless_stuck(place, async |_| {
+    wait_unless_stuck(place, async |cluster| {
+        // Also for a cell that has nothing yet: a range may be on its way to it.
+        refuse_if_paused(cluster)?;
         let status = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?.status.unwrap_or_default();
         Ok(match status.ranges {
             // A cell without a leader does not say what it has.

@@ -37,6 +37,7 @@ async fn above_the_connection_limit_handshakes_are_answered_503() {
     let world = World::with(Options { connections_max: 1, ..Options::default() }, keyring(), 0);
     let alice = world.alice().await;
     assert_eq!(refused_status(&world).await, 503);
+    assert!(world.gateway.is_ready(), "it serves those that it has");
     drop(alice);
     world.gateway.emptied().await;
     world.alice().await;
