@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::LogPosition;
 use crate::store::codec::postcard_row;
-use crate::view::{Identity, OwnedRange, Registered, Settings};
+use crate::view::{Identity, Lineage, OwnedRange, Registered, Settings};
 
 /// The behaviour that a new cell follows, and the newest one that this program knows.
 pub(crate) const BEHAVIOUR: u32 = 1;
@@ -51,6 +51,12 @@ postcard_row!(Cell, "cell");
 
 impl Cell {
     pub(crate) const KEY: &'static [u8] = b"cell";
+
+    /// Of a conversation that begins now.
+    pub(crate) fn first_lineage(&self) -> Lineage {
+        let recoveries = self.identity.as_ref().map_or(0, |identity| identity.incarnation.get().saturating_sub(1));
+        Lineage::after(u16::try_from(recoveries).unwrap_or(u16::MAX))
+    }
 
     pub(crate) fn owns(&self, key: PlacementKey) -> bool {
         // A cell owns a handful of ranges.

@@ -146,7 +146,7 @@ mod tests {
             let (alice, bob): (UserId, UserId) = ("alice".parse().unwrap(), "bob".parse().unwrap());
             Self {
                 id: ConversationId::direct(&alice, &bob),
-                conversation: Conversation::direct(&alice, &bob),
+                conversation: Conversation::direct(&alice, &bob, crate::view::Lineage::FIRST),
                 tables: Tables::open(Disk::open(Memory::default().database()).unwrap()).unwrap(),
             }
         }

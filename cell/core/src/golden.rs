@@ -151,7 +151,7 @@ fn user_rows(lines: &mut Lines) {
 
 fn conversation_rows(lines: &mut Lines) {
     let id = direct("alice", "bob");
-    let mut row = Conversation::direct(&user("alice"), &user("bob"));
+    let mut row = Conversation::direct(&user("alice"), &user("bob"), Lineage::FIRST);
     (row.head, row.eseq, row.entries, row.buckets) = (Cseq::new(5), Eseq::new(6), 4, 1);
     row.lineage = Lineage { incarnation: 2, eseq: Eseq::new(3), cseq: Cseq::new(2) };
     (row.participants[0].read, row.participants[1].forgotten) = (Cseq::new(4), Cseq::new(1));

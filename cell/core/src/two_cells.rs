@@ -7,6 +7,7 @@ mod erasing;
 mod groups;
 mod patches;
 mod personal;
+mod recovery;
 mod retention;
 mod sizes;
 
@@ -434,66 +435,10 @@ fn apart(two: &Two) -> (&'static str, &'static str) {
 /// A cell goes on from a replica that has no more than so many entries.
 fn recover(cell: &mut TestCell, entries: usize) {
     cell.go_back_to(entries);
-    let (incarnation, history_epoch) = (Incarnation::new(2), HistoryEpoch::new(7));
+    recover_as(cell, 2);
+}
+
+fn recover_as(cell: &mut TestCell, incarnation: u64) {
+    let (incarnation, history_epoch) = (Incarnation::new(incarnation), HistoryEpoch::new(7));
     cell.state.recover(&crate::Recovery { node: NodeId::new(1), incarnation, history_epoch }).unwrap();
-}
-
-#[test]
-fn members_elsewhere_forget_what_a_recovered_cell_has_lost() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
-    two.send(near, far, "one");
-    two.send(near, far, "two");
-    two.deliver(0);
-    let entries = two.home(direct(near, far).home()).log.len();
-    two.send(near, far, "lost");
-    two.send(near, far, "lost as well");
-    two.deliver(0);
-    recover(two.home(direct(near, far).home()), entries);
-
-    let reader = two.home(user(far).placement());
-    reader.take_effects();
-    assert!(matches!(reader.open(far, Some((1, 5))), Opening::Resumed { .. }), "nothing contradicts it yet");
-    two.send(near, far, "three");
-    two.deliver(1);
-    let reader = two.home(user(far).placement());
-    let told = [format!("{far} starts over"), format!("{far} 6: message 3 three")];
-    assert_eq!(reader.take_effects(), told, "once, though the first answer was lost");
-    let Opening::Fresh { why, snapshot, .. } = reader.open(far, Some((1, 5))) else { panic!("resumed") };
-    let shown = &snapshot.conversations[0];
-    let bodies = shown.last.iter().map(|message| message.body.clone().unwrap());
-    assert_eq!((why, shown.head), (Why::Epoch, Cseq::new(3)));
-    assert_eq!(bodies.collect::<Vec<_>>(), ["one", "two", "three"].map(body));
-}
-
-#[test]
-fn members_elsewhere_notice_nothing_where_nothing_was_lost() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
-    two.send(near, far, "one");
-    let entries = two.home(direct(near, far).home()).log.len();
-    two.deliver(0);
-    recover(two.home(direct(near, far).home()), entries);
-    two.deliver(0);
-    let reader = two.home(user(far).placement());
-    reader.take_effects();
-    two.send(near, far, "two");
-    two.deliver(0);
-    assert_eq!(two.home(user(far).placement()).take_effects(), [format!("{far} 3: message 2 two")]);
-}
-
-#[test]
-fn a_recovered_cell_gets_again_what_it_had_taken() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
-    two.send(near, far, "one");
-    two.deliver(0);
-    let entries = two.home(user(far).placement()).log.len();
-    two.send(near, far, "two");
-    two.deliver(0);
-    recover(two.home(user(far).placement()), entries);
-    two.send(near, far, "three");
-    two.deliver(0);
-    let mailbox = two.home(user(far).placement()).mailbox(far);
-    assert_eq!(mailbox[1..], ["2: message 1 one", "3: message 2 two", "4: message 3 three"]);
 }

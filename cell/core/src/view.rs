@@ -97,7 +97,7 @@ impl Message {
 /// them a second time ([`crate::State::recover`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// Raised by every recovery, and by nothing else.
+    /// In the upper half how often its cell had been recovered when it began, in the lower how often it was itself since.
     pub incarnation: u32,
     /// Up to here every incarnation has the same events and messages.
     pub eseq: Eseq,
@@ -108,11 +108,25 @@ impl Lineage {
     /// Nothing was ever lost.
     pub const FIRST: Self = Self { incarnation: 0, eseq: Eseq::ZERO, cseq: Cseq::ZERO };
 
+    /// Of a conversation that begins in a cell that was recovered so often. One of them may have lost an earlier one of the same id.
+    pub(crate) fn after(recoveries: u16) -> Self {
+        Self { incarnation: u32::from(recoveries) << u16::BITS, ..Self::FIRST }
+    }
+
+    /// As it counts for whoever knows an earlier incarnation: with one of a conversation that was lost whole it has nothing in common.
+    pub(crate) fn seen_from(self, earlier: u32) -> Self {
+        let is_the_same = earlier >> u16::BITS == self.incarnation >> u16::BITS;
+        if is_the_same { self } else { Self { incarnation: self.incarnation, ..Self::FIRST } }
+    }
+
     /// After a recovery that went on from this event and message.
     #[must_use]
     pub fn recovered(self, eseq: Eseq, cseq: Cseq) -> Self {
-        let (eseq, cseq) =
-            if self.incarnation == 0 { (eseq, cseq) } else { (self.eseq.min(eseq), self.cseq.min(cseq)) };
+        let (eseq, cseq) = if self.incarnation.is_multiple_of(1 << u16::BITS) {
+            (eseq, cseq)
+        } else {
+            (self.eseq.min(eseq), self.cseq.min(cseq))
+        };
         Self { incarnation: self.incarnation + 1, eseq, cseq }
     }
 }

@@ -74,6 +74,8 @@ pub struct Status {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holdings {
     pub ranges: Vec<cell_core::view::OwnedRange>,
+    /// Ranges on their way in and out.
+    pub transfers: cell_core::transfer::Transfers,
     /// How many voters the cell is to have.
     pub voters: u32,
 }
@@ -81,7 +83,11 @@ pub struct Holdings {
 impl Holdings {
     /// `None` before the founding.
     pub fn of(state: &cell_core::State) -> Option<Self> {
-        state.identity().map(|_| Self { ranges: state.ranges().to_vec(), voters: state.settings().voters })
+        state.identity().map(|_| Self {
+            ranges: state.ranges().to_vec(),
+            transfers: state.transfers().clone(),
+            voters: state.settings().voters,
+        })
     }
 }
 

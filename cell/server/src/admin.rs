@@ -57,10 +57,12 @@ impl Admin for ReplicaAdmin {
     async fn status(&self) -> Status {
         let status = self.replica.status().borrow().clone();
         // In one read: a range that is installed in between would be in neither.
-        let applied = self.replica.read(|state| (cell_raft::Holdings::of(state), state.transfers().clone()));
-        let (holdings, transfers) = applied.unwrap_or_else(|| (self.replica.holdings_at_start(), Default::default()));
+        let applied = self.replica.read(cell_raft::Holdings::of);
+        // A volume that is not confirmed may be another cell's.
+        let retired = applied.iter().flatten().any(|holdings| holdings.transfers.is_retired);
+        let holdings = applied.unwrap_or_else(|| self.replica.holdings_at_start());
         let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
-        let ranges = holdings.map(|holdings| holdings.ranges).unwrap_or_default();
+        let (ranges, transfers) = holdings.map(|holdings| (holdings.ranges, holdings.transfers)).unwrap_or_default();
         let leads = status.role == cell_raft::Role::Leader;
         let lacks_token_keys = self.token_keys.is_empty();
         let keyless = lacks_token_keys.then(|| NO_TOKEN_KEYS.to_owned());
@@ -79,7 +81,7 @@ impl Admin for ReplicaAdmin {
             arrived: if leads { self.moves.arrived() } else { Vec::new() },
             took_too_long: if leads { self.moves.took_too_long() } else { Vec::new() },
             receives: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
-            retired: transfers.is_retired,
+            retired,
             ranges: ranges.into_iter().map(|(range, epoch)| OwnedRange { range, epoch }).collect(),
             voters: status.voters.into_iter().collect::<BTreeSet<_>>(),
             voters_wanted,

@@ -140,18 +140,25 @@ impl ByHand {
         let owned = owned(observed);
         let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.sending)).collect();
         self.wanted.extend(wanted.iter().cloned());
-        let has_room = |to| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
-        self.possible
-            .extend(wanted.iter().filter(|wanted| wanted.can_arrive(observed) && has_room(&wanted.to)).cloned());
+        let has_room = |to: &CellName| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
+        let is_possible = |wanted: &&WantedMove| {
+            (wanted.can_arrive(observed) && has_room(&wanted.to)) || wanted.permille_among(&owned) == PERMILLE
+        };
+        self.possible.extend(wanted.iter().filter(is_possible).cloned());
         let before = self.actions.len();
         self.actions.extend(moves::in_parts(next, observed));
         &self.actions[before..]
     }
 
-    /// Whether something that was added wants some of these keys elsewhere. Both together would take each other back for ever.
-    pub fn is_against(&self, wanted: &[WantedMove]) -> bool {
+    /// Whether something earlier wants some of these keys elsewhere: both together would take each other back for ever. Then they
+    /// are not to be added yet, and keep their place before later ones.
+    pub fn must_wait(&mut self, wanted: &[WantedMove]) -> bool {
         let differ = |a: &WantedMove, b: &WantedMove| a.to != b.to && a.range.overlaps(b.range);
-        self.wanted.iter().any(|earlier| wanted.iter().any(|wanted| differ(earlier, wanted)))
+        let waits = self.wanted.iter().any(|earlier| wanted.iter().any(|wanted| differ(earlier, wanted)));
+        if waits {
+            self.wanted.extend(wanted.iter().cloned());
+        }
+        waits
     }
 
     /// The whole plan: a person's moves come before what the planner would do with the same ranges, or send from the same cells.

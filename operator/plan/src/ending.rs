@@ -3,6 +3,7 @@
 use cell_types::ReplicaName;
 
 use crate::cell::{Cell, Purpose};
+use crate::cells::Cells;
 use crate::ledger::{Carrier, Ledger};
 use crate::{Action, Process, Slot, Verb};
 
@@ -23,8 +24,10 @@ pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
 
 /// The volumes say that their cell has ended, or that nothing is left of it. Once they are gone or silent nobody else does, and it would
 /// be taken for one that has lost everything.
-pub(crate) fn remember(cell: &Cell<'_>) -> Option<Action> {
-    let is_news = (cell.seen.has_ended() || cell.seen.has_begun()) && !cell.seen.end_confirmed;
+pub(crate) fn remember(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
+    // The second follows from what others own, so each of them must have a leader that is sure of it.
+    let is_sure = cell.seen.has_ended() || (cell.seen.has_begun() && cells.nobody_asks(&cell.name));
+    let is_news = is_sure && !cell.seen.end_confirmed;
     let why = || match cell.seen.has_ended() {
         true => format!("a replica of {} says that it has ended", cell.name),
         false => format!("nothing is left of {}, and other cells own everything", cell.name),

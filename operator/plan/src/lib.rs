@@ -87,7 +87,7 @@ pub fn cells(desired: &Desired, observed: &Observed) -> Vec<CellName> {
 /// A cell by itself: its processes, its founding, its voters.
 fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
     if cell.purpose == Purpose::Over {
-        if let Some(first) = ending::remember(cell) {
+        if let Some(first) = ending::remember(cells, cell) {
             return vec![first];
         }
         return if cells.nobody_asks(&cell.name) {

@@ -6,7 +6,7 @@ use cell_types::{CellName, Claim, Incarnation, KeyRange, MovePhase, MoveStatus, 
 use serde::{Deserialize, Serialize};
 
 use crate::cell::Cell;
-use crate::{Action, Observed, ObservedCell, Process, Restart, Verb, ownership};
+use crate::{Action, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Restart, Verb, ownership};
 
 /// Of a cell that was never recovered.
 pub const FIRST_INCARNATION: Incarnation = Incarnation::new(1);
@@ -55,6 +55,8 @@ pub enum Refusal {
         "{range} has moved to {owner} since, and the replica that is left does not know: this cannot be recovered yet"
     )]
     MovedAway { range: KeyRange, owner: CellName },
+    #[error("{range} was on its way to {to}, and may have arrived: recover {to} first")]
+    MayHaveMoved { range: KeyRange, to: CellName },
     #[error(
         "nobody owns the key {0}: its range came to a cell, and no replica that is left of it ever had it; this cannot be recovered yet"
     )]
@@ -92,19 +94,26 @@ pub fn recover(
             return Err(Refusal::Several(names.join(", ")));
         }
     };
-    check_ranges(observed, name, &status.ranges)?;
+    check_ranges(observed, name, status)?;
     let incarnation = Recovery::incarnation_after(before.as_ref());
     Ok(Recovery { incarnation: Incarnation::new(incarnation.get() + 1), from: status.volume })
 }
 
 /// Whoever is left may not know the last moves. Two owners of a range would be worse than none.
-fn check_ranges(observed: &Observed, name: &CellName, ranges: &[crate::OwnedRange]) -> Result<(), Refusal> {
+fn check_ranges(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Result<(), Refusal> {
+    let ranges = &status.ranges;
     let others =
         || observed.cells.iter().filter(|(other, seen)| *other != name && seen.has_begun() && !seen.has_ended());
     let mut directory = ownership::directory(others());
     for (other, seen) in others().filter(|(_, seen)| seen.leader().is_none()) {
         if !seen.has_lost_most() {
             return Err(Refusal::Unheard(other.clone()));
+        }
+        // The log of that one may have the hand-over, and it is applied when its cell is recovered. Of two such, one has to begin.
+        let sent = seen.answers().find_map(|(_, target)| may_have_gone(status, target));
+        let is_mutual = seen.answers().any(|(_, source)| may_have_gone(source, status).is_some());
+        if let Some(range) = sent.filter(|_| !is_mutual) {
+            return Err(Refusal::MayHaveMoved { range, to: other.clone() });
         }
         // It will never have a leader before it is recovered itself, and nobody knows better than what is left of it.
         for (range, epoch) in seen.answers().flat_map(|(_, status)| &status.ranges) {
@@ -117,12 +126,32 @@ fn check_ranges(observed: &Observed, name: &CellName, ranges: &[crate::OwnedRang
     // Its source has let go of it, and this volume does not know that it came.
     let is_lost = |of: &MoveStatus| of.to == *name && of.phase == MovePhase::CleaningUp;
     ownership::add_moving(&mut directory, others(), |under_way| !is_lost(under_way));
+    // It serves nobody there, and will ask what came of it. No part of it must have moved on, or the answer would not hold for all.
+    let is_handed_over = |(range, epoch): &&OwnedRange| {
+        let mut claims = directory.claims().filter(|claim| claim.range.overlaps(*range));
+        frozen_for(status, *range)
+            .is_some_and(|to| claims.all(|claim| claim.cell == *to && claim.epoch == epoch.next()))
+    };
+    let served: Vec<_> = ranges.iter().filter(|owned| !is_handed_over(owned)).collect();
     let moved = directory.claims().filter(|claim| claim.cell != *name).find_map(|claim| {
-        let range = ranges.iter().find_map(|(range, _)| range.intersection(claim.range))?;
+        let range = served.iter().find_map(|(range, _)| range.intersection(claim.range))?;
         Some(Refusal::MovedAway { range, owner: claim.cell })
     });
     let gap = || ownership::first_gap(&directory).map(Refusal::NeverHad);
     moved.or_else(gap).map_or(Ok(()), Err)
+}
+
+/// To which cell a range is being handed over.
+fn frozen_for(source: &ReplicaStatus, range: KeyRange) -> Option<&CellName> {
+    source.moves.iter().find(|of| of.range == range && of.phase == MovePhase::HandingOver).map(|of| &of.to)
+}
+
+/// A range that the one would serve, and that the other one was being sent.
+fn may_have_gone(source: &ReplicaStatus, target: &ReplicaStatus) -> Option<KeyRange> {
+    let is_served = |range: &KeyRange| {
+        source.ranges.iter().any(|(own, _)| own.overlaps(*range) && frozen_for(source, *own).is_none())
+    };
+    target.receives.iter().copied().find(is_served)
 }
 
 /// Processes that do not know of the recovery belong to a cell that is no more.
@@ -138,10 +167,13 @@ pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
 }
 
 impl ObservedCell {
-    /// Every volume answers, and most are empty.
+    /// Every volume answers, most are empty, and some are not.
     fn has_lost_most(&self) -> bool {
         let left = self.answers().filter(|(_, status)| status.holds_a_part()).count();
-        self.slots.values().all(|slot| slot.status.is_some() || !slot.volume_exists) && 2 * left < self.slots.len()
+        // Empty ones may be those that are to join.
+        let can_elect = self.answers().any(|(_, status)| self.has_quorum(&status.voters));
+        let all_answer = self.slots.values().all(|slot| slot.status.is_some() || !slot.volume_exists);
+        all_answer && !can_elect && left > 0 && 2 * left < self.slots.len()
     }
 
     /// A majority of the voters answers: a leader without them goes on calling itself one, and can do nothing.

@@ -17,7 +17,10 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     // What does not run has nothing to lose: perhaps the newer image is what mends it.
     let mut actions: Vec<Action> =
         outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell))).collect();
-    let unwell = living().filter(|cell| !is_well(cell)).count();
+    // A new cell that finds no node has no users, and the wished settings may be what makes room for it.
+    let has_no_place =
+        |cell: &Cell<'_>| !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some());
+    let unwell = living().filter(|cell| !is_well(cell) && !has_no_place(cell)).count();
     let has_canary_lived = living().any(|cell| self::outdated(cell).is_empty() && is_well(cell));
     let together = if has_canary_lived { (living().count() / CELLS_PER_RENEWAL).max(1) } else { 1 };
     let may_go = |cell: &&Cell<'_>| is_well(cell) && (updates == Policy::Automatic || is_awaited(cell));

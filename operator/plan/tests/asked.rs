@@ -167,11 +167,11 @@ fn it_is_known_which_cells_a_move_leaves_empty_and_to_be_filled_again() {
 }
 
 #[test]
-fn a_wish_for_the_same_keys_in_another_cell_is_against_an_earlier_one() {
+fn a_wish_for_the_same_keys_in_another_cell_waits_for_an_earlier_one() {
     let mut by_hand = ByHand::default();
     by_hand.add(&[wanted("0-20", "c1")], &observed(&[("c0", &[LOW]), ("c1", &[HIGH])]));
-    let later = [("10-30", "c0"), ("10-30", "c1"), ("20-30", "c0")];
-    assert_eq!(later.map(|(text, to)| by_hand.is_against(&[wanted(text, to)])), [true, false, false]);
+    let later = [("10-30", "c1"), ("20-30", "c0"), ("10-30", "c0"), ("20-30", "c1")];
+    assert_eq!(later.map(|(text, to)| by_hand.must_wait(&[wanted(text, to)])), [false, false, true, true]);
 }
 
 #[test]

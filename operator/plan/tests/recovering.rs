@@ -88,5 +88,28 @@ fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other()
     assert_eq!(both(lost(), "80-10000000000000000"), Ok(()));
     let moved = Refusal::MovedAway { range: range("40-80"), owner: cell("c1") };
     assert_eq!(both(lost(), "40-10000000000000000"), Err(moved));
-    assert_eq!(both(lost().silent(2), "80-10000000000000000"), Err(Refusal::Unheard(cell("c1"))));
+    let (mut growing, mut receiving) = (lost(), lost());
+    growing.status(1).voters = [replica(1)].into();
+    for other in [lost().silent(2), growing, lost().wiped(1, Empty)] {
+        assert_eq!(both(other, "80-10000000000000000"), Err(Refusal::Unheard(cell("c1"))));
+    }
+    receiving.status(1).receives = vec![range("0-40")];
+    let first = Refusal::MayHaveMoved { range: range("0-40"), to: cell("c1") };
+    assert_eq!(both(receiving, "80-10000000000000000"), Err(first));
+}
+
+#[test]
+fn a_range_that_is_frozen_for_its_new_owner_is_no_obstacle() {
+    let (mut seen, half) = (observed(&[("c0", &[]), ("c1", &[])]), "0-8000000000000000");
+    status(&mut seen, "c1").ranges = vec![(range(half), Epoch::new(2))];
+    for (phase, goes) in [(MovePhase::Copying, false), (MovePhase::HandingOver, true)] {
+        let mut source = lost();
+        source.status(1).ranges =
+            [half, "8000000000000000-10000000000000000"].map(|text| (range(text), Epoch::new(1))).into();
+        source.status(1).moves = vec![under_way(half, "c1", phase, 1_000)];
+        seen.cells.insert(cell("c0"), source.0);
+        assert_eq!(recover(&seen, &cell("c0"), None, None).is_ok(), goes);
+    }
+    status(&mut seen, "c1").ranges = vec![(range("80-8000000000000000"), Epoch::new(2))];
+    assert!(recover(&seen, &cell("c0"), None, None).is_err(), "a part has come back in the entries that are lost");
 }

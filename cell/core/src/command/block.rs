@@ -26,7 +26,8 @@ pub(super) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, block: &Bloc
     let blocks = known.and_then(|known| known.place_of(by).map(|place| known.participants[place].blocks));
     // The first word is taken down in any case: a recovery may have lost an earlier one, of which the member's home still knows.
     if blocks.unwrap_or(false) != *on || tables.personal.get(&key)?.is_none() {
-        let conversation = tables.conversations.get_mut_or(&id, || Conversation::direct(by, user))?;
+        let conversation =
+            tables.conversations.get_mut_or(&id, || Conversation::direct(by, user, tables.cell.first_lineage()))?;
         let place = conversation.place_or_new(by);
         conversation.participants[place].blocks = *on;
         decide(tables, key, by)?;

@@ -37,7 +37,8 @@ pub(super) fn decide<'a>(tables: &'a mut Tables, key: PersonalKey, of: &UserId) 
 /// Tells the member's home what the member has decided, unless it knows.
 pub(crate) fn tell(tables: &mut Tables, effects: &mut Vec<Effect>, key: PersonalKey) -> Result<(), Error> {
     let Some((member, lineage, decided)) = tables.decided(key)? else { return Ok(()) };
-    if !tables.owns(key.member.placement) {
+    // A recovery also comes by conversations that are frozen, and may have gone on in another cell.
+    if !tables.owns(key.member.placement) || !tables.owns(key.conversation.home()) {
         tables.personal_due.get_mut_or(&key.due(), || PersonalDue)?;
         return Ok(());
     }

@@ -11,6 +11,7 @@ use crate::{Effect, Error};
 /// over: the user's `ep` says that history was rewritten.
 pub(super) fn rewind(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberKey, to: Lineage) -> Result<(), Error> {
     let known = expect_row(tables.members.get(&at)?, "member")?;
+    let to = to.seen_from(known.incarnation);
     let is_told_of_more = known.eseq > to.eseq;
     let mut recents = Vec::with_capacity(known.recents.len());
     for useq in &known.recents {

@@ -104,7 +104,9 @@ struct Stored {
 fn store(tables: &mut Tables, id: ConversationId, send: &SendMessage, hash: BodyHash) -> Result<Stored, Error> {
     let ts = tables.position.log_time;
     let conversation = match &send.to {
-        Recipient::User(other) => tables.conversations.get_mut_or(&id, || Conversation::direct(&send.sender, other))?,
+        Recipient::User(other) => tables
+            .conversations
+            .get_mut_or(&id, || Conversation::direct(&send.sender, other, tables.cell.first_lineage()))?,
         Recipient::Conversation(_) => expect_row(tables.conversations.get_mut(&id)?, "conversation")?,
     };
     let place = conversation.place_or_new(&send.sender);

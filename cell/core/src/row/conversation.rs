@@ -69,19 +69,19 @@ impl PartialEq for KnownKey {
 
 impl Conversation {
     /// The conversation of two users, or of one with oneself.
-    pub(crate) fn direct(one: &UserId, other: &UserId) -> Self {
+    pub(crate) fn direct(one: &UserId, other: &UserId, lineage: Lineage) -> Self {
         let (low, high) = if one <= other { (one, other) } else { (other, one) };
         let mut participants = vec![Participant::new(low)];
         if high != low {
             participants.push(Participant::new(high));
         }
-        Self { participants, ..Self::of_group() }
+        Self { participants, ..Self::of_group(lineage) }
     }
 
     /// A group's: everybody gets a place when they first send or read.
-    pub(crate) fn of_group() -> Self {
+    pub(crate) fn of_group(lineage: Lineage) -> Self {
         Self {
-            lineage: Lineage::FIRST,
+            lineage,
             head: Cseq::ZERO,
             eseq: Eseq::ZERO,
             buckets: 1,

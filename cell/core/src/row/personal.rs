@@ -73,8 +73,8 @@ impl PersonalView {
     /// After the conversation's home has lost some of it: later numbers may mean other messages now.
     pub(crate) fn rewind(&mut self, to: Lineage) {
         if self.incarnation < to.incarnation {
+            self.hidden.truncate(to.seen_from(self.incarnation).cseq);
             (self.incarnation, self.changed) = (to.incarnation, Timestamp::default());
-            self.hidden.truncate(to.cseq);
         }
     }
 }

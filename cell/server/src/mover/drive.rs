@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cell_core::transfer::Outgoing;
 use cell_raft::runtime::spawn;
-use cell_types::Attempt;
+use cell_types::{Attempt, Claim};
 use tokio::time::timeout;
 
 use super::copy::{Copied, Copy};
@@ -65,6 +65,11 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
     if outgoing.is_frozen {
         tracing::info!(%range, %to, "a former leader was handing this range over: asking what came of it");
         return hand_over::conclude(tools, &mut line, &outgoing, term, None).await;
+    }
+    let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch: outgoing.epoch };
+    if tools.caller.board.successor(&own).is_some_and(|owner| owner != own.cell) {
+        // This cell's volumes have gone back. Each move that is given up raises the epoch, until it would outrank the true owner.
+        return tracing::debug!(%range, "a range that has a later owner does not move");
     }
     tracing::info!(%range, %to, %attempt, "a range begins to move");
     match Copy::new(tools, &outgoing, term).run(&mut line).await {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use cell_core::record::{FreezeRange, InstallRange, RefuseRange, ReleaseRange, StageRows};
 use cell_core::transfer::Outgoing;
 use cell_core::{Command, Reply};
+use cell_raft::Unavailable;
 use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
@@ -27,14 +28,8 @@ const REFUSALS_MAX: usize = 3;
 
 /// Freezes, sends the last rows, and has the target take the range.
 pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, mut ready: Ready) {
-    let began = Instant::now();
+    let Some(began) = freeze(tools, outgoing).await else { return free(ready) };
     let since = Some(began);
-    let freeze = FreezeRange { attempt: outgoing.attempt };
-    match tools.caller.replica.propose(Command::FreezeRange(freeze)).await {
-        Ok(Reply::Done) => {}
-        // Taken back meanwhile, or not the leader any more: whoever leads sees it.
-        _ => return,
-    }
     let frozen = began.elapsed();
     let Some(messages) = last_messages(tools, outgoing, term, &mut ready) else {
         free(ready);
@@ -66,6 +61,21 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
                 return tools.take_back(outgoing.attempt, true).await;
             }
             conclude(tools, line, outgoing, term, since).await;
+        }
+    }
+}
+
+/// When the range was asked to freeze, if it has.
+async fn freeze(tools: &Tools, outgoing: &Outgoing) -> Option<Instant> {
+    let first = Instant::now();
+    loop {
+        let (began, freeze) = (Instant::now(), FreezeRange { attempt: outgoing.attempt });
+        match tools.caller.replica.propose(Command::FreezeRange(freeze)).await {
+            Ok(Reply::Done) => return Some(began),
+            // To begin anew would be to read the whole range again, in the very cell that is to be relieved.
+            Err(Unavailable::Overloaded) if first.elapsed() < HAND_OVER_MAX => sleep(PAUSE_MIN).await,
+            // Taken back meanwhile, or not the leader any more: whoever leads sees it.
+            _ => return None,
         }
     }
 }

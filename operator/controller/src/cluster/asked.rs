@@ -60,8 +60,8 @@ fn next(
     };
     let state = asked.spec.state.unwrap_or_default();
     let waits = match state {
-        State::Go => by_hand.is_against(std::slice::from_ref(&wanted)),
-        State::Back => by_hand.is_against(&origins),
+        State::Go => by_hand.must_wait(std::slice::from_ref(&wanted)),
+        State::Back => by_hand.must_wait(&origins),
         State::Hold => false,
     };
     if waits {

@@ -1,0 +1,103 @@
+//! What members in another cell make of a cell that went on without its last entries.
+
+use super::*;
+
+#[test]
+fn members_elsewhere_forget_what_a_recovered_cell_has_lost() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    two.send(near, far, "one");
+    two.send(near, far, "two");
+    two.deliver(0);
+    let entries = two.home(direct(near, far).home()).log.len();
+    two.send(near, far, "lost");
+    two.send(near, far, "lost as well");
+    two.deliver(0);
+    recover(two.home(direct(near, far).home()), entries);
+
+    let reader = two.home(user(far).placement());
+    reader.take_effects();
+    assert!(matches!(reader.open(far, Some((1, 5))), Opening::Resumed { .. }), "nothing contradicts it yet");
+    two.send(near, far, "three");
+    two.deliver(1);
+    let reader = two.home(user(far).placement());
+    let told = [format!("{far} starts over"), format!("{far} 6: message 3 three")];
+    assert_eq!(reader.take_effects(), told, "once, though the first answer was lost");
+    let Opening::Fresh { why, snapshot, .. } = reader.open(far, Some((1, 5))) else { panic!("resumed") };
+    let shown = &snapshot.conversations[0];
+    let bodies = shown.last.iter().map(|message| message.body.clone().unwrap());
+    assert_eq!((why, shown.head), (Why::Epoch, Cseq::new(3)));
+    assert_eq!(bodies.collect::<Vec<_>>(), ["one", "two", "three"].map(body));
+}
+
+#[test]
+fn members_elsewhere_notice_nothing_where_nothing_was_lost() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    two.send(near, far, "one");
+    let entries = two.home(direct(near, far).home()).log.len();
+    two.deliver(0);
+    recover(two.home(direct(near, far).home()), entries);
+    two.deliver(0);
+    let reader = two.home(user(far).placement());
+    reader.take_effects();
+    two.send(near, far, "two");
+    two.deliver(0);
+    assert_eq!(two.home(user(far).placement()).take_effects(), [format!("{far} 3: message 2 two")]);
+}
+
+#[test]
+fn a_recovered_cell_gets_again_what_it_had_taken() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    two.send(near, far, "one");
+    two.deliver(0);
+    let entries = two.home(user(far).placement()).log.len();
+    two.send(near, far, "two");
+    two.deliver(0);
+    recover(two.home(user(far).placement()), entries);
+    two.send(near, far, "three");
+    two.deliver(0);
+    let mailbox = two.home(user(far).placement()).mailbox(far);
+    assert_eq!(mailbox[1..], ["2: message 1 one", "3: message 2 two", "4: message 3 three"]);
+}
+
+#[test]
+fn a_conversation_that_was_lost_whole_begins_anew_for_members_elsewhere() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    let entries = two.home(direct(near, far).home()).log.len();
+    two.send(near, far, "lost");
+    two.send(near, far, "lost as well");
+    two.deliver(0);
+    recover(two.home(direct(near, far).home()), entries);
+    two.home(user(far).placement()).take_effects();
+    two.send(near, far, "one");
+    two.deliver(1);
+    let told = [format!("{far} starts over"), format!("{far} 4: message 1 one")];
+    assert_eq!(two.home(user(far).placement()).take_effects(), told);
+}
+
+#[test]
+fn a_second_recovery_tells_a_conversation_of_after_the_first_from_the_one_that_was_lost() {
+    for has_heard in [true, false] {
+        let mut two = Two::new();
+        let (near, far) = apart(&two);
+        let home = direct(near, far).home();
+        let entries = two.home(home).log.len();
+        two.send(near, far, "lost");
+        two.deliver(0);
+        recover(two.home(home), entries);
+        two.send(near, far, "one");
+        if has_heard {
+            two.deliver(0);
+        }
+        recover_as(two.home(home), 3);
+        two.home(user(far).placement()).take_effects();
+        two.send(near, far, "two");
+        two.deliver(0);
+        let told = two.home(user(far).placement()).take_effects();
+        let all = ["starts over", "3: message 1 one", "4: message 2 two"].map(|effect| format!("{far} {effect}"));
+        assert_eq!(told, all[if has_heard { 2 } else { 0 }..]);
+    }
+}
