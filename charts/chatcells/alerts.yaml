@@ -1,6 +1,6 @@
 # What somebody on call must know, each with a line in docs/kubernetes.md.
 - alert: ChatcellsCellWithoutLeader
-  expr: sum by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_raft_role{role="leader"}) < 1
+  expr: sum by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_raft_role{role="leader"}) < 1 and max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_ranges) > 0
   for: 30s
   labels: { severity: critical }
   annotations:
@@ -36,7 +36,7 @@
   annotations:
     summary: "{{ $labels.replica }} does not keep up with its leader"
 - alert: ChatcellsCheckpointsLate
-  expr: chatcells_raft_applied_index - chatcells_raft_durable_index > 500000
+  expr: chatcells_raft_committed_index - chatcells_raft_applied_index > 1000
   for: 5m
   labels: { severity: warning }
   annotations:
@@ -48,7 +48,7 @@
   annotations:
     summary: "the volume of {{ $labels.pod }} is nearly full and does not grow: its cell stops when most of its volumes are full"
 - alert: ChatcellsBacklogBetweenCells
-  expr: sum by (namespace, chatcells_dev_cluster, cell) (chatcells_courier_waiting) > 10000
+  expr: sum by (namespace, chatcells_dev_cluster, cell) (chatcells_courier_waiting) > 10000 or max by (namespace, chatcells_dev_cluster, cell) (chatcells_courier_stalled_seconds) > 60
   for: 10m
   labels: { severity: warning }
   annotations:
@@ -58,6 +58,23 @@
   labels: { severity: critical }
   annotations:
     summary: "a range could not move out of {{ $labels.pod }}: its copy was not the same. Nothing is lost; a disk or a bug is to be found"
+- alert: ChatcellsCommandsRefused
+  expr: sum by (namespace, chatcells_dev_cluster) (rate(chatcells_commands_total{outcome="unavailable"}[2m])) > 0.1
+  for: 5m
+  labels: { severity: critical }
+  annotations:
+    summary: "{{ $labels.chatcells_dev_cluster }} keeps telling clients that it is unavailable"
+- alert: ChatcellsRangeFrozen
+  expr: min by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_ranges_frozen) > 0
+  for: 2m
+  labels: { severity: critical }
+  annotations:
+    summary: "{{ $labels.chatcells_dev_cell }} of {{ $labels.chatcells_dev_cluster }} does not hear what became of a range that it hands over: its users cannot send"
+- alert: ChatcellsMovesFail
+  expr: sum by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (increase(chatcells_moves_given_up_total[1h])) > 5
+  labels: { severity: warning }
+  annotations:
+    summary: "moves out of {{ $labels.chatcells_dev_cell }} in {{ $labels.chatcells_dev_cluster }} fail again and again: its leader's log says why"
 - alert: ChatcellsRangeContested
   expr: max by (namespace, pod) (chatcells_ranges_contested) > 0
   for: 1m

@@ -26,6 +26,11 @@ export class Calls {
     this.#clock = clock;
   }
 
+  /** How many have been refused for now, and are tried again. */
+  refused(): number {
+    return this.#calls.filter((call) => call.tries).length;
+  }
+
   /** `done` gets an answer or an error. An errand of the client itself has no time-out. */
   add(command: Command, done: Call["done"], isErrand = false): void {
     if (this.#calls.length >= CALLS_MAX) return done(undefined, new Error("too many commands wait"));

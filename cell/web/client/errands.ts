@@ -6,6 +6,8 @@ import type { Mailbox } from "./mailbox.ts";
 
 /** Gateways ask for no more pages at once, and the application's own commands need room. */
 const ERRANDS_MAX = 2;
+/** So many more may wait for a cell that is down. */
+const REFUSED_MAX = 30;
 const PAGE_LEN = 50;
 /** Who is more events behind starts with the newest page; what lies between is fetched when somebody scrolls there. */
 const CATCH_UP_MAX = 500;
@@ -36,7 +38,7 @@ export class Errands {
     if (strange.length) this.#meet(null);
     if (next && this.#archive.size < wanted) this.#more(next);
     for (const id of this.#archive.due) {
-      if (this.#running.size >= ERRANDS_MAX) return;
+      if (this.#running.size >= ERRANDS_MAX + Math.min(this.#calls.refused(), REFUSED_MAX)) return;
       const conv = this.#archive.get(id)!;
       if (conv.behind) this.#pull(conv, conv.behind);
       else this.#tell(conv);

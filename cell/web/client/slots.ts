@@ -20,7 +20,7 @@ export async function takeSlot(name: string): Promise<Slot | undefined> {
     const release = await lock(`${name}/${number}`);
     if (release) return { number, release };
   }
-  throw new Error(`this chat is open in ${SLOTS_MAX} tabs already`);
+  throw new Error(`the chat is open in ${SLOTS_MAX} tabs`);
 }
 
 /** Moves the outboxes of closed tabs to the end of this one's. Their ids stay, so a message that had arrived is not sent twice. */

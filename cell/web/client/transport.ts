@@ -28,7 +28,7 @@ export function transport(options: Options, user: () => string | undefined): Con
   const { transport: kind = "auto", webSocket = globalThis.WebSocket } = options;
   if (kind === "stream") return loaded(({ stream }) => stream);
   if (kind === "poll") return loaded(({ polls }) => polls(user));
-  if (!webSocket) throw new Error("no WebSocket here: pass one as `webSocket`, or choose a `transport`");
+  if (!webSocket) throw new Error("no WebSocket: pass one, or a transport");
   const socket = webSocketTransport(webSocket);
   if (kind === "websocket") return socket;
 

@@ -106,6 +106,18 @@ test("a large group tells that there is something, and the client fetches it", (
   assert.equal(bench.state.view.conversation("g")?.unread, 3);
 });
 
+test("groups of a cell that is down do not keep another one's messages from being fetched", () => {
+  const bench = new Bench();
+  bench.live();
+  let u = 10;
+  const news = (conv: string) => {
+    bench.say({ t: "ev", u: ++u, k: "conv", conv, kind: "group", name: conv, members: 300, head: 0, read: 0, last: [] });
+    return bench.say({ t: "ev", u: ++u, k: "head", conv, cseq: 2, eseq: 4 }).filter((frame) => frame.t === "hist");
+  };
+  for (const conv of ["a", "b"]) bench.say({ t: "err", id: news(conv)[0]!.id, code: 503, name: "unavailable", temp: true, retry_ms: 1000 });
+  assert.deepEqual(news("c").map((frame) => frame.conv), ["c"]);
+});
+
 test("who comes into a group is counted once", () => {
   const bench = new Bench();
   bench.live();

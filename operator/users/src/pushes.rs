@@ -18,6 +18,6 @@ pub(super) async fn pushes(mut homes: Homes<impl Cells>, args: &PushesArgs) -> a
         return Ok(());
     }
     homes.ask(user.placement(), async |home| home.replay_pushes(user).await).await?;
-    println!("{count} tried again, unless a device has the messages by now");
+    println!("{count} tried again, unless a device has the messages by now, or they are more than a day old");
     Ok(())
 }

@@ -159,6 +159,10 @@ impl Pulls {
 
     /// A group has messages and events up to here.
     pub(super) fn head(&mut self, conversation: ConversationId, (cseq, eseq): (Cseq, Eseq), at: Mark) {
+        // Of a conversation of two it stands for what retention has removed: all that is left comes by itself.
+        if conversation.kind() != ConversationKind::Group {
+            return;
+        }
         let shown = self.begin(conversation, (cseq, eseq));
         if cseq <= shown.cseq && eseq <= shown.known_eseq() {
             return;

@@ -49,7 +49,9 @@ pub(super) fn erase_user(tables: &mut Tables, effects: &mut Vec<Effect>, erase: 
     }
     tables.pushes.remove(&PushKey(key));
     let Some(before) = tables.users.get(&key)? else { return Ok(Reply::Done) };
-    if before.head > before.floor || !before.devices.is_empty() || before.shown_to != Audience::default() {
+    // Of a mailbox that was trimmed to its end the last row is left.
+    let has_entries = before.head > before.floor || before.head != MailboxBlockKey::end_of(before.head);
+    if has_entries || !before.devices.is_empty() || before.shown_to != Audience::default() {
         drop(before);
         let user = expect_row(tables.users.get_mut(&key)?, "user")?;
         // The next entry begins a new row: the last one goes with all others.

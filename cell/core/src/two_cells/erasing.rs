@@ -91,6 +91,19 @@ fn what_somebody_said_goes_for_everybody_and_what_others_said_stays_theirs() {
 }
 
 #[test]
+fn a_device_of_somebody_who_had_been_away_for_long_starts_over_too() {
+    let mut two = Two::new();
+    two.send("bob", "alice", "old");
+    two.deliver(0);
+    let home = two.home(user("alice").placement());
+    home.wait(31 * DAY);
+    home.sweep();
+    erase(&mut two, "alice");
+    let opened = two.home(user("alice").placement()).open("alice", Some((1, 2)));
+    assert!(matches!(opened, Opening::Fresh { why: Why::Epoch, .. }), "{opened:?}");
+}
+
+#[test]
 fn whoever_signs_up_again_starts_empty_and_nothing_old_comes_back() {
     for is_delivered in [true, false] {
         let mut two = Two::new();

@@ -3,6 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 
 use cell_core::DueKey;
+use tokio::time::Instant;
 
 /// Names that are worth a command of their own while another one is on its way: each costs both cells an entry.
 const WORTH_A_COMMAND: usize = 64;
@@ -30,6 +31,8 @@ pub(super) struct Queue {
     again: HashSet<DueKey>,
     /// Commands of [`Lane::Fresh`] on their way.
     commands: usize,
+    /// Since when the cell has taken nothing of what it was brought.
+    stalled_since: Option<Instant>,
 }
 
 impl Queue {
@@ -107,6 +110,15 @@ impl Queue {
         }
     }
 
+    /// What came of a command now.
+    pub(super) fn note_taken(&mut self, is_taken: bool, now: Instant) {
+        self.stalled_since = if is_taken { None } else { self.stalled_since.or(Some(now)) };
+    }
+
+    pub(super) fn stalled_since(&self) -> Option<Instant> {
+        self.stalled_since.filter(|_| self.len() > 0)
+    }
+
     pub(super) fn len(&self) -> usize {
         self.waiting.len() + self.on_its_way.len()
     }
@@ -157,6 +169,17 @@ mod tests {
         queue.clear();
         queue.refuse(key("a"), Lane::Refused);
         assert_eq!(queue.take_refused(9), [], "who leads no more tries no more");
+    }
+
+    #[test]
+    fn a_cell_is_stalled_from_the_first_command_in_vain_until_it_takes_something() {
+        let (mut queue, first) = (Queue::default(), Instant::now());
+        queue.push(key("a"));
+        queue.note_taken(false, first);
+        queue.note_taken(false, first + std::time::Duration::from_secs(1));
+        assert_eq!(queue.stalled_since(), Some(first));
+        queue.note_taken(true, first);
+        assert_eq!(queue.stalled_since(), None);
     }
 
     #[test]

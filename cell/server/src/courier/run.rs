@@ -12,7 +12,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, PlacementKey};
 use tokio::sync::{Notify, watch};
 use tokio::task::yield_now;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::heads::Heads;
 use super::pack::Pack;
@@ -112,6 +112,12 @@ impl Courier {
     /// Names that wait or are on their way, by target cell.
     pub(crate) fn backlog(&self) -> Vec<(CellName, usize)> {
         self.targets().iter().map(|(cell, target)| (cell.clone(), target.queue().len())).collect()
+    }
+
+    /// For how long each of those cells has taken nothing.
+    pub(crate) fn stalled(&self) -> Vec<(CellName, Duration)> {
+        let time = |target: &Target| target.queue().stalled_since().map_or(Duration::ZERO, |since| since.elapsed());
+        self.targets().iter().map(|(cell, target)| (cell.clone(), time(target))).collect()
     }
 
     pub(super) fn leads(&self) -> bool {
@@ -309,6 +315,7 @@ impl Courier {
                 (if taken.is_empty() { Brought::Nothing } else { Brought::Some }, refused, taken)
             }
         };
+        target.queue().note_taken(brought == Brought::Some, Instant::now());
         if !refused.is_empty() {
             refused.into_iter().for_each(|key| target.queue().refuse(key, lane));
             target.has_refused.notify_one();

@@ -77,6 +77,7 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
         Copied::Ended => {}
         Copied::GivenUp(why) => {
             tracing::warn!(%range, %to, why, "a move is given up; the range stays");
+            tools.home.meters.move_given_up();
             tools.take_back(attempt, false).await;
             hand_over::refuse(&mut line, tools, &outgoing).await;
         }

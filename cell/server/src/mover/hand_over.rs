@@ -139,7 +139,10 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
             Ok(Some(Told::Installed)) if is_still_open(tools, outgoing).await => {
                 return release(tools, outgoing, since).await;
             }
-            Ok(Some(Told::Refused)) => return tools.take_back(outgoing.attempt, true).await,
+            Ok(Some(Told::Refused)) => {
+                tools.home.meters.move_given_up();
+                return tools.take_back(outgoing.attempt, true).await;
+            }
             other => {
                 tracing::debug!(?other, range = %outgoing.range, "the target does not say whether it has the range")
             }

@@ -27,6 +27,7 @@ pub struct Meters {
     delivery: Histogram,
     events: Counter<u64, AtomicU64>,
     copies_differ: Counter<u64, AtomicU64>,
+    moves_given_up: Counter<u64, AtomicU64>,
     ranges_contested: Gauge,
     pushes: Family<PushLabels, Counter>,
 }
@@ -44,6 +45,7 @@ impl Default for Meters {
             delivery: Histogram::new(LATENCY_BUCKETS),
             events: Counter::default(),
             copies_differ: Counter::default(),
+            moves_given_up: Counter::default(),
             ranges_contested: Gauge::default(),
             pushes: Family::default(),
         }
@@ -59,6 +61,11 @@ impl Meters {
         registry.register("home_events_sent", "Mailbox entries sent to sessions", self.events.clone());
         let differ = "Ranges that stayed because their copy in another cell was not the same";
         registry.register("range_copies_differ", differ, self.copies_differ.clone());
+        registry.register(
+            "moves_given_up",
+            "Moves out of this cell that did not get through",
+            self.moves_given_up.clone(),
+        );
         let contested = "At the leader: ranges that it serves and another cell claims by a later epoch";
         registry.register("ranges_contested", contested, self.ranges_contested.clone());
         registry.register("pushes", "Push notifications, by what the provider said", self.pushes.clone());
@@ -81,6 +88,11 @@ impl Meters {
     /// How often that was so since the process started.
     pub fn copies_differed(&self) -> u64 {
         self.copies_differ.get()
+    }
+
+    /// A copy or a hand-over has failed, and the range stays.
+    pub fn move_given_up(&self) {
+        self.moves_given_up.inc();
     }
 
     /// So many ranges that this replica serves as a leader have a later owner.

@@ -38,7 +38,10 @@ fn cases() -> Vec<Case> {
     vec![
         Case {
             alert: "ChatcellsCellWithoutLeader",
-            series: vec![(cell("chatcells_raft_role", r#",role="leader""#), "0x200")],
+            series: vec![
+                (cell("chatcells_raft_role", r#",role="leader""#), "0x200"),
+                (cell("chatcells_ranges", ""), "1x200"),
+            ],
             labels: whole(&of_cell, critical.clone()),
             says: "c0 of demo has no leader: its users cannot send",
         },
@@ -75,8 +78,8 @@ fn cases() -> Vec<Case> {
         Case {
             alert: "ChatcellsCheckpointsLate",
             series: vec![
-                (cell("chatcells_raft_applied_index", ""), "900000x200"),
-                (cell("chatcells_raft_durable_index", ""), "100000x200"),
+                (cell("chatcells_raft_committed_index", ""), "0+1000x200"),
+                (cell("chatcells_raft_applied_index", ""), "0+900x200"),
             ],
             labels: whole(&whole(&of_cell, of_pod.clone()), warning.clone()),
             says: "the disk of demo-c0-0 is too slow for what is written",
@@ -101,6 +104,24 @@ fn cases() -> Vec<Case> {
             series: vec![(cell("chatcells_range_copies_differ_total", ""), "0x100 1x100")],
             labels: whole(&of_pod, json!({ "severity": "critical" })),
             says: "a range could not move out of demo-c0-0: its copy was not the same. Nothing is lost; a disk or a bug is to be found",
+        },
+        Case {
+            alert: "ChatcellsCommandsRefused",
+            series: vec![(cell("chatcells_commands_total", r#",command="send",outcome="unavailable""#), "0+15x200")],
+            labels: whole(&of_cluster, json!({ "severity": "critical" })),
+            says: "demo keeps telling clients that it is unavailable",
+        },
+        Case {
+            alert: "ChatcellsRangeFrozen",
+            series: vec![(cell("chatcells_ranges_frozen", ""), "1x200")],
+            labels: whole(&of_cell, json!({ "severity": "critical" })),
+            says: "c0 of demo does not hear what became of a range that it hands over: its users cannot send",
+        },
+        Case {
+            alert: "ChatcellsMovesFail",
+            series: vec![(cell("chatcells_moves_given_up_total", ""), "0+0.25x200")],
+            labels: whole(&of_cell, warning.clone()),
+            says: "moves out of c0 in demo fail again and again: its leader's log says why",
         },
         Case {
             alert: "ChatcellsRangeContested",
@@ -175,7 +196,10 @@ fn each_alert_fires_on_what_it_is_about() {
 #[test]
 fn no_alert_fires_while_all_is_well() {
     let rules = tree::read("charts/chatcells/alerts.yaml");
+    let new = r#"namespace="chat",pod="demo-c1-0",chatcells_dev_cluster="demo",chatcells_dev_cell="c1""#;
     let well = [
+        // It has waited for its other founders for some minutes.
+        (format!(r#"chatcells_raft_role{{{new},role="leader"}}"#), "_x150 0x50"),
         (format!(r#"chatcells_raft_role{{{CELL},role="leader"}}"#), "1x200"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Available"}}"#), "1x200"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Blocked"}}"#), "0x200"),
