@@ -24,7 +24,10 @@ async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         return Ok(goes_on());
     }
     // Each of several cells is recovered by a command of its own.
-    let is_of_another = |action: &Action| matches!(&action.verb, Verb::Blocked { object, gate: Gate::QuorumLost, .. } if object != args.cell.as_str());
+    let is_of_another = |action: &Action| match &action.verb {
+        Verb::Blocked { object, gate: Gate::QuorumLost, .. } => object != args.cell.as_str(),
+        _ => false,
+    };
     let judge = |view: &View, actions: &[Action]| {
         let serves = view.observed.cells.get(&args.cell).and_then(ObservedCell::serving_leader).is_some();
         match actions.iter().find(|action| is_of_another(action)) {

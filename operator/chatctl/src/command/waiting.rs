@@ -47,7 +47,7 @@ pub(super) async fn wait(data: &Data, judge: impl Fn(&View, &[Action]) -> State)
     wait_despite(data, |_| false, judge).await
 }
 
-/// The same, and what is blocked ends the waiting only unless it `is_beside_the_point`.
+/// The same, and what is blocked does not end the waiting if it `is_beside_the_point`.
 pub(super) async fn wait_despite(
     data: &Data,
     is_beside_the_point: impl Fn(&Action) -> bool,

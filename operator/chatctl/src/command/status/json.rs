@@ -174,8 +174,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use cell_types::MovePhase;
-    use operator_plan::assess_every_cell;
-    use operator_plan::{Desired, assess};
+    use operator_plan::{Desired, assess, assess_every_cell};
 
     use super::*;
     use crate::local::cluster_file::{Addresses, ClusterFile};
