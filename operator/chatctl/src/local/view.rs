@@ -74,7 +74,9 @@ impl View {
     fn speakers(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
         let applied = |replica| self.statuses.get(replica).map(|status| status.applied_index);
         self.observed.cells.iter().filter_map(move |(cell, seen)| {
-            Some((cell, seen.leader().or_else(|| seen.answers().max_by_key(|(replica, _)| applied(*replica)))?))
+            // One that waits for a majority has applied nothing yet, as an empty one, but knows what its cell owned.
+            let best = || seen.answers().max_by_key(|(replica, status)| (applied(*replica), status.ranges.len()));
+            Some((cell, seen.leader().or_else(best)?))
         })
     }
 }

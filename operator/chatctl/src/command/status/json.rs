@@ -256,6 +256,18 @@ mod tests {
     }
 
     #[test]
+    fn a_replica_that_is_left_says_what_its_cell_owns_whatever_its_place() {
+        let mut view = view();
+        view.statuses.clear();
+        status(&mut view.observed, "c0").role = Role::Down;
+        let slots = &mut view.observed.cells.values_mut().next().unwrap().slots;
+        let mut empty = slots.values().next().unwrap().clone();
+        empty.status.as_mut().unwrap().ranges.clear();
+        slots.insert("c0-2".parse().unwrap(), empty);
+        assert_eq!(view.owned().len(), 1);
+    }
+
+    #[test]
     fn every_cell_that_a_ready_cluster_lists_has_a_leader() {
         let mut view = view();
         let ended = ObservedCell { founding_confirmed: true, end_confirmed: true, ..ObservedCell::default() };
