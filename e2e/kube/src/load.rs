@@ -114,7 +114,9 @@ impl<'a> Load<'a> {
             longest_gap: longest_without_stalls(&gaps, &self.probe.end()?),
             sender_gap: milliseconds(&summary["sender_gap_max_ms"]),
         };
-        tell(format!("{}: {outcome:?}, errors {}", self.pod, summary["errors"]));
+        let (errors, total) = (&summary["errors"], &summary["total"]);
+        let (failed, silent) = (&total["connect_failures"], &total["timeouts"]);
+        tell(format!("{}: {outcome:?}, errors {errors}, {failed} failed connects, {silent} silent", self.pod));
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
         self.cluster.kubectl(&format!("delete pod {} --wait=false", self.pod)).await?;
         Ok(outcome)

@@ -7,13 +7,17 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout_at};
 
 /// From one attempt to the next while none is answered: the least that RFC 8305, section 5, recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
 
-/// Where one machine of three is gone, all of so many lead there for one client of 729.
-const ATTEMPTS: usize = 6;
+/// Or this part of the time since the first attempt, if that is more: 12 begin within 2 s, 19 within 10 s. Where one machine of
+/// three is gone, six in a row lead there for one client of 729.
+const WAITED_PER_DELAY: u32 = 4;
+
+/// So many attempts follow a refusal at once.
+const HASTY_ATTEMPTS: usize = 6;
 
 /// What was sent may go without an acknowledgement of TCP for so long, and so many round trips more: it is sent three times or more
 /// meanwhile. A server that is only busy still acknowledges, because its kernel does that.
@@ -24,7 +28,7 @@ const ROUND_TRIPS_MAX: u32 = 16;
 /// about a second after it was written to in vain; elsewhere only a session's pings find that out, after four.
 ///
 /// # Errors
-/// If the name has no address, or every attempt is refused.
+/// If the name has no address, or every attempt has failed.
 pub async fn dial(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
     let attempt = |address| async move {
@@ -44,26 +48,19 @@ async fn first_to_answer<T, F>(addresses: &[SocketAddr], attempt: impl Fn(Socket
 where
     F: Future<Output = io::Result<T>>,
 {
-    let mut under_way = FuturesUnordered::new();
-    let mut failure = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for address in addresses.iter().cycle().take(ATTEMPTS.max(addresses.len())) {
+    let (mut under_way, began) = (FuturesUnordered::new(), Instant::now());
+    for (made, address) in (1..).zip(addresses.iter().cycle()) {
         under_way.push(attempt(*address));
-        tokio::select! {
-            biased;
-            Some(outcome) = under_way.next() => match outcome {
-                Ok(answered) => return Ok(answered),
-                Err(error) => failure = error,
-            },
-            () = sleep(ATTEMPT_DELAY) => {}
+        let next_at = Instant::now() + ATTEMPT_DELAY.max(began.elapsed() / WAITED_PER_DELAY);
+        while let Ok(Some(outcome)) = timeout_at(next_at, under_way.next()).await {
+            match outcome {
+                Err(_) if made < HASTY_ATTEMPTS.max(addresses.len()) => break,
+                Err(_) if !under_way.is_empty() => {}
+                outcome => return outcome,
+            }
         }
     }
-    while let Some(outcome) = under_way.next().await {
-        match outcome {
-            Ok(answered) => return Ok(answered),
-            Err(error) => failure = error,
-        }
-    }
-    Err(failure)
+    Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address"))
 }
 
 #[cfg(any(target_os = "linux", target_os = "android"))]
@@ -79,6 +76,8 @@ fn give_up_after(_: &TcpStream, _: Duration) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+
+    use tokio::time::sleep;
 
     use super::*;
 
@@ -103,13 +102,23 @@ mod tests {
     async fn a_silent_machine_is_not_waited_for_and_a_far_one_is() {
         assert_eq!(race(1, &[(5, true)]).await, (true, 5, 1));
         assert_eq!(race(1, &[SILENT, SILENT, (5, true)]).await, (true, 205, 3));
-        assert_eq!(race(1, &[(900, true); ATTEMPTS]).await, (true, 900, ATTEMPTS));
+        assert_eq!(race(1, &[(900, true); 8]).await, (true, 900, 8));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_is_led_to_a_silent_machine_again_and_again_goes_on_trying() {
+        let after = |unlucky: &[(u64, bool)]| [unlucky, &[(5, true)]].concat();
+        assert_eq!(race(1, &after(&[SILENT; 6])).await, (true, 630, 7));
+        let (is_taken, ms, _) = race(1, &after(&[SILENT; 11])).await;
+        assert!(is_taken && ms < 2_000, "{ms}");
+        // Refusals do not end it while an attempt is silent, and do not hurry it for ever.
+        assert_eq!(race(1, &after(&[&[SILENT][..], &[REFUSES; 7]].concat())).await, (true, 409, 9));
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_an_address_that_refuses_again_and_again_is_left_to_the_back_off() {
         assert_eq!(race(1, &[REFUSES, REFUSES, (5, true)]).await, (true, 7, 3));
-        assert_eq!(race(1, &[REFUSES; ATTEMPTS]).await, (false, 6, ATTEMPTS));
+        assert_eq!(race(1, &[REFUSES; 6]).await, (false, 6, 6));
         assert_eq!(race(2, &[REFUSES, (5, true)]).await, (true, 6, 2));
         assert_eq!(race(0, &[]).await, (false, 0, 0));
     }

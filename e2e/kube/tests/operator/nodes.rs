@@ -83,12 +83,15 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
     let pod = pods["items"][0]["metadata"]["name"].as_str().context("no replica is on n3")?;
     let load = Load::start(cluster, "lost").await?;
     cluster.control("node-kill", &["n3"]).await?;
+    // Kubernetes may miss the node later than the operator its replica, and would put the next one there.
+    cluster.kubectl("cordon n3").await?;
     cluster.kubectl(&format!("delete pod {pod} --grace-period=1 --wait=false")).await?;
     until("another replica has taken its place", HEAL_LIMIT, async || {
         Ok(volumes().await?.difference(&before).count() == 1 && is_settled(cluster).await?)
     })
     .await?;
     cluster.control("node-restart", &["n3"]).await?;
+    cluster.kubectl("uncordon n3").await?;
     wish(cluster, r#"{"replaceAfterS":null}"#).await?;
     settles(cluster).await?;
     load.end().await?;
