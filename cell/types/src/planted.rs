@@ -80,6 +80,8 @@ planted! {
     UseqRestartedAtTarget = "useq-restarted-at-target",
     /// A cell goes on writing to a range while it hands it over.
     WritesWhileFrozen = "writes-while-frozen",
+    /// A gateway goes on writing to its own cell for a range that has left it.
+    GatewayKeepsOldOwner = "gateway-keeps-old-owner",
     /// Rows that were removed while a range was copied are still there in its new cell.
     MergeForgetsTombstone = "merge-forgets-tombstone",
     /// A piece of a copy that comes late is written over the rows that are served.

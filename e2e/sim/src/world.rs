@@ -70,6 +70,8 @@ pub struct Outcome {
     pub served_after: Duration,
     /// Faults that happened, by kind.
     pub faults: Vec<&'static str>,
+    /// For each of the plan's: when it began, counted as its `at_ms`, if it happened.
+    pub faults_began: Vec<Option<Duration>>,
     pub reached: Counts,
     pub messages: u64,
     /// If it was asked for.
@@ -159,7 +161,7 @@ impl<'a> World<'a> {
         }
         self.cluster.attend(&self.users, self.checks, &self.mood.subscribe(), self.seed);
         self.bring_people();
-        outcome.faults = self.suffer().await;
+        self.suffer(outcome).await;
         story::tell(|| "everything heals".into());
         self.cluster.heal();
         if !self.checks.has_findings() {
@@ -213,8 +215,8 @@ impl<'a> World<'a> {
         tokio::spawn(Device::new(setup, state).run(self.mood.subscribe()));
     }
 
-    /// Lets all faults happen; says which did.
-    async fn suffer(&self) -> Vec<&'static str> {
+    /// Lets all faults happen; notes which did.
+    async fn suffer(&self, outcome: &mut Outcome) {
         let began = Instant::now();
         let devices = u32::try_from(self.devices.len()).expect("a world has few devices");
         let ends = began + Duration::from_millis(self.plan.sizes.chaos_ms);
@@ -223,17 +225,17 @@ impl<'a> World<'a> {
             let fault = fault.clone();
             tokio::spawn(async move {
                 sleep(Duration::from_millis(fault.at_ms)).await;
-                cluster.suffer(&fault, devices, ends).await.then_some(fault.what.kind())
+                cluster.suffer(&fault, devices, ends).await
             })
         });
         let suffering: Vec<_> = suffering.collect();
         sleep(Duration::from_millis(self.plan.sizes.chaos_ms)).await;
-        let mut happened = Vec::new();
-        for fault in suffering {
-            happened.extend(fault.await.expect("a fault does not panic"));
+        for (fault, suffered) in self.plan.faults.iter().zip(suffering) {
+            let at = suffered.await.expect("a fault does not panic");
+            outcome.faults.extend(at.map(|_| fault.what.kind()));
+            outcome.faults_began.push(at.map(|at| at - began));
         }
-        story::tell(|| format!("{} faults in {:?}", happened.len(), began.elapsed()));
-        happened
+        story::tell(|| format!("{} faults in {:?}", outcome.faults.len(), began.elapsed()));
     }
 
     /// Every cell serves again, and every replica comes back.

@@ -7,10 +7,12 @@ use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use cell_core::State;
 use cell_gateway::Gateway;
 use cell_gateway::home::{Homes, Outage, ToHome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Lifecycle, Replica, Role, Status};
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, KeyRange, PlacementKey, ReplicaName};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -46,7 +48,11 @@ pub struct Uplink {
 impl Homes for Uplink {
     fn send(&self, key: PlacementKey, message: ToHome) {
         // Nobody's yet: the session asks again when that changes.
-        let Some(cell) = self.board.owner(key) else { return };
+        let Some(mut cell) = self.board.owner(key) else { return };
+        let has_had = |state: &State| state.transfers().claims().iter().any(|claim| claim.range.contains(key));
+        if is_planted(Planted::GatewayKeepsOldOwner) && self.replica.read(has_had) == Some(true) {
+            cell = self.own.0.clone();
+        }
         if matches!(message, ToHome::Command { .. }) {
             self.arrivals.silences.ask(&cell, key);
         }

@@ -30,24 +30,23 @@ impl Replica {
 }
 
 impl Cluster {
-    /// Lets a fault happen from its beginning to its end. False if it could not be: what it waits for did not come before
-    /// `ends`, nobody was there, or it would have taken what no cell survives.
-    pub async fn suffer(&self, fault: &Fault, devices: u32, ends: Instant) -> bool {
+    /// Lets a fault happen from its beginning to its end, and says when it began. None if it could not be: what it waits for did not
+    /// come before `ends`, nobody was there, or it would have taken what no cell survives.
+    pub async fn suffer(&self, fault: &Fault, devices: u32, ends: Instant) -> Option<Instant> {
         if let Some(Upon { step, after_us }) = fault.upon {
-            if timeout_at(ends, self.takes(step)).await.is_err() {
-                return false;
-            }
+            timeout_at(ends, self.takes(step)).await.ok()?;
             story::tell(|| format!("a cell has taken the step {step:?}"));
             if after_us > 0 {
                 sleep(Duration::from_micros(after_us)).await;
             }
         }
-        let Some(cell) = self.hit(fault.cell) else { return false };
-        match fault.what {
+        let (cell, began) = (self.hit(fault.cell)?, Instant::now());
+        let has_happened = match fault.what {
             What::PowerLossOfAll => cell.lose_power(fault).await,
             What::CutCell(direction) => self.cut_cell(cell, fault, direction).await,
             _ => self.suffer_one(cell, fault, devices).await,
-        }
+        };
+        has_happened.then_some(began)
     }
 
     /// The cell that a fault is for.
