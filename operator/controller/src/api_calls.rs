@@ -1,16 +1,21 @@
-//! Counts what the operator asks the API server for, and sets the clock by the answers.
+//! Counts what the operator asks the API server for, limits the wait, and sets the clock by the answers.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
 use http::{Request, Response};
-use tokio::time::Instant;
-use tower::{Layer, Service};
+use tokio::time::{Instant, timeout};
+use tower::{BoxError, Layer, Service};
 
 use crate::clock::Clock;
 use crate::ops::Meters;
+
+/// Until an answer begins; a watch goes on after that. A call to one of several API servers whose machine is gone would hang for a
+/// quarter of an hour or for ever, while the lease is renewed at another one. Admission webhooks may take 30 s.
+const ANSWER_WITHIN: Duration = Duration::from_secs(35);
 
 /// For [`kube::client::ClientBuilder::with_layer`].
 pub(crate) struct Counted(pub(crate) Arc<Meters>, pub(crate) Arc<Clock>);
@@ -31,7 +36,7 @@ pub(crate) struct Counting<S> {
 
 impl<S, A, B> Service<Request<A>> for Counting<S>
 where
-    S: Service<Request<A>, Response = Response<B>, Future: Send + 'static>,
+    S: Service<Request<A>, Response = Response<B>, Error = BoxError, Future: Send + 'static>,
 {
     type Response = S::Response;
     type Error = S::Error;
@@ -44,7 +49,26 @@ where
     fn call(&mut self, request: Request<A>) -> Self::Future {
         let (method, meters) = (request.method().clone(), self.meters.clone());
         let (clock, asked) = (self.clock.clone(), Instant::now());
-        let answer = self.inner.call(request).inspect_ok(move |answer| clock.hear(answer.headers(), asked));
+        let silent = |_| Err(format!("the API server has not answered within {ANSWER_WITHIN:?}").into());
+        let answer = timeout(ANSWER_WITHIN, self.inner.call(request)).unwrap_or_else(silent);
+        let answer = answer.inspect_ok(move |answer| clock.hear(answer.headers(), asked));
         answer.inspect(move |answer| meters.asked(&method, answer.as_ref().ok().map(Response::status))).boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::jiff::Timestamp;
+    use tower::service_fn;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_api_server_is_given_up() {
+        let silent = service_fn(|_| std::future::pending::<Result<Response<()>, BoxError>>());
+        let counted = Counted(Arc::default(), Arc::new(Clock::starting_at(Timestamp::UNIX_EPOCH)));
+        let error =
+            timeout(2 * ANSWER_WITHIN, counted.layer(silent).call(Request::new(()))).await.unwrap().unwrap_err();
+        assert_eq!(error.to_string(), "the API server has not answered within 35s");
     }
 }

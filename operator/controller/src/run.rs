@@ -46,6 +46,9 @@ const CONCURRENCY: usize = 32;
 /// After somebody was quicker.
 const CONFLICT_PACE: Duration = Duration::from_millis(100);
 
+/// With TLS. The next attempt may lead to another API server.
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
 /// Flags of the operator.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
@@ -88,6 +91,7 @@ async fn serve(options: Options) -> anyhow::Result<()> {
     let mut config = kube::Config::infer().await.context("failed to find the API server")?;
     // It would ask again for minutes where a disruption budget says no, and meanwhile nobody looks. Who asked comes back anyway.
     config.default_retry = false;
+    config.connect_timeout = Some(CONNECT_WITHIN);
     let client = ClientBuilder::try_from(config).context("failed to prepare for the API server")?;
     let clock = Arc::new(Clock::starting_at(Timestamp::now()));
     let client = client.with_layer(&Counted(meters.clone(), clock.clone())).build();

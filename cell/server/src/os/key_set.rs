@@ -100,7 +100,12 @@ impl Reader {
         let builder =
             builder.with_safe_default_protocol_versions().expect("the provider has the suites of both versions");
         let config = builder.with_root_certificates(roots()).with_no_client_auth();
-        let https = HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().build();
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        // It is shared out among a name's addresses: without one, the first takes all the time if it is silent.
+        tcp.set_connect_timeout(Some(ANSWER_WITHIN / 2));
+        let https =
+            HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().wrap_connector(tcp);
         Self { set, client: Client::builder(TokioExecutor::new()).build(https) }
     }
 

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context;
+use futures_util::{StreamExt, stream};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::api::events::v1::Event;
@@ -21,6 +22,9 @@ use crate::place::Place;
 const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
 const LOG_TIMEOUT: Duration = Duration::from_secs(60);
 const NO_ANSWER: &str = "the pod does not answer";
+
+/// Each pod of a dead node takes the whole of those limits.
+const PODS_AT_ONCE: usize = 16;
 
 /// The newest of each container.
 const LOG_LINES_MAX: i64 = 20_000;
@@ -52,13 +56,19 @@ pub(crate) async fn run(place: &Place, args: &BundleArgs) -> anyhow::Result<Exit
         write("operator.log", Ok(advice))?;
     }
     pods.extend(operators);
-    for name in pods.iter().map(ResourceExt::name_any) {
-        write(&format!("{name}.log"), log(&api, &name, false).await)?;
+    let ask = async |name: String| {
+        let metrics = metrics(&place.client, &place.namespace, &name);
+        let said = tokio::join!(log(&api, &name, false), log(&api, &name, true), metrics);
+        (name, said)
+    };
+    let mut answers = stream::iter(pods.iter().map(ResourceExt::name_any)).map(ask).buffer_unordered(PODS_AT_ONCE);
+    while let Some((name, (now, before, metrics))) = answers.next().await {
+        write(&format!("{name}.log"), now)?;
         // Only where a container has ended.
-        if let Ok(before) = log(&api, &name, true).await {
+        if let Ok(before) = before {
             write(&format!("{name}.before.log"), Ok(before))?;
         }
-        write(&format!("{name}.metrics"), metrics(&place.client, &place.namespace, &name).await)?;
+        write(&format!("{name}.metrics"), metrics)?;
     }
     println!("{} has what is known of {}, without secrets and messages", absolute(folder).display(), place.name);
     Ok(ExitCode::SUCCESS)
