@@ -87,7 +87,7 @@ impl Client {
     /// As for [`Self::history`].
     pub async fn leave(&self, conversation: ConversationId) -> Result<(), Error> {
         match self.change(Command::Leave { conversation: Ok(conversation) }).await {
-            // So does the server answer who asks again because the first answer was lost.
+            // So does the server answer who was removed, or never was a member.
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::NotFound => Ok(()),
             result => result,
         }

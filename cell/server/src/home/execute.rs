@@ -244,9 +244,6 @@ impl Home {
         (users, role): (Vec<UserId>, Option<MemberRole>),
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
-        if users.is_empty() {
-            return answer(Ok(Answer::Done));
-        }
         self.change_part(ChangeMembers { by, conversation, mid, change, users, part: 0, role }, answer);
     }
 

@@ -86,7 +86,7 @@ fn lines(view: &View) -> Vec<String> {
     let cells = counted(view.observed.cells.len(), "cell");
     let mut lines = vec![format!("cluster {}: {ready}, {cells}", view.cluster.cluster), String::new()];
     lines.extend(table(&view.observed));
-    lines.extend(view.moves().map(|(from, under_way)| moves::line(from, under_way)));
+    lines.extend(moves::lines(view));
     lines
 }
 

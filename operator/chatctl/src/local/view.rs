@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Token;
 use cell_types::{CellName, MoveStatus, ReplicaName, Role};
-use operator_plan::asked::{Owned, owned_by, unowned};
+use operator_plan::asked::{Owned, WantedMove, owned_by, unowned};
 use operator_plan::{Desired, Health, Observed, Process, ReplicaStatus, assess_every_cell};
 
 use super::ask::Asker;
@@ -63,6 +63,19 @@ impl View {
     /// Unfinished moves with the cells that send.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (&CellName, &MoveStatus)> {
         self.speakers().flat_map(|(cell, (_, status))| status.moves.iter().map(move |under_way| (cell, under_way)))
+    }
+
+    /// The parts of ranges that somebody has asked to move, and the cells that have not begun with that.
+    pub(crate) fn waiting_moves(&self) -> Vec<(&CellName, WantedMove)> {
+        let owned = self.owned();
+        let parts =
+            self.cluster.moves.wanted().iter().flat_map(|wanted| owned.iter().map(move |owned| (wanted, owned)));
+        let waiting = parts.filter_map(|(wanted, owned)| {
+            let range = owned.range.intersection(wanted.range).filter(|_| *owned.cell != wanted.to)?;
+            let has_begun = owned.status.moves.iter().any(|begun| begun.to == wanted.to && begun.range == owned.range);
+            (!has_begun).then(|| (owned.cell, WantedMove { range, to: wanted.to.clone() }))
+        });
+        waiting.collect()
     }
 
     /// Who owns which range, in key order; also during an election.

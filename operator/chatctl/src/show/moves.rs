@@ -3,6 +3,17 @@
 use cell_types::{CellName, MovePhase, MoveStatus};
 use operator_show::amount::{bar, percent};
 
+use crate::local::view::View;
+
+/// One for each move that is under way, or that was asked for and waits.
+pub(crate) fn lines(view: &View) -> impl Iterator<Item = String> {
+    let waiting = view
+        .waiting_moves()
+        .into_iter()
+        .map(|(from, wanted)| format!("{} {} {from} to {}: waiting {}", bar(0), percent(0), wanted.to, wanted.range));
+    view.moves().map(|(from, under_way)| line(from, under_way)).chain(waiting)
+}
+
 /// Short enough for a terminal of 80 columns.
 pub(crate) fn line(from: &CellName, under_way: &MoveStatus) -> String {
     format!("{} {} {}", bar(under_way.permille), percent(under_way.permille), in_words(from, under_way))

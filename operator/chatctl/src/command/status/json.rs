@@ -79,8 +79,7 @@ impl Report {
         // A ready cluster's cell without a leader owns nothing, and is going.
         let cells = view.observed.cells.iter().filter(|(_, cell)| !view.health.is_ready() || cell.leader().is_some());
         let under_way = view.moves().map(|(from, under_way)| MoveForm::of(from, under_way));
-        let wanted = view.cluster.moves.wanted().iter();
-        let waiting = wanted.flat_map(|wanted| owned.iter().filter_map(|owned| MoveForm::waiting(wanted, owned)));
+        let waiting = view.waiting_moves().into_iter().map(|(from, wanted)| MoveForm::waiting(from, wanted));
         Self {
             cluster: Some(view.cluster.cluster.to_string()),
             ready: view.health.is_ready(),
@@ -160,12 +159,8 @@ impl MoveForm {
         }
     }
 
-    /// The part of a range that somebody has asked to move, if its cell has not begun with that.
-    fn waiting(wanted: &WantedMove, owned: &Owned<'_>) -> Option<Self> {
-        let range = owned.range.intersection(wanted.range).filter(|_| *owned.cell != wanted.to)?;
-        let has_begun = owned.status.moves.iter().any(|begun| begun.to == wanted.to && begun.range == owned.range);
-        let (from, to, phase) = (owned.cell.clone(), wanted.to.clone(), "Waiting".to_owned());
-        (!has_begun).then(|| Self { range: range.into(), from, to, phase, progress: 0.0 })
+    fn waiting(from: &CellName, WantedMove { range, to }: WantedMove) -> Self {
+        Self { range: range.into(), from: from.clone(), to, phase: "Waiting".to_owned(), progress: 0.0 }
     }
 }
 
@@ -237,6 +232,7 @@ mod tests {
         view.cluster.moves.add(WantedMove { range: half.parse().unwrap(), to: "c1".parse().unwrap() }).unwrap();
         let phases = |view: &View| Report::of(view).moves.into_iter().map(|listed| listed.phase).collect::<Vec<_>>();
         assert_eq!(phases(&view), ["Waiting"]);
+        assert!(crate::show::moves::lines(&view).any(|line| line.contains("c0 to c1: waiting")));
         view.observed = observed(&[("c0", &[half, "8000000000000000-10000000000000000"])]);
         status(&mut view.observed, "c0").moves = vec![under_way(half, "c1", MovePhase::Copying, 400)];
         assert_eq!(phases(&view), ["Copying"]);

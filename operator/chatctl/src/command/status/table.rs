@@ -28,7 +28,7 @@ pub(super) fn of(view: &View) -> String {
     if !view.observed.cells.is_empty() {
         lines.extend(ranges(&view.owned()));
     }
-    lines.extend(view.moves().map(|(from, under_way)| moves::line(from, under_way)));
+    lines.extend(moves::lines(view));
     for (replica, status) in &view.statuses {
         lines.extend(status.messages.iter().map(|message| format!("{replica}: {message}")));
     }
