@@ -658,6 +658,12 @@ spec:
                   If that is not needed or not possible, the operator removes it, and `status.notRecovered` says why.
                 nullable: true
                 properties:
+                  empty:
+                    description: "Ranges that no replica has any more, and that begin without their history: just as `status.notRecovered` has named them."
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
                   from:
                     description: >-
                       The replica to go on from, for example `c0-1`; not needed where only one is

@@ -51,6 +51,8 @@ pub struct Recovery {
     pub incarnation: u32,
     /// The replica to go on from, for example `c0-1`; not needed where only one is left.
     pub from: Option<String>,
+    /// Ranges that no replica has any more, and that begin without their history: just as `status.notRecovered` has named them.
+    pub empty: Option<Vec<String>>,
 }
 
 /// What is so.

@@ -1,7 +1,7 @@
 //! The cell's own rows: who it is, what it owns, its replicas and settings, and where in the log it stands.
 
 use bytes::Bytes;
-use cell_types::{HistoryEpoch, NodeId, PlacementKey, Timestamp};
+use cell_types::{ConversationId, HistoryEpoch, NodeId, PlacementKey, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::LogPosition;
@@ -53,9 +53,20 @@ impl Cell {
     pub(crate) const KEY: &'static [u8] = b"cell";
 
     /// Of a conversation that begins now.
-    pub(crate) fn first_lineage(&self) -> Lineage {
+    pub(crate) fn first_lineage(&self, id: ConversationId) -> Lineage {
         let recoveries = self.identity.as_ref().map_or(0, |identity| identity.incarnation.get().saturating_sub(1));
-        Lineage::after(u16::try_from(recoveries).unwrap_or(u16::MAX))
+        Lineage::after(u16::try_from(recoveries + self.generation(id.home())).unwrap_or(u16::MAX))
+    }
+
+    /// Of a user who is named for the first time.
+    pub(crate) fn first_ep(&self, key: PlacementKey) -> HistoryEpoch {
+        HistoryEpoch::new(self.settings.history_epoch.get() + self.generation(key))
+    }
+
+    /// Tells what begins in a range from what a recovery has lost of it, in whichever cell it is by then: a range that begins empty
+    /// gets that moment for its epoch, in seconds since 1970, and this is the day.
+    fn generation(&self, key: PlacementKey) -> u64 {
+        self.ranges.iter().find(|(range, _)| range.contains(key)).map_or(0, |(_, epoch)| epoch.get() / (24 * 60 * 60))
     }
 
     pub(crate) fn owns(&self, key: PlacementKey) -> bool {

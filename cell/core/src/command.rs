@@ -50,9 +50,11 @@ mod withdrawn;
 pub(crate) use change_members::shown as shown_change;
 pub use fan_out::INLINE_MEMBERS_MAX;
 pub(crate) use fan_out::{blank_for, introduced_after, introduction, introduction_now};
+pub(crate) use forget_rows::forget_rows;
 pub(crate) use personal::tell as tell_decided;
 pub(crate) use recall::last_in_full;
 pub(crate) use sweep::next_entity;
+pub(crate) use take_back::end as end_move;
 pub(crate) use tell_head::{commands_per_turn, round_begins_with};
 pub(crate) use withdrawn::{WITHDRAWN_MAX, end_body, withhold};
 
@@ -91,7 +93,7 @@ pub(crate) fn run(
         Command::FreezeRange(freeze) => start_move::freeze_range(tables, effects, freeze),
         Command::TakeBack(back) => Ok(take_back::take_back(tables, effects, back)),
         Command::ReleaseRange(release) => Ok(take_back::release_range(tables, effects, release)),
-        Command::ForgetRows(forget) => forget_rows::forget_rows(tables, effects, forget),
+        Command::ForgetRows(forget) => forget_rows(tables, effects, forget),
         Command::OfferRange(offer) => Ok(offer_range::offer_range(tables, effects, offer)),
         Command::StageRows(stage) => offer_range::stage_rows(tables, stage),
         Command::InstallRange(install) => Ok(offer_range::install_range(tables, effects, install)),

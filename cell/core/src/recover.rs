@@ -4,7 +4,9 @@
 //! every user gets another `ep`, which makes devices start over, and every conversation another incarnation, by which the cells of
 //! its members know what to forget ([`crate::view::Lineage`]).
 
-use cell_types::{ConversationId, HistoryEpoch, Incarnation, KeyRange, NodeId};
+mod ranges;
+
+use cell_types::{Claim, ConversationId, HistoryEpoch, Incarnation, KeyRange, NodeId};
 
 use crate::command::{next_entity, tell_decided};
 use crate::row::PersonalKey;
@@ -16,13 +18,16 @@ const ENTITIES_AT_ONCE: u32 = 100_000;
 
 /// How a cell goes on.
 #[derive(Debug, Clone, Copy)]
-pub struct Recovery {
+pub struct Recovery<'a> {
     /// The replica that is left.
     pub node: NodeId,
     /// The cell's next one: replicas of the one before are strangers to it.
     pub incarnation: Incarnation,
     /// Never used before.
     pub history_epoch: HistoryEpoch,
+    /// What lost entries may have changed. What another cell claims at no lower epoch is given up; what is claimed for this one and
+    /// is not there begins empty.
+    pub claims: &'a [Claim],
 }
 
 impl State {
@@ -31,7 +36,10 @@ impl State {
     ///
     /// # Errors
     /// When the state file fails. What it holds then is unknown: the process must end.
-    pub fn recover(&mut self, recovery: &Recovery) -> Result<(), Error> {
+    pub fn recover(&mut self, recovery: &Recovery<'_>) -> Result<(), Error> {
+        for claim in recovery.claims {
+            self.abide_by(claim)?;
+        }
         let (mut last, mut renewed) = (Entity::CLUSTER, 0);
         while let Some(entity) = next_entity(&self.tables, last, KeyRange::ALL)? {
             // Rows of a range that has left, or has not come, are copies: those that count are in another cell.
@@ -107,8 +115,12 @@ mod tests {
     use crate::test_cell::*;
     use crate::view::{Lineage, Opening, Why};
 
-    const RECOVERY: Recovery =
-        Recovery { node: NodeId::new(2), incarnation: Incarnation::new(2), history_epoch: HistoryEpoch::new(77) };
+    const RECOVERY: Recovery<'_> = Recovery {
+        node: NodeId::new(2),
+        incarnation: Incarnation::new(2),
+        history_epoch: HistoryEpoch::new(77),
+        claims: &[],
+    };
 
     #[test]
     fn devices_start_over_and_what_was_there_stays() {

@@ -257,8 +257,7 @@ impl Tables {
 
     /// The user's row, made if this is the first time that the user is named: every user exists.
     pub(crate) fn user_mut(&mut self, key: UserKey, id: &UserId) -> Result<&mut User, Error> {
-        let ep = self.cell.settings.history_epoch;
-        self.users.get_mut_or(&key, || User::new(id.clone(), ep))
+        self.users.get_mut_or(&key, || User::new(id.clone(), self.cell.first_ep(key.placement)))
     }
 
     /// The keyring, by id.

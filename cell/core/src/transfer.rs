@@ -145,6 +145,15 @@ impl Transfers {
         self.concluded.iter().filter(|_| !is_planted(Planted::NoEpochFence))
     }
 
+    /// As [`Self::conclude`], whatever was concluded of that range before.
+    pub(crate) fn overrule(&mut self, claim: Claim) {
+        let rest = |known: &Claim| {
+            known.range.without(claim.range).map(|range| Claim { range, ..known.clone() }).collect::<Vec<_>>()
+        };
+        self.concluded = self.concluded.iter().flat_map(rest).collect();
+        self.conclude(claim);
+    }
+
     pub(crate) fn conclude(&mut self, claim: Claim) {
         let mut directory = Directory::default();
         self.concluded.iter().for_each(|known| drop(directory.merge(known)));

@@ -5,6 +5,7 @@ mod copies;
 mod ends;
 mod erasing;
 mod groups;
+mod lost_moves;
 mod patches;
 mod personal;
 mod recovery;
@@ -439,6 +440,10 @@ fn recover(cell: &mut TestCell, entries: usize) {
 }
 
 fn recover_as(cell: &mut TestCell, incarnation: u64) {
+    recover_with(cell, incarnation, &[]);
+}
+
+fn recover_with(cell: &mut TestCell, incarnation: u64, claims: &[cell_types::Claim]) {
     let (incarnation, history_epoch) = (Incarnation::new(incarnation), HistoryEpoch::new(7));
-    cell.state.recover(&crate::Recovery { node: NodeId::new(1), incarnation, history_epoch }).unwrap();
+    cell.state.recover(&crate::Recovery { node: NodeId::new(1), incarnation, history_epoch, claims }).unwrap();
 }

@@ -97,7 +97,8 @@ impl Message {
 /// them a second time ([`crate::State::recover`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// In the upper half how often its cell had been recovered when it began, in the lower how often it was itself since.
+    /// In the upper half how often its cell had been recovered when it began, and the day on which its range began empty, if it did.
+    /// In the lower how often it was recovered itself since.
     pub incarnation: u32,
     /// Up to here every incarnation has the same events and messages.
     pub eseq: Eseq,

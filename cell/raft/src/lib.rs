@@ -23,7 +23,7 @@ mod volume;
 pub use options::Options;
 pub use replica::{EffectSink, Error, FoundingRecord, Replica, Seams, Unavailable};
 pub use status::{Holdings, Lifecycle, MemberStatus, Role, Status};
-pub use volume::{guarded, open_database};
+pub use volume::open_database;
 
 #[cfg(test)]
 mod world;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cell_types::{CellName, ClusterId, Incarnation, ReplicaName, VolumeId};
+use cell_types::{CellName, Claim, ClusterId, Incarnation, ReplicaName, VolumeId};
 
 /// Entries of one append message; its bytes are limited by the log reader.
 const APPEND_ENTRIES_MAX: u64 = 512;
@@ -26,6 +26,8 @@ pub struct Options {
     /// Most of the cell's replicas are lost for good, and this volume is what it goes on from, as this incarnation. Without effect on
     /// any other volume, and once it is done.
     pub recover: Option<VolumeId>,
+    /// For that: see [`cell_core::Recovery::claims`].
+    pub recover_claims: Vec<Claim>,
     pub heartbeat: Duration,
     /// A follower that hears nothing for a random time in between asks for votes.
     pub election: (Duration, Duration),
@@ -54,6 +56,7 @@ impl Options {
             replica,
             peers,
             recover: None,
+            recover_claims: Vec::new(),
             heartbeat: Duration::from_millis(75),
             election: (Duration::from_millis(225), Duration::from_millis(450)),
             state_cache_bytes: 64 << 20,

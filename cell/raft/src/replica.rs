@@ -211,10 +211,15 @@ impl Replica {
         self.inner.running().map(|running| running.machine.read(read))
     }
 
-    /// By the checkpoint that this start began with: all there is while it is not confirmed, which it never is when the peers' volumes
-    /// are lost.
-    pub fn holdings_at_start(&self) -> Option<Holdings> {
-        self.inner.base()?.holdings.clone()
+    /// What the cell holds, in one read; `None` before the founding. While this start is not confirmed, which it never is when the
+    /// peers' volumes are lost: by the checkpoint that it began with.
+    pub fn holdings(&self) -> Option<Holdings> {
+        self.read(Holdings::of).unwrap_or_else(|| {
+            let mut holdings = self.inner.base()?.holdings.clone()?;
+            // A volume that is not confirmed may be another cell's.
+            holdings.transfers.is_retired = false;
+            Some(holdings)
+        })
     }
 
     /// As [`Self::read`], of what may turn out to be damaged: then the replica stops by itself and says so, and there

@@ -82,7 +82,7 @@ pub struct Holdings {
 
 impl Holdings {
     /// `None` before the founding.
-    pub fn of(state: &cell_core::State) -> Option<Self> {
+    pub(crate) fn of(state: &cell_core::State) -> Option<Self> {
         state.identity().map(|_| Self {
             ranges: state.ranges().to_vec(),
             transfers: state.transfers().clone(),

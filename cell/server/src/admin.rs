@@ -22,6 +22,9 @@ use cell_types::{KeyRange, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, Rep
 const NO_TOKEN_KEYS: &str =
     "nobody can sign in here: the keys of the identity provider were not read yet; the log says why";
 
+const CONTESTED: &str =
+    "another cell owns some of this cell's ranges by a later epoch, as if volumes were put back; the log names them";
+
 /// Answers planners.
 pub struct ReplicaAdmin {
     identity: CellIdentity,
@@ -57,15 +60,13 @@ impl Admin for ReplicaAdmin {
     async fn status(&self) -> Status {
         let status = self.replica.status().borrow().clone();
         // In one read: a range that is installed in between would be in neither.
-        let applied = self.replica.read(cell_raft::Holdings::of);
-        // A volume that is not confirmed may be another cell's.
-        let retired = applied.iter().flatten().any(|holdings| holdings.transfers.is_retired);
-        let holdings = applied.unwrap_or_else(|| self.replica.holdings_at_start());
+        let holdings = self.replica.holdings();
         let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
         let (ranges, transfers) = holdings.map(|holdings| (holdings.ranges, holdings.transfers)).unwrap_or_default();
         let leads = status.role == cell_raft::Role::Leader;
         let lacks_token_keys = self.token_keys.is_empty();
         let keyless = lacks_token_keys.then(|| NO_TOKEN_KEYS.to_owned());
+        let contested = self.home.meters.has_contested_ranges().then(|| CONTESTED.to_owned());
         Status {
             identity: self.identity.clone(),
             replica: self.replica_name.clone(),
@@ -81,7 +82,7 @@ impl Admin for ReplicaAdmin {
             arrived: if leads { self.moves.arrived() } else { Vec::new() },
             took_too_long: if leads { self.moves.took_too_long() } else { Vec::new() },
             receives: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
-            retired,
+            retired: transfers.is_retired,
             ranges: ranges.into_iter().map(|(range, epoch)| OwnedRange { range, epoch }).collect(),
             voters: status.voters.into_iter().collect::<BTreeSet<_>>(),
             voters_wanted,
@@ -93,7 +94,7 @@ impl Admin for ReplicaAdmin {
             serving: self.health.why_not_ready().is_none(),
             lacks_token_keys,
             catching_up: !status.has_caught_up,
-            messages: status.messages.into_iter().chain(status.fatal).chain(keyless).collect(),
+            messages: status.messages.into_iter().chain(status.fatal).chain(keyless).chain(contested).collect(),
             connections: self.health.connections(),
             process: process::id(),
             operator_term: OperatorTerm::default(),

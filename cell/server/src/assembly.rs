@@ -123,7 +123,7 @@ impl Assembly {
 
         let health = ReplicaHealth::new(replica.clone());
         health.serves(&gateway);
-        let ranges = Ranges::new(replica.clone());
+        let ranges = Ranges::new(replica.clone(), board.clone());
         Ok(Self { replica, gateway, home, health, meters, board, ranges, moves, courier, volume, token_keys })
     }
 

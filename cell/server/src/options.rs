@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use cell_types::{CellName, ClusterId, Incarnation, KeepDays, Origin, ReplicaName, VolumeId};
+use cell_types::{CellName, Claim, ClusterId, Incarnation, KeepDays, Origin, ReplicaName, VolumeId};
 use clap::Args;
 
 use crate::os::key_set::KeySet;
@@ -25,6 +25,9 @@ pub struct Options {
     /// The volume that this incarnation goes on from, because those of most replicas are lost for good; told to every replica.
     #[arg(long, value_name = "VOLUME")]
     pub recover: Option<VolumeId>,
+    /// Who owns ranges whose moves that volume may not know of. One that is this cell's and is not on it begins empty.
+    #[arg(long, value_name = "START-END=CELL@EPOCH", value_delimiter = ',', requires = "recover")]
+    pub recover_claims: Vec<Claim>,
     /// This replica's slot, for example c0-1.
     #[arg(long)]
     pub replica: ReplicaName,

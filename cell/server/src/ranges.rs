@@ -1,14 +1,19 @@
 //! What may be asked of a cell about its ranges, by whoever plans: each call is idempotent and answers when it is committed.
 
+use std::sync::Arc;
+
 use cell_core::record::{MergeRanges, SplitRange, StartMove, TakeBack};
-use cell_core::{Command, Rejection, Reply};
+use cell_core::{Command, Rejection, Reply, State};
 use cell_raft::{Replica, Unavailable};
-use cell_types::{CellName, KeyRange, PlacementKey};
+use cell_types::{CellName, Claim, KeyRange, PlacementKey};
+
+use crate::gossip::Board;
 
 /// Asks this replica's cell; only its leader can answer.
 #[derive(Clone)]
 pub struct Ranges {
     replica: Replica,
+    board: Arc<Board>,
 }
 
 /// Why it was not done.
@@ -21,8 +26,8 @@ pub enum Error {
 }
 
 impl Ranges {
-    pub fn new(replica: Replica) -> Self {
-        Self { replica }
+    pub(crate) fn new(replica: Replica, board: Arc<Board>) -> Self {
+        Self { replica, board }
     }
 
     /// Makes two ranges of the one that holds this key; the key begins the second.
@@ -32,6 +37,21 @@ impl Ranges {
 
     /// Makes one range of the two that meet at this key.
     pub async fn merge(&self, at: PlacementKey) -> Result<(), Error> {
+        let halves = |state: &State| {
+            let cell = &state.identity()?.cell;
+            let meeting =
+                state.ranges().iter().filter(|(range, _)| range.start() == at || range.end() == at.get().into());
+            Some(
+                meeting
+                    .map(|(range, epoch)| Claim { range: *range, cell: cell.clone(), epoch: *epoch })
+                    .collect::<Vec<_>>(),
+            )
+        };
+        // With its neighbour's epoch, a range of volumes that have gone back could outrank its true owner.
+        if self.replica.read(halves).flatten().is_some_and(|halves| halves.iter().any(|half| self.board.contests(half)))
+        {
+            return Err(Error::Rejected(Rejection::RangeBusy));
+        }
         self.ask(Command::MergeRanges(MergeRanges { at })).await
     }
 

@@ -206,6 +206,7 @@ fn replica_options(options: &Options) -> cell_raft::Options {
     let slots = options.peers.iter().map(|peer| peer.replica.clone()).collect();
     let mut made = cell_raft::Options::new(identity, options.replica.clone(), slots);
     made.recover = options.recover;
+    made.recover_claims.clone_from(&options.recover_claims);
     made.heartbeat = Duration::from_millis(options.heartbeat_ms);
     made.election = (made.heartbeat * HEARTBEATS_PER_ELECTION, made.heartbeat * HEARTBEATS_PER_ELECTION * 2);
     made

@@ -1,11 +1,13 @@
 //! What a process knows of the key space: which cell owns which range, at which epoch.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
 use crate::planted::{Planted, is_planted};
-use crate::{CellName, Epoch, KeyRange, PlacementKey};
+use crate::{CellName, Epoch, Error, KeyRange, PlacementKey};
 
 /// A cell's announcement that it owns a range at an epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,6 +15,25 @@ pub struct Claim {
     pub range: KeyRange,
     pub cell: CellName,
     pub epoch: Epoch,
+}
+
+impl FromStr for Claim {
+    type Err = Error;
+
+    /// Reads what `Display` writes: `START-END=CELL@EPOCH`.
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let malformed = || Error::Malformed { what: "claim", why: "expected START-END=CELL@EPOCH" };
+        let (range, owner) = text.split_once('=').ok_or_else(malformed)?;
+        let (cell, epoch) = owner.split_once('@').ok_or_else(malformed)?;
+        let epoch = Epoch::new(epoch.parse().map_err(|_| malformed())?);
+        Ok(Self { range: range.parse()?, cell: cell.parse()?, epoch })
+    }
+}
+
+impl fmt::Display for Claim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}@{}", self.range, self.cell, self.epoch)
+    }
 }
 
 /// Who owns which point, merged from announcements: at each point the highest epoch wins.

@@ -79,6 +79,14 @@ impl KeyRange {
         is_inside.then_some((Self { end: at.get().into(), ..self }, Self { start: at.get(), ..self }))
     }
 
+    /// What is left of it before the other one, and behind.
+    pub fn without(self, other: Self) -> impl Iterator<Item = Self> {
+        let before = Self::new(self.start(), self.end.min(other.start.into()));
+        let behind =
+            u64::try_from(other.end).ok().map(|end| Self::new(PlacementKey::new(end.max(self.start)), self.end));
+        std::iter::once(before).chain(behind).flatten()
+    }
+
     /// Both as one, if `next` begins where this one ends.
     pub fn join(self, next: Self) -> Option<Self> {
         (self.end == u128::from(next.start)).then_some(Self { end: next.end, ..self })
@@ -129,6 +137,15 @@ mod tests {
 
     fn range(text: &str) -> KeyRange {
         text.parse().unwrap()
+    }
+
+    #[test]
+    fn what_is_left_without_another_is_before_it_or_behind() {
+        let left = |other| range("40-80").without(range(other)).collect::<Vec<_>>();
+        assert_eq!(left("50-60"), [range("40-50"), range("60-80")]);
+        assert_eq!([left("0-10"), left("90-10000000000000000")], [[range("40-80")]; 2]);
+        assert_eq!([left("0-50"), left("50-80")], [[range("50-80")], [range("40-50")]]);
+        assert_eq!(left("40-80"), []);
     }
 
     #[test]

@@ -59,8 +59,9 @@ impl Chatctl {
     }
 
     /// `chatctl recover`, and waits until the cell goes on.
-    pub async fn recover(&self, data: &Path, cell: &str, limit: Duration) -> anyhow::Result<()> {
-        self.ask(data, &["recover", cell, "--accept-loss"], limit).await
+    pub async fn recover(&self, data: &Path, arguments: &str, limit: Duration) -> anyhow::Result<()> {
+        let arguments: Vec<_> = ["recover", "--accept-loss"].into_iter().chain(arguments.split(' ')).collect();
+        self.ask(data, &arguments, limit).await
     }
 
     async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {

@@ -96,8 +96,8 @@ pub(crate) struct UpArgs {
     /// [default: 127.0.0.1:8080]
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) listen: Option<SocketAddr>,
-    /// Shows the replicas' logs here too, for example info or cell_raft=debug
-    #[arg(long, value_name = "LEVEL")]
+    /// Shows the replicas' logs here too, for example warn or cell_raft=debug; info if no level is named
+    #[arg(long, value_name = "LEVEL", num_args = 0..=1, default_missing_value = "info")]
     pub(crate) log: Option<String>,
     #[command(flatten)]
     pub(crate) data: Data,
@@ -189,6 +189,9 @@ pub(crate) struct RecoverArgs {
     /// The replica to go on from; not needed where only one is left
     #[arg(long, value_name = "REPLICA")]
     pub(crate) from: Option<ReplicaName>,
+    /// A range that no replica has any more begins without its history; a refusal names those that have to
+    #[arg(long, value_name = "RANGE")]
+    pub(crate) empty: Vec<KeyRange>,
     /// Does not wait for the end
     #[arg(long)]
     pub(crate) no_wait: bool,

@@ -91,6 +91,9 @@ pub(crate) struct RecoverArgs {
     /// The replica to go on from, for example c1-2; not needed where only one is left
     #[arg(long, value_name = "REPLICA")]
     pub(crate) from: Option<ReplicaName>,
+    /// A range that no replica has any more begins without its history; a refusal names those that have to
+    #[arg(long, value_name = "RANGE")]
+    pub(crate) empty: Vec<KeyRange>,
     /// Does not wait for the end
     #[arg(long)]
     pub(crate) no_wait: bool,

@@ -30,14 +30,17 @@ pub(crate) fn add_moving<'a>(
     }
 }
 
+/// What nobody owns, in key order.
+pub(crate) fn gaps(directory: &Directory) -> Vec<KeyRange> {
+    let mut gaps = vec![KeyRange::ALL];
+    for claim in directory.claims() {
+        let rest = gaps.pop().expect("claims are in key order, and do not overlap");
+        gaps.extend(rest.without(claim.range));
+    }
+    gaps
+}
+
 /// The first key that nobody owns.
 pub(crate) fn first_gap(directory: &Directory) -> Option<PlacementKey> {
-    let mut next = u128::from(KeyRange::ALL.start().get());
-    for claim in directory.claims() {
-        if u128::from(claim.range.start().get()) != next {
-            break;
-        }
-        next = claim.range.end();
-    }
-    u64::try_from(next).ok().map(PlacementKey::new)
+    gaps(directory).first().map(|gap| gap.start())
 }

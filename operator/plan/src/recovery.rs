@@ -2,29 +2,57 @@
 
 use std::collections::BTreeSet;
 
-use cell_types::{CellName, Claim, Incarnation, KeyRange, MovePhase, MoveStatus, PlacementKey, ReplicaName, VolumeId};
+use cell_types::{
+    CellName, Claim, Directory, Epoch, Incarnation, KeyRange, MovePhase, MoveStatus, ReplicaName, VolumeId,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::cell::Cell;
-use crate::{Action, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Restart, Verb, ownership};
+use crate::{Action, Observed, ObservedCell, Process, ReplicaStatus, Restart, Verb, ownership, range_text};
 
 /// Of a cell that was never recovered.
 pub const FIRST_INCARNATION: Incarnation = Incarnation::new(1);
 
+/// So many claims are some kilobytes on a command line.
+const CLAIMS_FEW: usize = 128;
+
 /// What executors remember of a cell's last recovery, for as long as its volumes live, and tell each of its replicas.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Recovery {
     /// Replicas of an earlier one are strangers to the cell.
     pub incarnation: Incarnation,
     /// The volume that it went on from.
     pub from: VolumeId,
+    /// Ranges whose moves that volume may not know of. Those of other cells it gives up; its own begin empty unless it has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "range_text::list")]
+    pub claims: Vec<Claim>,
+}
+
+/// What a person says who has a cell recovered.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// The replica to go on from; not needed where only one is left.
+    pub from: Option<ReplicaName>,
+    /// Ranges that nobody has any more, and that are to begin without their history. A person names them: one look at all cells can
+    /// miss a range that moves.
+    #[serde(default, with = "range_text::list")]
+    pub empty: Vec<KeyRange>,
 }
 
 impl Recovery {
     /// Which cell of its name one is after its last recovery, if there was any.
     pub fn incarnation_after(last: Option<&Self>) -> Incarnation {
         last.map_or(FIRST_INCARNATION, |recovery| recovery.incarnation)
+    }
+
+    /// What the cell's replicas are told: flags without their dashes, and values.
+    pub fn flags(&self) -> Vec<(&'static str, String)> {
+        let mut flags = vec![("incarnation", self.incarnation.to_string()), ("recover", self.from.to_string())];
+        if !self.claims.is_empty() {
+            flags.push(("recover-claims", self.claims.iter().map(Claim::to_string).collect::<Vec<_>>().join(",")));
+        }
+        flags
     }
 }
 
@@ -51,61 +79,94 @@ pub enum Refusal {
         "{0} does not say what it owns: every other cell has to, before this one goes on with what it knows. If most of its volumes are lost too, remove them, so that their replicas start empty"
     )]
     Unheard(CellName),
-    #[error(
-        "{range} has moved to {owner} since, and the replica that is left does not know: this cannot be recovered yet"
-    )]
-    MovedAway { range: KeyRange, owner: CellName },
     #[error("{range} was on its way to {to}, and may have arrived: recover {to} first")]
     MayHaveMoved { range: KeyRange, to: CellName },
     #[error(
-        "nobody owns the key {0}: its range came to a cell, and no replica that is left of it ever had it; this cannot be recovered yet"
+        "the replica that is left does not know of all ranges that came to its cell, and no other cell has them. Put back the files of a replica that does. Or add `{}`: what its log does not have then begins without any of its users' history",
+        .0.iter().map(|range| format!("--empty {range}")).collect::<Vec<_>>().join(" ")
     )]
-    NeverHad(PlacementKey),
+    NeverHad(Vec<KeyRange>),
+    #[error(
+        "{0} is not to begin empty: some of it has an owner, or may have one in a cell that is yet to be recovered"
+    )]
+    NotLost(KeyRange),
 }
 
 /// What to write down, and to tell the cell's replicas, so that it goes on from one volume: the only one that is left, or that of the
-/// replica that a person names. `before` is what was written down last.
+/// replica that a person names. `before` is what was written down last; `now_s` is in seconds since 1970.
 ///
 /// # Errors
 /// When that is not possible, or not needed.
 pub fn recover(
     observed: &Observed,
-    name: &CellName,
-    before: Option<Recovery>,
-    from: Option<&ReplicaName>,
+    (name, order): (&CellName, &Order),
+    before: Option<&Recovery>,
+    now_s: u64,
 ) -> Result<Recovery, Refusal> {
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
-    if let Some((leader, _)) = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters)) {
-        return Err(Refusal::Serves { cell: name.clone(), leader: leader.clone() });
+    if let Some((leader, status)) = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters)) {
+        check_serving(observed, (name, order), leader, status)?;
     }
+    let status = what_is_left(seen, name, order.from.as_ref())?;
+    let mut claims = owners(observed, name, status)?;
+    // Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time.
+    let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch: Epoch::new(now_s) };
+    claims.extend(lost_ranges(observed, name, status, &order.empty)?.iter().map(begun));
+    let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
+    Ok(Recovery { incarnation, from: status.volume, claims })
+}
+
+fn what_is_left<'a>(
+    seen: &'a ObservedCell,
+    name: &CellName,
+    from: Option<&ReplicaName>,
+) -> Result<&'a ReplicaStatus, Refusal> {
     let left: Vec<_> =
         seen.answers().filter(|(_, status)| status.node.is_some() && status.has_seen_founding()).collect();
     let silent = seen.slots.iter().find(|(_, slot)| slot.volume_exists && slot.status.is_none());
-    let (_, status) = match (from, left.as_slice(), silent) {
+    match (from, left.as_slice(), silent) {
         (Some(from), ..) => {
             let named = left.iter().find(|(replica, _)| *replica == from);
-            *named.ok_or_else(|| Refusal::NotLeft(from.clone()))?
+            named.map(|(_, status)| *status).ok_or_else(|| Refusal::NotLeft(from.clone()))
         }
-        (None, [], _) => return Err(Refusal::NothingIsLeft(name.clone())),
-        (None, _, Some((silent, _))) => return Err(Refusal::Silent { silent: silent.clone() }),
-        (None, [only], None) => *only,
+        (None, [], _) => Err(Refusal::NothingIsLeft(name.clone())),
+        (None, _, Some((silent, _))) => Err(Refusal::Silent { silent: silent.clone() }),
+        (None, [(_, only)], None) => Ok(only),
         (None, several, None) => {
             let names: Vec<&str> = several.iter().map(|(replica, _)| replica.as_str()).collect();
-            return Err(Refusal::Several(names.join(", ")));
+            Err(Refusal::Several(names.join(", ")))
         }
-    };
-    check_ranges(observed, name, status)?;
-    let incarnation = Recovery::incarnation_after(before.as_ref());
-    Ok(Recovery { incarnation: Incarnation::new(incarnation.get() + 1), from: status.volume })
+    }
 }
 
-/// Whoever is left may not know the last moves. Two owners of a range would be worse than none.
-fn check_ranges(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Result<(), Refusal> {
-    let ranges = &status.ranges;
-    let others =
-        || observed.cells.iter().filter(|(other, seen)| *other != name && seen.has_begun() && !seen.has_ended());
-    let mut directory = ownership::directory(others());
-    for (other, seen) in others().filter(|(_, seen)| seen.leader().is_none()) {
+fn others<'a>(observed: &'a Observed, name: &CellName) -> impl Iterator<Item = (&'a CellName, &'a ObservedCell)> {
+    observed.cells.iter().filter(move |(other, seen)| *other != name && seen.has_begun() && !seen.has_ended())
+}
+
+/// A cell that serves owns too much or too little only if volumes have gone back. Then a recovery is the way out, for who names its
+/// leader: a follower may lack what was acknowledged, or whole ranges.
+fn check_serving(
+    observed: &Observed,
+    (name, order): (&CellName, &Order),
+    leader: &ReplicaName,
+    status: &ReplicaStatus,
+) -> Result<(), Refusal> {
+    let serves = || Refusal::Serves { cell: name.clone(), leader: leader.clone() };
+    let changes_hands = !status.receives.is_empty() || status.moves.iter().any(|of| of.phase == MovePhase::HandingOver);
+    if changes_hands || order.from.as_ref() != Some(leader) {
+        return Err(serves());
+    }
+    let directory = ownership::directory(others(observed, name));
+    let is_contested = status.ranges.iter().any(|(range, epoch)| directory.highest_epoch(*range) >= Some(*epoch));
+    let has_gap = !lost_ranges(observed, name, status, &order.empty)?.is_empty();
+    if is_contested || has_gap { Ok(()) } else { Err(serves()) }
+}
+
+/// What others own; in a large cluster only where the replica has something or is being sent it. It compares the epochs itself, when it
+/// has applied its log, which may bring more than it has said.
+fn owners(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Result<Vec<Claim>, Refusal> {
+    let mut directory = ownership::directory(others(observed, name));
+    for (other, seen) in others(observed, name).filter(|(_, seen)| seen.leader().is_none()) {
         if !seen.has_lost_most() {
             return Err(Refusal::Unheard(other.clone()));
         }
@@ -116,41 +177,46 @@ fn check_ranges(observed: &Observed, name: &CellName, status: &ReplicaStatus) ->
             return Err(Refusal::MayHaveMoved { range, to: other.clone() });
         }
         // It will never have a leader before it is recovered itself, and nobody knows better than what is left of it.
-        for (range, epoch) in seen.answers().flat_map(|(_, status)| &status.ranges) {
-            directory.merge(&Claim { range: *range, cell: other.clone(), epoch: *epoch });
-        }
+        seen.answers().for_each(|(_, left)| add(&mut directory, other, left));
     }
-    for (range, epoch) in ranges {
-        directory.merge(&Claim { range: *range, cell: name.clone(), epoch: *epoch });
-    }
-    // Its source has let go of it, and this volume does not know that it came.
-    let is_lost = |of: &MoveStatus| of.to == *name && of.phase == MovePhase::CleaningUp;
-    ownership::add_moving(&mut directory, others(), |under_way| !is_lost(under_way));
-    // It serves nobody there, and will ask what came of it. No part of it must have moved on, or the answer would not hold for all.
-    let is_handed_over = |(range, epoch): &&OwnedRange| {
-        let mut claims = directory.claims().filter(|claim| claim.range.overlaps(*range));
-        frozen_for(status, *range)
-            .is_some_and(|to| claims.all(|claim| claim.cell == *to && claim.epoch == epoch.next()))
-    };
-    let served: Vec<_> = ranges.iter().filter(|owned| !is_handed_over(owned)).collect();
-    let moved = directory.claims().filter(|claim| claim.cell != *name).find_map(|claim| {
-        let range = served.iter().find_map(|(range, _)| range.intersection(claim.range))?;
-        Some(Refusal::MovedAway { range, owner: claim.cell })
-    });
-    let gap = || ownership::first_gap(&directory).map(Refusal::NeverHad);
-    moved.or_else(gap).map_or(Ok(()), Err)
+    let known = || status.ranges.iter().map(|(range, _)| range).chain(&status.receives);
+    let are_few = directory.claims().count() <= CLAIMS_FEW;
+    Ok(directory.claims().filter(|claim| are_few || known().any(|range| range.overlaps(claim.range))).collect())
 }
 
-/// To which cell a range is being handed over.
-fn frozen_for(source: &ReplicaStatus, range: KeyRange) -> Option<&CellName> {
-    source.moves.iter().find(|of| of.range == range && of.phase == MovePhase::HandingOver).map(|of| &of.to)
+/// What nobody owns, if a person has named just that. It falls to the last of several cells: each one's log may bring some of it.
+fn lost_ranges(
+    observed: &Observed,
+    name: &CellName,
+    status: &ReplicaStatus,
+    named: &[KeyRange],
+) -> Result<Vec<KeyRange>, Refusal> {
+    let mut directory = ownership::directory(others(observed, name));
+    add(&mut directory, name, status);
+    // Its source has let go of it, and this volume does not know that it came.
+    let is_lost = |of: &MoveStatus| of.to == *name && of.phase == MovePhase::CleaningUp;
+    ownership::add_moving(&mut directory, others(observed, name), |under_way| !is_lost(under_way));
+    let is_last =
+        others(observed, name).all(|(_, seen)| seen.leader().is_some_and(|(_, of)| seen.has_quorum(&of.voters)));
+    let lost = if is_last { ownership::gaps(&directory) } else { Vec::new() };
+    match named.iter().find(|range| !lost.contains(range)) {
+        Some(range) => Err(Refusal::NotLost(*range)),
+        None if lost.iter().all(|range| named.contains(range)) => Ok(lost),
+        None => Err(Refusal::NeverHad(lost)),
+    }
+}
+
+fn add(directory: &mut Directory, cell: &CellName, status: &ReplicaStatus) {
+    for (range, epoch) in &status.ranges {
+        directory.merge(&Claim { range: *range, cell: cell.clone(), epoch: *epoch });
+    }
 }
 
 /// A range that the one would serve, and that the other one was being sent.
 fn may_have_gone(source: &ReplicaStatus, target: &ReplicaStatus) -> Option<KeyRange> {
-    let is_served = |range: &KeyRange| {
-        source.ranges.iter().any(|(own, _)| own.overlaps(*range) && frozen_for(source, *own).is_none())
-    };
+    let is_frozen =
+        |own: &KeyRange| source.moves.iter().any(|of| of.range == *own && of.phase == MovePhase::HandingOver);
+    let is_served = |range: &KeyRange| source.ranges.iter().any(|(own, _)| own.overlaps(*range) && !is_frozen(own));
     target.receives.iter().copied().find(is_served)
 }
 

@@ -4,8 +4,8 @@
 mod support;
 
 use cell_types::Lifecycle::Empty;
-use cell_types::{Epoch, Incarnation, KeyRange, MovePhase, ReplicaName};
-use operator_plan::recovery::Refusal;
+use cell_types::{Claim, Epoch, Incarnation, KeyRange, MovePhase, ReplicaName};
+use operator_plan::recovery::{Order, Refusal};
 use operator_plan::{Observed, Recovery, recover};
 use support::example::{cell, observed, range, status, under_way};
 use support::{Seen, replica, volume};
@@ -21,16 +21,38 @@ fn alone(seen: Seen) -> Observed {
     Observed { cells: [(cell("c0"), seen.0)].into(), next_cell: 1 }
 }
 
+const NOW_S: u64 = 1_000;
+const UPPER: &str = "80-10000000000000000";
+
 fn recovered(seen: Seen, from: Option<ReplicaName>) -> Result<Recovery, Refusal> {
-    recover(&alone(seen), &cell("c0"), None, from.as_ref())
+    recover(&alone(seen), (&cell("c0"), &Order { from, empty: Vec::new() }), None, NOW_S)
+}
+
+/// What c0 is told of ranges.
+fn claims(seen: &Observed, from: Option<ReplicaName>, empty: &[&str]) -> Result<Vec<Claim>, Refusal> {
+    let order = Order { from, empty: empty.iter().map(|text| range(text)).collect() };
+    recover(seen, (&cell("c0"), &order), None, NOW_S).map(|recovery| recovery.claims)
+}
+
+fn claim(text: &str, owner: &str, epoch: u64) -> Claim {
+    Claim { range: range(text), cell: cell(owner), epoch: Epoch::new(epoch) }
+}
+
+/// c0 is lost, and what is left of it owns the one range; c1 serves the other one, at a later epoch.
+fn beside(own: &str, other: &str) -> Observed {
+    let (mut seen, mut left) = (observed(&[("c0", &[]), ("c1", &[])]), lost());
+    left.status(1).ranges = vec![(range(own), Epoch::new(1))];
+    seen.cells.insert(cell("c0"), left.0);
+    status(&mut seen, "c1").ranges = vec![(range(other), Epoch::new(2))];
+    seen
 }
 
 #[test]
 fn the_volume_that_is_left_is_gone_on_from_as_the_next_incarnation() {
-    let first = Recovery { incarnation: Incarnation::new(2), from: volume(1) };
-    assert_eq!(recovered(lost(), None), Ok(first));
-    assert_eq!(recovered(lost(), Some(replica(1))), Ok(first));
-    let next = recover(&alone(lost()), &cell("c0"), Some(first), None);
+    let first = Recovery { incarnation: Incarnation::new(2), from: volume(1), claims: Vec::new() };
+    assert_eq!(recovered(lost(), None), Ok(first.clone()));
+    assert_eq!(recovered(lost(), Some(replica(1))), Ok(first.clone()));
+    let next = recover(&alone(lost()), (&cell("c0"), &Order::default()), Some(&first), NOW_S);
     assert_eq!(next.unwrap().incarnation, Incarnation::new(3));
 }
 
@@ -50,22 +72,45 @@ fn a_silent_replica_may_have_more_so_a_person_has_to_choose() {
 }
 
 #[test]
-fn a_range_that_has_had_another_owner_since_is_no_two_cells() {
-    let mut seen = observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
-    let c0 = seen.cells.get_mut(&cell("c0")).unwrap();
-    *c0 = lost().0;
-    assert!(recover(&seen, &cell("c0"), None, None).is_ok());
-    status(&mut seen, "c1").ranges = vec![(range("0-80"), Epoch::new(2))];
-    let moved = Refusal::MovedAway { range: range("0-80"), owner: cell("c1") };
-    assert_eq!(recover(&seen, &cell("c0"), None, None), Err(moved));
-    status(&mut seen, "c1").ranges = Vec::new();
-    seen.cells.get_mut(&cell("c0")).unwrap().slots.get_mut(&replica(1)).unwrap().status.as_mut().unwrap().ranges =
-        vec![(range("80-10000000000000000"), Epoch::new(1))];
-    assert_eq!(recover(&seen, &cell("c0"), None, None), Err(Refusal::NeverHad(range("0-80").start())));
-    status(&mut seen, "c1").moves = vec![under_way("0-80", "c0", MovePhase::CleaningUp, 1_000)];
-    assert_eq!(recover(&seen, &cell("c0"), None, None), Err(Refusal::NeverHad(range("0-80").start())));
+fn the_replica_is_told_what_others_own_and_in_a_large_cluster_only_where_it_has_rows() {
+    assert_eq!(claims(&beside(UPPER, "0-80"), None, &[]), Ok(vec![claim("0-80", "c1", 2)]));
+    let mut seen = beside("200-10000000000000000", "0-200");
+    let single = |key: u64| (range(&format!("{key:x}-{:x}", key + 1)), Epoch::new(key));
+    status(&mut seen, "c1").ranges = (0..=0x200).map(single).collect();
+    let left = seen.cells.get_mut(&cell("c0")).unwrap().slots.get_mut(&replica(1)).unwrap();
+    left.status.as_mut().unwrap().receives = vec![range("7-8")];
+    assert_eq!(claims(&seen, None, &[]), Ok(vec![claim("7-8", "c1", 7), claim("200-201", "c1", 0x200)]));
     status(&mut seen, "c1").role = cell_types::Role::Follower;
-    assert_eq!(recover(&seen, &cell("c0"), None, None), Err(Refusal::Unheard(cell("c1"))));
+    assert_eq!(claims(&seen, None, &[]), Err(Refusal::Unheard(cell("c1"))));
+}
+
+#[test]
+fn a_range_that_nobody_has_begins_empty_only_if_a_person_names_it() {
+    let mut seen = beside(UPPER, "0-40");
+    status(&mut seen, "c1").moves = vec![under_way("40-80", "c0", MovePhase::CleaningUp, 1_000)];
+    let refusal = claims(&seen, None, &[]).unwrap_err();
+    assert!(refusal.to_string().contains("`--empty 0000000000000040-0000000000000080`"), "{refusal}");
+    assert_eq!(claims(&seen, None, &["40-80"]), Ok(vec![claim("0-40", "c1", 2), claim("40-80", "c0", NOW_S)]));
+    assert_eq!(claims(&seen, None, &["40-80", "0-40"]), Err(Refusal::NotLost(range("0-40"))));
+    status(&mut seen, "c1").moves = vec![under_way("40-80", "c2", MovePhase::CleaningUp, 1_000)];
+    assert_eq!(claims(&seen, None, &["40-80"]), Err(Refusal::NotLost(range("40-80"))));
+}
+
+#[test]
+fn a_cell_that_serves_is_recovered_only_to_end_a_contest_or_a_gap() {
+    let serving = |other: &str| observed(&[("c0", &[UPPER]), ("c1", &[other])]);
+    let is_needless = |outcome| matches!(outcome, Err(Refusal::Serves { .. }));
+    let from = || Some(replica(0));
+    assert!(is_needless(claims(&serving("0-80"), from(), &[])));
+    assert_eq!(claims(&serving("0-80"), from(), &["0-80"]), Err(Refusal::NotLost(range("0-80"))));
+    assert_eq!(claims(&serving("0-40"), from(), &["40-80"]).unwrap()[1], claim("40-80", "c0", NOW_S));
+    assert_eq!(claims(&serving("0-40"), from(), &[]), Err(Refusal::NeverHad(vec![range("40-80")])));
+    let mut contested = serving("0-90");
+    assert!(is_needless(claims(&contested, None, &[])) && is_needless(claims(&contested, Some(replica(1)), &[])));
+    status(&mut contested, "c0").moves = vec![under_way(UPPER, "c1", MovePhase::Copying, 0)];
+    assert_eq!(claims(&contested, from(), &[]), Ok(vec![claim("0-90", "c1", 1)]));
+    status(&mut contested, "c0").moves = vec![under_way(UPPER, "c1", MovePhase::HandingOver, 1_000)];
+    assert!(is_needless(claims(&contested, from(), &[])));
 }
 
 #[test]
@@ -83,33 +128,16 @@ fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other()
         first.status(1).ranges = vec![(range("0-80"), Epoch::new(1))];
         other.status(1).ranges = vec![(range(owned), Epoch::new(2))];
         let seen = Observed { cells: [(cell("c0"), first.0), (cell("c1"), other.0)].into(), next_cell: 2 };
-        recover(&seen, &cell("c0"), None, None).map(drop)
+        claims(&seen, None, &[])
     };
-    assert_eq!(both(lost(), "80-10000000000000000"), Ok(()));
-    let moved = Refusal::MovedAway { range: range("40-80"), owner: cell("c1") };
-    assert_eq!(both(lost(), "40-10000000000000000"), Err(moved));
+    assert_eq!(both(lost(), "40-10000000000000000"), Ok(vec![claim("40-10000000000000000", "c1", 2)]));
+    assert!(both(lost(), "90-10000000000000000").is_ok(), "the other one's log may have the rest");
     let (mut growing, mut receiving) = (lost(), lost());
     growing.status(1).voters = [replica(1)].into();
     for other in [lost().silent(2), growing, lost().wiped(1, Empty)] {
-        assert_eq!(both(other, "80-10000000000000000"), Err(Refusal::Unheard(cell("c1"))));
+        assert_eq!(both(other, UPPER), Err(Refusal::Unheard(cell("c1"))));
     }
     receiving.status(1).receives = vec![range("0-40")];
     let first = Refusal::MayHaveMoved { range: range("0-40"), to: cell("c1") };
-    assert_eq!(both(receiving, "80-10000000000000000"), Err(first));
-}
-
-#[test]
-fn a_range_that_is_frozen_for_its_new_owner_is_no_obstacle() {
-    let (mut seen, half) = (observed(&[("c0", &[]), ("c1", &[])]), "0-8000000000000000");
-    status(&mut seen, "c1").ranges = vec![(range(half), Epoch::new(2))];
-    for (phase, goes) in [(MovePhase::Copying, false), (MovePhase::HandingOver, true)] {
-        let mut source = lost();
-        source.status(1).ranges =
-            [half, "8000000000000000-10000000000000000"].map(|text| (range(text), Epoch::new(1))).into();
-        source.status(1).moves = vec![under_way(half, "c1", phase, 1_000)];
-        seen.cells.insert(cell("c0"), source.0);
-        assert_eq!(recover(&seen, &cell("c0"), None, None).is_ok(), goes);
-    }
-    status(&mut seen, "c1").ranges = vec![(range("80-8000000000000000"), Epoch::new(2))];
-    assert!(recover(&seen, &cell("c0"), None, None).is_err(), "a part has come back in the entries that are lost");
+    assert_eq!(both(receiving, UPPER), Err(first));
 }

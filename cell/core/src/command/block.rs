@@ -27,7 +27,7 @@ pub(super) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, block: &Bloc
     // The first word is taken down in any case: a recovery may have lost an earlier one, of which the member's home still knows.
     if blocks.unwrap_or(false) != *on || tables.personal.get(&key)?.is_none() {
         let conversation =
-            tables.conversations.get_mut_or(&id, || Conversation::direct(by, user, tables.cell.first_lineage()))?;
+            tables.conversations.get_mut_or(&id, || Conversation::direct(by, user, tables.cell.first_lineage(id)))?;
         let place = conversation.place_or_new(by);
         conversation.participants[place].blocks = *on;
         decide(tables, key, by)?;

@@ -12,7 +12,7 @@ use crate::{Effect, Error, Reply};
 const ROWS_MAX: u32 = 2_000;
 
 /// Void unless the cell still has something left of exactly that range at that epoch.
-pub(super) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget: &ForgetRows) -> Result<Reply, Error> {
+pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget: &ForgetRows) -> Result<Reply, Error> {
     let leftovers = &tables.transfers.leftovers;
     let place = leftovers.iter().position(|left| left.range == forget.range && left.epoch == forget.epoch);
     let mut left = match place {

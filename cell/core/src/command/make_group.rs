@@ -31,7 +31,7 @@ pub(super) fn make_group(tables: &mut Tables, effects: &mut Vec<Effect>, make: &
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let eseq = Eseq::new(1);
-    let mut conversation = Conversation::of_group(tables.cell.first_lineage());
+    let mut conversation = Conversation::of_group(tables.cell.first_lineage(id));
     conversation.eseq = eseq;
     let mut group = Group::new(make.name.clone(), make.history, made_of);
     group.enter(&make.maker, MemberRole::Owner, (eseq, conversation.head));

@@ -106,7 +106,7 @@ fn store(tables: &mut Tables, id: ConversationId, send: &SendMessage, hash: Body
     let conversation = match &send.to {
         Recipient::User(other) => tables
             .conversations
-            .get_mut_or(&id, || Conversation::direct(&send.sender, other, tables.cell.first_lineage()))?,
+            .get_mut_or(&id, || Conversation::direct(&send.sender, other, tables.cell.first_lineage(id)))?,
         Recipient::Conversation(_) => expect_row(tables.conversations.get_mut(&id)?, "conversation")?,
     };
     let place = conversation.place_or_new(&send.sender);

@@ -34,7 +34,7 @@ pub(super) fn release_range(tables: &mut Tables, effects: &mut Vec<Effect>, rele
     Reply::Done
 }
 
-fn end(tables: &mut Tables, attempt: cell_types::Attempt) -> Option<Outgoing> {
+pub(crate) fn end(tables: &mut Tables, attempt: cell_types::Attempt) -> Option<Outgoing> {
     let ended = tables.transfers.take_outgoing(attempt)?;
     tables.changes.retain(|changes| changes.attempt != attempt);
     tables.follow_changes();

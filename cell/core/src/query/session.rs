@@ -21,9 +21,8 @@ impl State {
         // A user never seen before exists, with an empty mailbox.
         let row = self.tables.users.get(&key)?;
         let shown_to = row.as_ref().map_or(Audience::default(), |row| row.shown_to);
-        let (ep, head, floor) = row.map_or((self.tables.cell.settings.history_epoch, Useq::ZERO, Useq::ZERO), |row| {
-            (row.ep, row.head, row.floor)
-        });
+        let first = || (self.tables.cell.first_ep(key.placement), Useq::ZERO, Useq::ZERO);
+        let (ep, head, floor) = row.map_or_else(first, |row| (row.ep, row.head, row.floor));
         let why = match cursor {
             None => Why::New,
             Some(cursor) if cursor.ep != ep => Why::Epoch,

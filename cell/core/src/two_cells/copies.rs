@@ -127,7 +127,6 @@ fn a_recovery_leaves_copies_as_they_are() {
     let mut copying = Copying::new();
     copying.stage(copying.rows.clone());
     let target = &mut copying.two.cells[1];
-    let (incarnation, history_epoch) = (Incarnation::new(2), HistoryEpoch::new(7));
-    target.state.recover(&crate::Recovery { node: NodeId::new(1), incarnation, history_epoch }).unwrap();
+    recover_as(target, 2);
     assert_eq!(target.state.range_reader().rows(copying.offer.range, &[], usize::MAX).unwrap().0, copying.rows);
 }

@@ -115,7 +115,7 @@ fn builder(cache_bytes: usize) -> Builder {
 }
 
 /// redb trusts its pages: on a damaged file it may panic. That is damage, too.
-pub fn guarded<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(crate) fn guarded<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let message =
             panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());

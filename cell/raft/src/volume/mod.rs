@@ -12,8 +12,9 @@ mod recover;
 mod store;
 
 pub(crate) use aside::{mark, remove_if_there, remove_set_aside, set_aside};
+pub(crate) use database::guarded;
+pub use database::open_database;
 pub(crate) use database::storage_error;
-pub use database::{guarded, open_database};
 pub(crate) use open::{Opened, core_error, open};
 pub(crate) use store::{KnownBoot, Store};
 

@@ -43,7 +43,7 @@ pub(super) fn recover(store: Store, mut state: State, entropy: &dyn Entropy, opt
     let at = LogPosition { term, node, index: last.index + LOST_ENTRIES_MAX };
     // Cells of members count up from there.
     let history_epoch = HistoryEpoch::new(entropy.u64() >> 1);
-    let recovery = Recovery { node, incarnation: options.incarnation, history_epoch };
+    let recovery = Recovery { node, incarnation: options.incarnation, history_epoch, claims: &options.recover_claims };
     let rewrite = || {
         state.recover(&recovery).map_err(core_error)?;
         state.note(at, Some(encode_membership(&alone(node, options)?)));

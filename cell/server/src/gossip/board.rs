@@ -56,13 +56,19 @@ impl Board {
         self.known().directory.owner(key).is_some_and(|(owner, _)| owner == cell)
     }
 
-    /// Who owns a range, or some of it, by a later epoch than this claim says: perhaps the same cell.
+    /// Who owns a range, or some of it, by a later epoch than this claim says: the same cell if there is no other.
     pub fn successor(&self, claim: &Claim) -> Option<CellName> {
         let known = self.known();
         // Mostly there is none, and that is quickly seen.
         known.directory.highest_epoch(claim.range).filter(|epoch| *epoch > claim.epoch)?;
-        let mut later = known.directory.claims().filter(|other| other.epoch > claim.epoch);
-        later.find(|other| other.range.overlaps(claim.range)).map(|other| other.cell)
+        let later =
+            known.directory.claims().filter(|other| other.epoch > claim.epoch && other.range.overlaps(claim.range));
+        later.map(|other| other.cell).min_by_key(|cell| *cell == claim.cell)
+    }
+
+    /// Whether another cell is that.
+    pub fn contests(&self, claim: &Claim) -> bool {
+        self.successor(claim).is_some_and(|cell| cell != claim.cell)
     }
 
     /// The replica of a cell to ask, and the cell's incarnation: the leader that was heard of last, then the others in turn.
@@ -273,6 +279,8 @@ mod tests {
         assert!(board.owns(&"c1".parse().unwrap(), PlacementKey::new(7)));
         assert_eq!(told.load(Ordering::Relaxed), 2);
         assert_eq!(board.successor(&old), Some("c1".parse().unwrap()));
+        board.take_claims(&[claim("0-10", "c0", 3)]);
+        assert!(board.contests(&old) && !board.contests(&claim("0-10", "c0", 1)), "whichever part comes first");
     }
 
     #[test]

@@ -96,8 +96,7 @@ fn report_contested(replica: &Replica, board: &Board, cell: &CellName, known: &m
         let served = state.ranges().iter().filter(|(range, _)| state.owns(range.start()));
         served.map(|(range, epoch)| Claim { range: *range, cell: cell.clone(), epoch: *epoch }).collect::<Vec<_>>()
     };
-    let is_contested = |own: &Claim| board.successor(own).is_some_and(|cell| cell != own.cell);
-    let served = replica.read(served).unwrap_or_default().into_iter().filter(is_contested);
+    let served = replica.read(served).unwrap_or_default().into_iter().filter(|own| board.contests(own));
     let contested: BTreeSet<_> = served.map(|claim| claim.range).collect();
     for range in contested.difference(known) {
         tracing::error!(%range, "another cell says that it owns this range by a later epoch");

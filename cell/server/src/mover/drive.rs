@@ -67,9 +67,15 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
         return hand_over::conclude(tools, &mut line, &outgoing, term, None).await;
     }
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch: outgoing.epoch };
-    if tools.caller.board.successor(&own).is_some_and(|owner| owner != own.cell) {
+    match tools.caller.board.successor(&own) {
+        // A recovery has lost the entries that raised it. The target's epoch would not outrank the one that everybody knows.
+        Some(owner) if owner == own.cell => {
+            tracing::warn!(%range, %to, "a move is given up, which raises the range's epoch: it was higher before");
+            return tools.take_back(attempt, false).await;
+        }
         // This cell's volumes have gone back. Each move that is given up raises the epoch, until it would outrank the true owner.
-        return tracing::debug!(%range, "a range that has a later owner does not move");
+        Some(_) => return tracing::debug!(%range, "a range that has a later owner does not move"),
+        None => {}
     }
     tracing::info!(%range, %to, %attempt, "a range begins to move");
     match Copy::new(tools, &outgoing, term).run(&mut line).await {

@@ -4,10 +4,8 @@
 //! each row would keep its clients waiting for the disk. The leader also learns here how large the rows are.
 
 use std::collections::VecDeque;
-use std::io;
 
 use cell_core::transfer::{Leftover, RangeReader};
-use cell_raft::guarded;
 use cell_raft::runtime::run_blocking;
 use cell_types::{Epoch, KeyRange};
 
@@ -52,7 +50,7 @@ impl ReadAhead {
         }
         let range = left.range;
         let step = move |after: &[u8]| {
-            let passed = guarded(|| reader.pass(range, after, STEP_BYTES).map_err(io::Error::other));
+            let passed = reader.pass(range, after, STEP_BYTES);
             // `apply` will meet the same damage.
             passed
                 .inspect_err(|error| tracing::error!(%error, %range, "rows that are to be removed could not be read"))

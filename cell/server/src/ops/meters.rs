@@ -100,6 +100,10 @@ impl Meters {
         self.ranges_contested.set(i64::try_from(ranges).unwrap_or(i64::MAX));
     }
 
+    pub(crate) fn has_contested_ranges(&self) -> bool {
+        self.ranges_contested.get() > 0
+    }
+
     /// A provider was asked to tell a device.
     pub fn pushed(&self, provider: &str, outcome: &Outcome) {
         let outcome = match outcome {

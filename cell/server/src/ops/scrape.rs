@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cell_gateway::{CountersSnapshot, Gateway};
 use cell_raft::seams::Volume;
-use cell_raft::{Holdings, Replica, Role, Status};
+use cell_raft::{Replica, Role, Status};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric};
@@ -94,7 +94,7 @@ impl Collector for Live {
             self.courier.stalled().into_iter().map(|(cell, time)| ([("cell", cell.to_string())], time.as_secs()));
         write.gauges("courier_stalled_seconds", "For how long another cell has taken nothing of that", stalled)?;
         // Also of a replica that waits for a majority.
-        if let Some(holdings) = self.replica.read(Holdings::of).unwrap_or_else(|| self.replica.holdings_at_start()) {
+        if let Some(holdings) = self.replica.holdings() {
             write.gauge("ranges", "Ranges that this replica's cell owns", holdings.ranges.len() as u64)?;
             let frozen = holdings.transfers.outgoing.iter().filter(|outgoing| outgoing.is_frozen).count();
             write.gauge("ranges_frozen", "Those that are being handed over: their users wait", frozen as u64)?;

@@ -129,8 +129,8 @@ impl LocalCluster {
     }
 
     /// Has a cell go on without the volumes that are lost, and waits until it serves.
-    pub async fn recover(&mut self, cell: &str) -> anyhow::Result<()> {
-        self.chatctl.recover(&self.data, cell, HEAL_LIMIT).await
+    pub async fn recover(&mut self, arguments: &str) -> anyhow::Result<()> {
+        self.chatctl.recover(&self.data, arguments, HEAL_LIMIT).await
     }
 
     /// `chatctl down`. How long it took.

@@ -1,7 +1,11 @@
 //! Two of three volumes are gone for good. A person has the cell go on from the third one.
 
+use std::path::Path;
+
+use anyhow::Context;
+use cell_types::{ConversationId, PlacementKey, UserId};
 use e2e_faults::status::Status;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, metrics};
 
 use crate::documented_example::say_hello;
 
@@ -62,4 +66,94 @@ async fn two_cells_that_lose_their_majorities_together_are_recovered_one_after_t
     let said = say_hello(&mut cluster).await?;
     assert!(said.contains("durable as number 2 of "), "{said}");
     cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_has_missed_two_moves_gives_up_one_range_and_begins_the_other_empty() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::of_three().await?;
+    cluster.scale(2).await?;
+    let (alice, bob): (UserId, UserId) = ("alice".parse()?, "bob".parse()?);
+    // The conversation is at home with one of the two.
+    let goes = ConversationId::direct(&alice, &bob).home();
+    let comes = if goes == alice.placement() { bob.placement() } else { alice.placement() };
+    bring(&mut cluster, [(goes, "c1"), (comes, "c0")]).await?;
+    say_hello(&mut cluster).await?;
+    let copy = tempfile::tempdir()?;
+    save_checkpointed(&mut cluster, "c1-0", copy.path()).await?;
+    bring(&mut cluster, [(goes, "c0"), (comes, "c1")]).await?;
+    say_hello(&mut cluster).await?;
+
+    cluster.wipe_together(&["c1-1", "c1-2"]).await?;
+    cluster.restore("c1-0", copy.path()).await?;
+    let answers = |status: &Status| {
+        status.conditions.iter().any(|condition| condition.reason == "QuorumLost")
+            && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
+    };
+    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| answers(status).then_some(())).await?;
+    let refused = cluster.recover("c1").await.unwrap_err().to_string();
+    let empty = refused.split('`').nth(1).filter(|flags| flags.starts_with("--empty")).context(refused.clone())?;
+    cluster.recover(&format!("c1 {empty}")).await?;
+
+    cluster.wait_whole(HEAL_LIMIT).await?;
+    owns_only_what_is_its_own(&mut cluster, "c1").await?;
+    let said = say_hello(&mut cluster).await?;
+    assert!(said.contains("durable as number 3 of "), "{said}");
+    let mut chat = Chat::start(&mut cluster).await?;
+    bring(&mut cluster, [(goes, "c1"), (comes, "c0")]).await?;
+    chat.goes_on().await?;
+    chat.end().await.assert_clean();
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when_it_is_recovered() -> anyhow::Result<()>
+{
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
+    cluster.scale(2).await?;
+    let key = ConversationId::direct(&"alice".parse()?, &"bob".parse()?).home();
+    bring(&mut cluster, [(key, "c1")]).await?;
+    let copy = tempfile::tempdir()?;
+    cluster.save("c1-0", copy.path()).await?;
+    let refused = cluster.recover("c1 --from c1-0").await.unwrap_err().to_string();
+    assert!(refused.contains("does not need it"), "{refused}");
+    bring(&mut cluster, [(key, "c0")]).await?;
+
+    cluster.restore("c1-0", copy.path()).await?;
+    cluster.wait_logged("another cell says that it owns this range").await?;
+    cluster.recover("c1 --from c1-0").await?;
+    owns_only_what_is_its_own(&mut cluster, "c1").await?;
+    cluster.finish().await
+}
+
+/// The status leaves out a range that another cell owns by a later epoch; the cell's own metrics count it.
+async fn owns_only_what_is_its_own(cluster: &mut LocalCluster, name: &str) -> anyhow::Result<()> {
+    let leader = cluster.leader_of(name).await?;
+    await_condition("no range has two owners", HEAL_LIMIT, async || {
+        let status = cluster.status().await.map_err(|error| error.to_string())?;
+        let shown = status.cells.iter().find(|cell| cell.name == name).map_or(0, |cell| cell.ranges.len() as u64);
+        let counted = metrics::value(&leader.metrics, "chatcells_ranges").await.map_err(|error| error.to_string())?;
+        if shown == counted && shown > 0 {
+            Ok(())
+        } else {
+            Err(format!("{name} has {counted} ranges, and {shown} are its own"))
+        }
+    })
+    .await
+}
+
+/// A replica that ends in order writes a checkpoint, which a young cell has none of otherwise.
+async fn save_checkpointed(cluster: &mut LocalCluster, replica: &str, copy: &Path) -> anyhow::Result<()> {
+    cluster.ask_to_end(replica).await?;
+    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.save(replica, copy).await
+}
+
+/// Single keys to these cells, unless they are there.
+async fn bring<const N: usize>(cluster: &mut LocalCluster, keys: [(PlacementKey, &str); N]) -> anyhow::Result<()> {
+    for (key, to) in keys {
+        if !cluster.status().await?.cells.iter().any(|cell| cell.name == to && cell.owns(key)) {
+            cluster.move_range(&format!("{key}-{:x}", u128::from(key.get()) + 1), to).await?;
+        }
+    }
+    Ok(())
 }

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use operator_plan::action::Gate;
+use operator_plan::recovery::Order;
 use operator_plan::{Action, ObservedCell, Verb};
 
 use super::waiting::{State, converged, wait_despite};
@@ -16,7 +17,8 @@ pub(crate) fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
-    let request = Request::Recover { cell: args.cell.clone(), from: args.from.clone() };
+    let order = Order { from: args.from.clone(), empty: args.empty.clone() };
+    let request = Request::Recover { cell: args.cell.clone(), order };
     if asking::ask(&args.data, &request, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }

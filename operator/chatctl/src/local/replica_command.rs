@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::Stdio;
 
 use cell_types::ReplicaName;
-use operator_plan::Desired;
+use operator_plan::{Desired, Recovery};
 use tokio::process::Command;
 
 use super::cluster_file::{Addresses, ClusterFile};
@@ -81,8 +81,6 @@ fn arguments(
     ];
     let recovery = replica.cell().and_then(|cell| cluster.recoveries.get(&cell));
     let optional = [
-        ("--incarnation", recovery.map(|recovery| recovery.incarnation.to_string())),
-        ("--recover", recovery.map(|recovery| recovery.from.to_string())),
         // A process that starts again finds the other cells by these; the rest it hears from them.
         ("--seeds", (!others.is_empty()).then(|| peer_list(&others))),
         ("--log", log.map(str::to_owned)),
@@ -95,7 +93,8 @@ fn arguments(
         arguments.push("--sign-in".into());
     }
     arguments.extend(flags.into_iter().flat_map(|(flag, value)| [flag.into(), value]));
-    arguments.extend(desired.flags().into_iter().map(|(flag, value)| format!("--{flag}={value}").into()));
+    let told = desired.flags().into_iter().chain(recovery.into_iter().flat_map(Recovery::flags));
+    arguments.extend(told.map(|(flag, value)| format!("--{flag}={value}").into()));
     arguments
 }
 
@@ -134,8 +133,9 @@ mod tests {
             ("c1-0".parse().unwrap(), addresses(30)),
         ]);
         let mut cluster = ClusterFile::new(&desired, 1, at(10), replicas);
-        let recovery = operator_plan::Recovery { incarnation: Incarnation::new(2), from: VolumeId::new(7) };
-        cluster.recoveries.insert("c0".parse().unwrap(), recovery);
+        let claims = ["0-80=c1@2", "80-10000000000000000=c0@9"].map(|claim| claim.parse().unwrap()).into();
+        let recovery = Recovery { incarnation: Incarnation::new(2), from: VolumeId::new(7), claims };
+        cluster.recoveries.insert("c0".parse().unwrap(), recovery.clone());
         let arguments = arguments(&dir, &desired, &cluster, &"c0-1".parse().unwrap(), None);
         let command = Cli::try_parse_from([OsString::from("chatctl")].into_iter().chain(arguments)).unwrap().command;
         let Cmd::Cell(options) = command else { panic!("another command: {command:?}") };
@@ -149,6 +149,7 @@ mod tests {
         assert_eq!(options.token_audience.as_deref(), Some("chat"));
         assert_eq!((options.keep_direct_days, options.keep_group_days), (Default::default(), 50.try_into().unwrap()));
         assert_eq!((options.incarnation, options.recover), (recovery.incarnation, Some(recovery.from)));
+        assert_eq!(options.recover_claims, recovery.claims);
         assert!(options.die_with_parent == Some(std::process::id()) && options.sign_in);
     }
 }

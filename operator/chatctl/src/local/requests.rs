@@ -4,7 +4,7 @@ use operator_plan::{Action, Desired, Observed, rebalance, recover, recovery};
 
 use super::control::{Answer, Request};
 use super::execute::{self, Executor};
-use super::{capacity, move_list, wish};
+use super::{capacity, clock, move_list, wish};
 use operator_plan::asked::WantedMove;
 
 #[derive(Debug, thiserror::Error)]
@@ -34,9 +34,9 @@ fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Resul
         Request::Scale { cells } => want(executor, &wish::scale(&desired, observed, cells, capacity::cores())?)?,
         Request::Drain { cell } => want(executor, &wish::drain(&desired, observed, &cell)?)?,
         Request::Undrain { cell } => want(executor, &wish::undrain(&desired, observed, &cell)?)?,
-        Request::Recover { cell, from } => {
-            let before = executor.cluster.recoveries.get(&cell).copied();
-            let recovery = recover(observed, &cell, before, from.as_ref())?;
+        Request::Recover { cell, order } => {
+            let before = executor.cluster.recoveries.get(&cell);
+            let recovery = recover(observed, (&cell, &order), before, clock::unix_seconds())?;
             executor.write(|cluster| cluster.recoveries.extend([(cell, recovery)]))?;
         }
         Request::Move { range, to } => {
@@ -101,7 +101,7 @@ mod tests {
             Request::Scale { cells: 0 },
             Request::Drain { cell: cell("c9") },
             Request::Undrain { cell: cell("c9") },
-            Request::Recover { cell: cell("c0"), from: None },
+            Request::Recover { cell: cell("c0"), order: recovery::Order::default() },
             Request::Move { range: range("0-10"), to: cell("c1") },
         ] {
             let answered = answer(&mut executor, &seen, request);

@@ -66,7 +66,7 @@ pub(crate) fn build(
     let is_lost =
         |replica: &ReplicaName| seen(replica).and_then(|seen| seen.slots.get(replica)).is_some_and(|slot| slot.lost);
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
-    let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), *recovery.as_ref().ok()?)));
+    let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), recovery.clone().ok()?)));
     steps.record.recoveries.extend(possible);
     let mut pods = orphans(names, found, record);
     pods.extend(found.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set)))));
@@ -124,7 +124,7 @@ pub(crate) fn build(
     let wanted = wish.desired.replicas.get();
     // Not one less with each replica that leaves: every change means a restart of all.
     let peers = |pods: u32| [1, 3, 5].into_iter().find(|size| *size >= pods.max(wanted)).unwrap_or(pods);
-    let recovery = |cell: &CellName| steps.record.recoveries.get(cell).copied();
+    let recovery = |cell: &CellName| steps.record.recoveries.get(cell).cloned();
     let sets: Vec<CellSet> = pods
         .into_iter()
         .map(|(cell, pods)| CellSet { peers: peers(pods), recovery: recovery(&cell), cell, pods })

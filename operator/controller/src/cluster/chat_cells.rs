@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use operator_plan::recovery::Refusal;
+use operator_plan::recovery::{Order, Refusal};
 use operator_plan::{Desired, Observed, ObservedCell, Recovery, recover};
 use serde_json::json;
 
@@ -31,15 +31,17 @@ pub(crate) fn offline(found: &Found) -> impl Iterator<Item = CellName> {
 pub(crate) type Recoveries = BTreeMap<CellName, Result<Recovery, Refusal>>;
 
 /// Those that are not done yet.
-pub(crate) fn recoveries(found: &Found, observed: &Observed, record: &Record) -> Recoveries {
+pub(crate) fn recoveries(found: &Found, observed: &Observed, record: &Record, now: Timestamp) -> Recoveries {
     let wanted = found.cells.iter().flatten().filter_map(|cell| {
         let (name, asked): (CellName, _) = (cell.spec.cell.parse().ok()?, cell.spec.recovery.as_ref()?);
         let is_new = u64::from(asked.incarnation) > record.incarnation(&name).get();
         is_new.then(|| {
             let from = asked.from.as_ref().map(|from| from.parse::<ReplicaName>());
             let from = from.transpose().map_err(|_| Refusal::NothingIsLeft(name.clone()));
-            let before = record.recoveries.get(&name).copied();
-            let how = from.and_then(|from| recover(observed, &name, before, from.as_ref()));
+            // What is no range names none, and the refusal says which ones it takes.
+            let empty = asked.empty.iter().flatten().filter_map(|range| range.parse().ok()).collect();
+            let (before, now_s) = (record.recoveries.get(&name), now.as_second().unsigned_abs());
+            let how = from.and_then(|from| recover(observed, (&name, &Order { from, empty }), before, now_s));
             (name, how)
         })
     });
@@ -99,6 +101,8 @@ async fn tell_one(api: &Api<ChatCellObject>, cell: &mut ChatCellObject, status: 
 fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: Timestamp) -> Status {
     let serving = seen.answers().filter(|(_, status)| status.serving).count();
     let leader = seen.leader();
+    // One that does not know of a recovery leads a cell that is no more.
+    let is_current = |replica: &&ReplicaName| seen.slots.get(*replica).is_some_and(|slot| !slot.of_earlier_incarnation);
     let ranges = leader.map_or(0, |(_, status)| i32::try_from(status.ranges.len()).unwrap_or(i32::MAX));
     // With other ranges the load is another one, and the status is written anyway.
     let before =
@@ -116,7 +120,7 @@ fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: 
     });
     Status {
         replicas: format!("{serving}/{}", desired.replicas.get()),
-        leader: leader.map(|(replica, _)| replica.to_string()),
+        leader: leader.map(|(replica, _)| replica).filter(is_current).map(ToString::to_string),
         ranges,
         load: load.filter(|load| before.is_none_or(|before| is_news(before, load))).or_else(|| before.cloned()),
         ..Status::default()

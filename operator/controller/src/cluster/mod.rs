@@ -182,7 +182,7 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     }
     let planned = plan(&wish.desired, &observed);
     let (actions, asked) = asked::join((&wish.desired, &observed), &found.asked, planned, patience.now);
-    let recoveries = chat_cells::recoveries(&found, &observed, &record);
+    let recoveries = chat_cells::recoveries(&found, &observed, &record, patience.now);
     let steps = build::build((&names, &owner, &wish), (&found, &observed), (&record, &recoveries), &actions);
     let steps = build::Steps { growths, ..steps };
     let outcome = match wish.paused {

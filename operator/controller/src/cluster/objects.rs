@@ -116,7 +116,7 @@ pub(crate) fn of_cell(names: &Names, owner: &Owner, wish: &Wish, set: &CellSet) 
     let mut budget = object("policy/v1", "PodDisruptionBudget", &name, labels(), owner);
     budget["spec"] = json!({ "maxUnavailable": 1, "selector": pods });
     let mut of_pods = labels();
-    of_pods[INCARNATION_LABEL] = json!(set.recovery.map(|recovery| recovery.incarnation.to_string()));
+    of_pods[INCARNATION_LABEL] = json!(set.recovery.as_ref().map(|recovery| recovery.incarnation.to_string()));
     let mut stateful = object("apps/v1", "StatefulSet", &name, labels(), owner);
     stateful["spec"] = json!({
         "serviceName": name,
@@ -291,16 +291,15 @@ fn arguments(names: &Names, wish: &Wish, set: &CellSet) -> Vec<String> {
     let jwks = wish.pods.jwks_config_map.as_ref().map(|_| "/jwks/jwks.json".to_owned()).or_else(|| tokens.jwks.clone());
     let tls = |file: &str| wish.pods.tls_secret.as_ref().map(|_| format!("/tls/{file}"));
     let optional = [
-        ("incarnation", set.recovery.map(|recovery| recovery.incarnation.to_string())),
-        ("recover", set.recovery.map(|recovery| recovery.from.to_string())),
         ("token-key", jwks.is_none().then(|| "/keys/token-key".to_owned())),
         ("token-jwks", jwks),
         ("tls-certificate", tls("tls.crt")),
         ("tls-key", tls("tls.key")),
         ("push", wish.pods.push_secret.as_ref().map(|_| "/push/push.json".to_owned())),
     ];
-    let set = optional.into_iter().filter_map(|(flag, value)| Some((flag, value?)));
-    arguments.extend(set.chain(wish.desired.flags()).map(|(flag, value)| format!("--{flag}={value}")));
+    let given = optional.into_iter().filter_map(|(flag, value)| Some((flag, value?)));
+    let flags = set.recovery.iter().flat_map(Recovery::flags).chain(given).chain(wish.desired.flags());
+    arguments.extend(flags.map(|(flag, value)| format!("--{flag}={value}")));
     arguments
 }
 

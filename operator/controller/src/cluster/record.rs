@@ -152,7 +152,15 @@ mod tests {
             known: [cell.clone(), "c3".parse().unwrap()].into(),
             founders: BTreeMap::from([(cell.clone(), founding)]),
             founded: [cell.clone()].into(),
-            recoveries: [(cell, Recovery { incarnation: Incarnation::new(2), from: VolumeId::new(7) })].into(),
+            recoveries: [(
+                cell,
+                Recovery {
+                    incarnation: Incarnation::new(2),
+                    from: VolumeId::new(7),
+                    claims: vec!["80-10000000000000000=c1@2".parse().unwrap()],
+                },
+            )]
+            .into(),
             ended: ["c3".parse().unwrap()].into(),
             seeds: "c0-0=demo-c0-0.demo-c0:7000".into(),
         }

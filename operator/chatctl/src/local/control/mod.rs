@@ -5,10 +5,11 @@ mod call;
 mod listen;
 mod path;
 
-use cell_types::{CellName, KeyRange, ReplicaName};
+use cell_types::{CellName, KeyRange};
 use serde::{Deserialize, Serialize};
 
 use operator_plan::range_text;
+use operator_plan::recovery::Order;
 
 pub(crate) use call::{Error, call};
 pub(crate) use listen::{Call, Control};
@@ -24,7 +25,11 @@ pub(crate) enum Request {
     /// Empties a cell, which then does nothing.
     Drain { cell: CellName },
     /// Goes on with a cell without most of its volumes.
-    Recover { cell: CellName, from: Option<ReplicaName> },
+    Recover {
+        cell: CellName,
+        #[serde(flatten)]
+        order: Order,
+    },
     /// Lets it take ranges again.
     Undrain { cell: CellName },
     Move {

@@ -1,0 +1,116 @@
+//! A cell goes on from a replica that does not know how a move has ended, or that there was one.
+
+use cell_types::Claim;
+
+use super::*;
+
+const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
+const NOW_S: u64 = 1_800_000_000;
+
+/// Everybody has written to everybody, and the lower half has gone to c1. Also says how long the logs were before that.
+fn moved() -> (Two, [usize; 2]) {
+    let mut two = Two::new();
+    all_say(&mut two, "before");
+    let entries = [0, 1].map(|cell| two.cells[cell].log.len());
+    assert_eq!(two.hand_over(&halves()[0], 0, |_| {}), Reply::Installed);
+    (two, entries)
+}
+
+fn all_say(two: &mut Two, text: &str) {
+    for (from, to) in NAMES.iter().flat_map(|from| NAMES.map(|to| (*from, to))).filter(|(from, to)| from < to) {
+        assert!(matches!(two.send(from, to, text), Reply::Sent { .. }));
+    }
+    two.deliver(0);
+}
+
+fn times_told(two: &mut Two, name: &str, text: &str) -> usize {
+    two.home(user(name).placement()).mailbox(name).iter().filter(|entry| entry.ends_with(text)).count()
+}
+
+/// Twice, as when it is broken off; and what it did is on disk.
+fn go_on(cell: &mut TestCell, entries: usize, claim: &str) {
+    let claims: [Claim; 1] = [claim.parse().unwrap()];
+    cell.go_back_to(entries);
+    for _ in 0..2 {
+        recover_with(cell, 2, &claims);
+        cell.crash_and_replay();
+    }
+}
+
+fn rows(cell: &mut TestCell, range: &str) -> usize {
+    cell.checkpoint();
+    cell.state.range_reader().rows(range.parse().unwrap(), &[], usize::MAX).unwrap().0.len()
+}
+
+#[test]
+fn a_range_that_has_gone_is_given_up_wherever_the_log_ends_and_can_come_back() {
+    let (whole, [first, _]) = moved();
+    let [lower, _] = halves();
+    for entries in first..=whole.cells[0].log.len() {
+        let (mut two, _) = moved();
+        go_on(&mut two.cells[0], entries, &format!("{lower}=c1@2"));
+        assert!(two.cells[0].ranges().is_empty() && two.cells[0].state.transfers().outgoing.is_empty(), "{entries}");
+        two.forget_all(0);
+        assert_eq!(rows(&mut two.cells[0], &lower), 0);
+        assert_eq!(two.hand_over(&lower, 1, |_| {}), Reply::Installed);
+        all_say(&mut two, "after");
+        for name in NAMES {
+            assert_eq!(["before", "after"].map(|text| times_told(&mut two, name, text)), [3, 3], "{entries} {name}");
+        }
+    }
+}
+
+#[test]
+fn only_the_part_that_is_claimed_goes_and_not_to_an_earlier_owner() {
+    let ranges = |claim| {
+        let mut cell = TestCell::named("c0", &["0-100"]);
+        let entries = cell.log.len();
+        go_on(&mut cell, entries, claim);
+        cell.state.ranges().iter().map(|(range, _)| (range.start().get(), range.end())).collect::<Vec<_>>()
+    };
+    assert_eq!(ranges("40-80=c1@2"), [(0, 0x40), (0x80, 0x100)]);
+    assert_eq!(ranges("80-10000000000000000=c1@1"), [(0, 0x80)]);
+    assert_eq!(ranges("40-80=c1@0"), [(0, 0x100)]);
+}
+
+#[test]
+fn an_install_that_was_never_committed_is_not_told_of_any_more() {
+    let (mut two, _) = moved();
+    let (entries, taken_back) = (two.cells[1].log.len(), format!("{}=c0@2", halves()[0]));
+    go_on(&mut two.cells[1], entries, &taken_back);
+    assert_eq!(two.cells[1].ranges(), [format!("{} 1", halves()[1])]);
+    assert_eq!(two.cells[1].state.transfers().claims(), [taken_back.parse().unwrap()]);
+}
+
+#[test]
+fn a_range_that_came_begins_empty_unless_the_log_has_all_of_it() {
+    let (whole, [_, first]) = moved();
+    let ([lower, _], last) = (halves(), whole.cells[1].log.len());
+    for entries in first..=last {
+        let (mut two, _) = moved();
+        two.forget_all(0);
+        go_on(&mut two.cells[1], entries, &format!("{lower}=c1@{NOW_S}"));
+        // The last entry asks for the install again.
+        let is_there = entries >= last - 1;
+        assert_eq!(two.cells[1].ranges()[0], format!("{lower} {}", if is_there { 2 } else { NOW_S }), "{entries}");
+        assert_eq!(rows(&mut two.cells[1], &lower) > 0, is_there, "{entries}");
+        assert_eq!(two.hand_over(&lower, 1, |_| {}), Reply::Installed);
+        all_say(&mut two, "after");
+        for name in NAMES {
+            assert_eq!(times_told(&mut two, name, "after"), 3, "{entries} {name}");
+            if two.cells[0].state.owns(user(name).placement()) {
+                let opened = two.cells[0].open(name, Some((1, 1)));
+                assert!(matches!(opened, Opening::Fresh { why: Why::Epoch, .. }), "{entries} {name}");
+            }
+        }
+    }
+}
+
+#[test]
+fn people_in_a_range_that_began_empty_are_told_all_that_is_new() {
+    let (mut two, [_, entries]) = moved();
+    two.forget_all(0);
+    go_on(&mut two.cells[1], entries, &format!("{}=c1@{NOW_S}", halves()[0]));
+    all_say(&mut two, "after");
+    assert_eq!(NAMES.map(|name| times_told(&mut two, name, "after")), [3; 4]);
+}
