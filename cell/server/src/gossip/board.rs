@@ -56,19 +56,20 @@ impl Board {
         self.known().directory.owner(key).is_some_and(|(owner, _)| owner == cell)
     }
 
-    /// Who owns a range, or some of it, by a later epoch than this claim says: the same cell if there is no other.
-    pub fn successor(&self, claim: &Claim) -> Option<CellName> {
+    /// Who owns a range, or some of it, by a later epoch than this claim says: perhaps the same cell.
+    pub fn successors(&self, claim: &Claim) -> BTreeSet<CellName> {
         let known = self.known();
         // Mostly there is none, and that is quickly seen.
-        known.directory.highest_epoch(claim.range).filter(|epoch| *epoch > claim.epoch)?;
-        let later =
-            known.directory.claims().filter(|other| other.epoch > claim.epoch && other.range.overlaps(claim.range));
-        later.map(|other| other.cell).min_by_key(|cell| *cell == claim.cell)
+        if known.directory.highest_epoch(claim.range) <= Some(claim.epoch) {
+            return BTreeSet::new();
+        }
+        let later = known.directory.claims().filter(|other| other.epoch > claim.epoch);
+        later.filter(|other| other.range.overlaps(claim.range)).map(|other| other.cell).collect()
     }
 
-    /// Whether another cell is that.
+    /// Whether another cell is one of those.
     pub fn contests(&self, claim: &Claim) -> bool {
-        self.successor(claim).is_some_and(|cell| cell != claim.cell)
+        self.successors(claim).iter().any(|cell| *cell != claim.cell)
     }
 
     /// The replica of a cell to ask, and the cell's incarnation: the leader that was heard of last, then the others in turn.
@@ -278,7 +279,7 @@ mod tests {
         assert!(!board.take_claims(std::slice::from_ref(&old)));
         assert!(board.owns(&"c1".parse().unwrap(), PlacementKey::new(7)));
         assert_eq!(told.load(Ordering::Relaxed), 2);
-        assert_eq!(board.successor(&old), Some("c1".parse().unwrap()));
+        assert_eq!(board.successors(&old), ["c1".parse().unwrap()].into());
         board.take_claims(&[claim("0-10", "c0", 3)]);
         assert!(board.contests(&old) && !board.contests(&claim("0-10", "c0", 1)), "whichever part comes first");
     }

@@ -67,15 +67,15 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
         return hand_over::conclude(tools, &mut line, &outgoing, term, None).await;
     }
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch: outgoing.epoch };
-    match tools.caller.board.successor(&own) {
-        // A recovery has lost the entries that raised it. The target's epoch would not outrank the one that everybody knows.
-        Some(owner) if owner == own.cell => {
-            tracing::warn!(%range, %to, "a move is given up, which raises the range's epoch: it was higher before");
-            return tools.take_back(attempt, false).await;
-        }
+    if tools.caller.board.contests(&own) {
         // This cell's volumes have gone back. Each move that is given up raises the epoch, until it would outrank the true owner.
-        Some(_) => return tracing::debug!(%range, "a range that has a later owner does not move"),
-        None => {}
+        return tracing::debug!(%range, "a range that has a later owner does not move");
+    }
+    if tools.caller.board.successors(&own).contains(&own.cell) {
+        // The target has refused, or a recovery has lost entries: its epoch would not outrank the one that everybody knows.
+        tracing::warn!(%range, %to, "a move is given up: others know the range here at a later epoch");
+        tools.home.meters.move_given_up();
+        return tools.take_back(attempt, false).await;
     }
     tracing::info!(%range, %to, %attempt, "a range begins to move");
     match Copy::new(tools, &outgoing, term).run(&mut line).await {

@@ -131,9 +131,11 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch };
     while tools.term() == Some(term) && tools.outgoing(outgoing.attempt).is_some() {
         // A later epoch can only have come of the target's answer, which others may have heard sooner.
-        let told = match tools.caller.board.successor(&own) {
-            Some(cell) => Ok(Some(if cell == own.cell { Told::Refused } else { Told::Installed })),
-            None => line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop()),
+        let later = tools.caller.board.successors(&own);
+        let told = if later.is_empty() {
+            line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop())
+        } else {
+            Ok(Some(if later.contains(&own.cell) { Told::Refused } else { Told::Installed }))
         };
         match told {
             Ok(Some(Told::Installed)) if is_still_open(tools, outgoing).await => {

@@ -53,7 +53,7 @@ pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
                 let before =
                     seen.entry((source.clone(), attempt)).or_insert_with(|| (progress.clone(), Instant::now()));
                 let at_source = Claim { range, cell: source.clone(), epoch };
-                let is_over = tools.caller.board.successor(&at_source).is_some();
+                let is_over = !tools.caller.board.successors(&at_source).is_empty();
                 if before.0 != progress {
                     *before = (progress, Instant::now());
                 }
