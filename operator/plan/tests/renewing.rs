@@ -161,6 +161,20 @@ fn one_cell_goes_first_and_the_others_follow_when_it_is_well() {
 }
 
 #[test]
+fn a_new_cell_that_finds_no_node_does_not_hold_up_an_upgrade() {
+    let beside = |founding_confirmed, unplaced: Option<&str>| {
+        let mut observed = many(2, |cell| cell == 0, |cell| cell == 1);
+        let second = observed.cells.values_mut().last().unwrap();
+        second.founding_confirmed = founding_confirmed;
+        second.slots.values_mut().for_each(|slot| slot.unplaced = unplaced.map(str::to_owned));
+        restarts(&observed)
+    };
+    assert_eq!(beside(false, Some("no node has room")), ["restart c0-0"]);
+    assert_eq!(beside(false, None), [""; 0], "it has a node, and the newer image may be why it is silent");
+    assert_eq!(beside(true, Some("no node has room")), [""; 0], "it may have users");
+}
+
+#[test]
 fn a_replica_out_of_reach_is_replaced_when_all_others_run() {
     let mut lost = seen(3, &[]).silent(2);
     assert_eq!(lost.planned(3), ["wait for c0-2"], "it may come back");

@@ -6,7 +6,7 @@ mod support;
 use cell_types::Lifecycle::{Empty, Failed, Founding, Joining, Removed, Running};
 use cell_types::Role;
 use operator_plan::action::Gate;
-use operator_plan::{Verb, assess};
+use operator_plan::{Restart, Verb, assess};
 use support::{Seen, desired, record, replica};
 
 fn no_actions() -> Vec<String> {
@@ -40,6 +40,14 @@ fn nobody_is_recorded_on_a_volume_that_is_being_deleted() {
     let mut seen = Seen::empty(3);
     seen.0.slots.get_mut(&replica(1)).unwrap().volume_ending = true;
     assert_eq!(seen.planned(3), ["restart c0-1"]);
+}
+
+#[test]
+fn a_founder_that_was_started_with_older_settings_is_restarted_before_anybody_is_recorded() {
+    let mut seen = Seen::empty(3);
+    seen.0.slots.get_mut(&replica(0)).unwrap().outdated = true;
+    let verbs: Vec<_> = seen.actions(3).into_iter().map(|action| action.verb).collect();
+    assert_eq!(verbs, [Verb::RestartReplica { replica: replica(0), restart: Restart::Now }]);
 }
 
 #[test]

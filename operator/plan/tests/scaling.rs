@@ -3,10 +3,11 @@
 
 mod support;
 
-use cell_types::{KeyRange, MovePhase, MoveStatus};
+use cell_types::{KeyRange, Lifecycle, MovePhase, MoveStatus};
 use operator_plan::{Observed, Policy, Process, plan};
 use proptest::prelude::*;
-use support::cluster::{Cluster, name};
+use support::cluster::{Cluster, name, wish};
+use support::example;
 use support::users::Users;
 
 fn idle(cells: u32) -> Cluster {
@@ -167,6 +168,22 @@ fn a_cell_that_has_ended_does_not_come_back_though_nothing_is_left_of_it_and_the
     observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
     let actions = plan(&cluster.desired, &observed);
     assert!(!actions.iter().any(|action| action.to_string().contains("c1-")), "{actions:?}");
+}
+
+#[test]
+fn the_end_of_a_wiped_cell_is_remembered_once_the_others_are_sure_that_they_own_everything() {
+    let mut seen = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
+    *example::status(&mut seen, "c1") = support::status(0, Lifecycle::Empty);
+    let verbs = |seen: &Observed| -> Vec<String> {
+        plan(&wish(1, 1), seen).iter().map(|action| action.verb.to_string()).collect()
+    };
+    assert_eq!(verbs(&seen), ["remember that c1 has ended"]);
+    example::status(&mut seen, "c0").serving = false;
+    assert_eq!(
+        verbs(&seen),
+        ["wait for c0", "wait for c1"],
+        "a leader that does not serve may not know what it has sent"
+    );
 }
 
 #[test]

@@ -151,3 +151,30 @@ async fn ask(connection: &mut Connection, frame: Bytes) -> Option<Bytes> {
     connection.outgoing.send(frame).await.ok()?;
     timeout(patience, connection.incoming.recv()).await.ok().flatten()
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    async fn is_answered(frame_len: usize, after: Duration) -> bool {
+        let ((outgoing, _asked), (answers, incoming)) = (mpsc::channel(1), mpsc::channel(1));
+        let mut connection = Connection { outgoing, incoming };
+        let answer = async {
+            sleep(after).await;
+            answers.send(Bytes::new()).await.unwrap();
+        };
+        let (answered, ()) = tokio::join!(ask(&mut connection, vec![0; frame_len].into()), answer);
+        answered.is_some()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_frame_has_the_time_to_cross_a_slow_link() {
+        assert!(is_answered(1 << 20, 3 * ANSWER_MAX).await);
+        assert!(!is_answered(1 << 20, 12 * ANSWER_MAX).await, "but not for ever");
+        assert!(is_answered(100, ANSWER_MAX / 2).await);
+        assert!(!is_answered(100, 2 * ANSWER_MAX).await, "a short one gets no more time");
+    }
+}

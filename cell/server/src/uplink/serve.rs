@@ -39,6 +39,12 @@ struct Served {
     is_follower: bool,
 }
 
+impl Served {
+    fn hears_all(&self, board: &Board) -> bool {
+        self.is_follower || board.count() <= CELLS_FEW
+    }
+}
+
 struct RemoteOutlet(Arc<Queue<Down>>);
 
 impl Outlet for RemoteOutlet {
@@ -89,7 +95,7 @@ impl SessionServer {
             let queue = Arc::new(Queue::default());
             queue.push(Down::Leading);
             let served = Served { queue: queue.clone(), is_follower: from.cell().as_ref() == Some(&server.cell) };
-            if server.hears_all(&served) {
+            if served.hears_all(&server.board) {
                 tell(&queue, &server.board.newer_than(&[]));
             } else {
                 tell(&queue, server.board.card(&server.cell).as_slice());
@@ -121,7 +127,7 @@ impl SessionServer {
     pub(super) fn tell_expected(&self, cell: &CellName) {
         let card = self.board.card(cell);
         for served in self.links().values() {
-            if !self.hears_all(served) {
+            if !served.hears_all(&self.board) {
                 tell(&served.queue, card.as_slice());
             }
             served.queue.push(Down::Expect(cell.clone()));
@@ -148,14 +154,10 @@ impl SessionServer {
                 told = versions;
                 let own = news.iter().find(|card| card.cell == self.cell).map(std::slice::from_ref).unwrap_or_default();
                 for served in self.links().values() {
-                    tell(&served.queue, if self.hears_all(served) { &news } else { own });
+                    tell(&served.queue, if served.hears_all(&self.board) { &news } else { own });
                 }
             }
         }
-    }
-
-    fn hears_all(&self, served: &Served) -> bool {
-        served.is_follower || self.board.count() <= CELLS_FEW
     }
 
     fn links(&self) -> MutexGuard<'_, BTreeMap<LinkId, Served>> {
@@ -175,4 +177,44 @@ impl SessionServer {
 /// What is more than a link may hold is left to gossip.
 fn tell(queue: &Queue<Down>, news: &[Card]) {
     batches(news).take(BATCHES_MAX).for_each(|cards| queue.push(Down::News(cards.to_vec())));
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::Incarnation;
+
+    use super::*;
+    use crate::gossip::Version;
+
+    fn card(number: usize) -> Card {
+        let cell: CellName = format!("c{number}").parse().unwrap();
+        Card {
+            leader: ReplicaName::in_cell(&cell, 0),
+            cell,
+            incarnation: Incarnation::new(1),
+            version: Version(1, 1),
+            replicas: Vec::new(),
+            claims: Vec::new(),
+            keys: Vec::new(),
+            is_retired: false,
+        }
+    }
+
+    #[test]
+    fn among_many_cells_only_followers_hear_all_news() {
+        let board = Board::default();
+        let links = [true, false].map(|is_follower| Served { queue: Arc::default(), is_follower });
+        let hear_all = || links.each_ref().map(|served| served.hears_all(&board));
+        board.take_cards((0..CELLS_FEW).map(card).collect());
+        assert_eq!(hear_all(), [true, true]);
+        board.take_cards(vec![card(CELLS_FEW)]);
+        assert_eq!(hear_all(), [true, false]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn more_cards_than_a_link_may_hold_do_not_end_it() {
+        let queue = Queue::default();
+        tell(&queue, &vec![card(0); 200_000]);
+        assert_eq!(queue.take().await.map(|told| told.len()), Some(BATCHES_MAX));
+    }
 }

@@ -318,3 +318,31 @@ fn without_nulls(value: Value) -> Value {
         value => value,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::jiff::Timestamp;
+
+    use super::*;
+    use crate::cluster::validate::validate;
+
+    fn gateway(spec: Value) -> Value {
+        let cluster = serde_json::from_value(json!({ "metadata": { "name": "chat" }, "spec": spec })).unwrap();
+        let (_, wish) = validate(&cluster, "image", Timestamp::UNIX_EPOCH).unwrap();
+        let owner = Owner { name: "chat".into(), uid: "1".into() };
+        let objects = of_cluster(&Names("chat".into()), &owner, &wish);
+        objects.into_iter().find(|object| object["kind"] == "Service").unwrap()
+    }
+
+    #[test]
+    fn clients_from_outside_keep_their_addresses_where_those_are_limited() {
+        let policy = |kind: &str, limits: Value| {
+            gateway(json!({ "gateway": { "type": kind }, "limits": limits }))["spec"]["externalTrafficPolicy"].clone()
+        };
+        let limited = || json!({ "addressRate": 100 });
+        assert_eq!(policy("LoadBalancer", limited()), "Local");
+        assert_eq!(policy("NodePort", limited()), "Local");
+        assert_eq!(policy("ClusterIP", limited()), Value::Null, "Kubernetes would refuse it");
+        assert_eq!(policy("LoadBalancer", json!({})), Value::Null);
+    }
+}
