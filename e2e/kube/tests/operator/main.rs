@@ -54,7 +54,8 @@ const NEXT_DOOR: &[Scenario] =
     scenarios![sizes::another_cell_and_back, volumes::that_fill_up, secured::by_tls_and_published_keys];
 
 /// Too long for the gate: only when they are named, or with `SCENARIOS=all`.
-const ON_REQUEST: &[Scenario] = scenarios![upgrade::by_way_of_a_canary, sizes::one_replica_and_three_again];
+const ON_REQUEST: &[Scenario] =
+    scenarios![upgrade::by_way_of_a_canary, sizes::one_replica_and_three_again, runbook::one_of_two_cells_is_lost];
 
 /// Nodes and definitions are everybody's.
 const ALONE: &[Scenario] = scenarios![

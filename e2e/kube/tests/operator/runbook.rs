@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::refusals::{chat_cluster, refusal};
+use crate::sizes::has_cells;
 use crate::{HEAL_LIMIT, leader, settles, wish, wish_of};
 
 const VICTIMS: [&str; 2] = ["demo-c0-1", "demo-c0-2"];
@@ -196,6 +197,17 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     settles(cluster).await?;
     Load::start(cluster, "recovered").await?.end().await?;
     Ok(())
+}
+
+/// The same beside another cell, of whose ranges the replicas are told.
+pub(crate) async fn one_of_two_cells_is_lost(cluster: &Cluster) -> anyhow::Result<()> {
+    wish(cluster, r#"{"cells":2}"#).await?;
+    has_cells(cluster, 2).await?;
+    most_volumes_are_lost(cluster).await?;
+    let told = cluster.kubectl("get pod demo-c0-0 -o jsonpath={.spec.containers[0].args}").await?;
+    ensure!(told.contains("--recover-claims="), "{told}");
+    wish(cluster, r#"{"cells":1}"#).await?;
+    has_cells(cluster, 1).await
 }
 
 async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Result<()> {
