@@ -61,8 +61,11 @@ pub const PRESENCE_BURST: u64 = 4;
 /// A client's `typing` sooner than this after the one before says nothing new.
 pub const TYPING_MS: u64 = 1_000;
 
-/// While more bytes than this wait for the client, presence and typing are left out.
+/// While more bytes than this wait for the client, typing is left out and presence waits.
 pub const FLEETING_BACKLOG_MAX: usize = 64 << 10;
+
+/// Until news of presence that met such a backlog are tried again.
+pub const PRESENCE_HELD_MS: u64 = 500;
 
 /// While more bytes than this wait for the client, no further page is asked for.
 pub const PAGE_BACKLOG_MAX: usize = 256 << 10;

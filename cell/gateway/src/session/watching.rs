@@ -1,4 +1,5 @@
-//! Whose presence this session wants to know, and who is typing: news that nobody keeps, dropped when the client is slow.
+//! Whose presence this session wants to know, and who is typing: news that nobody keeps. A slow client is not told who types, and later
+//! who is online.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cell_protocol::{Answer, ConversationRef, PresenceView, ServerFrame};
 use cell_types::{ConversationId, PlacementKey, Timestamp, UserId};
 
-use super::limits::{FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS};
+use super::limits::{FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS};
 use super::{Phase, Session, Turn};
 use crate::home::{HomeCommand, ToHome};
 
@@ -20,6 +21,8 @@ pub(super) struct Watching {
     has_news: bool,
     /// Up to here the time for frames about presence is used up.
     spent_until_ms: u64,
+    /// The client had much to read: it is not told before this.
+    held_until_ms: u64,
 }
 
 /// Small, because most sessions have some twenty of them.
@@ -60,7 +63,7 @@ impl Watching {
     /// When the client may be told.
     fn news_at_ms(&self) -> Option<u64> {
         let waits = self.has_news && self.asked.is_none();
-        waits.then_some(self.spent_until_ms.saturating_sub((PRESENCE_BURST - 1) * PRESENCE_MS))
+        waits.then_some(self.spent_until_ms.saturating_sub((PRESENCE_BURST - 1) * PRESENCE_MS).max(self.held_until_ms))
     }
 }
 
@@ -138,8 +141,14 @@ impl Session {
 
     /// What has changed goes together if the last changes were a moment ago.
     fn say_presence(&mut self, turn: &mut Turn<'_>) {
+        let has_much_to_read = self.backlog(turn) > FLEETING_BACKLOG_MAX;
         let Some(watching) = &mut self.watching else { return };
         if watching.news_at_ms().is_none_or(|at| at > turn.ms()) {
+            return;
+        }
+        if has_much_to_read {
+            // If it were dropped, nothing would set the client right.
+            watching.held_until_ms = turn.ms() + PRESENCE_HELD_MS;
             return;
         }
         let users = watching.take_news();

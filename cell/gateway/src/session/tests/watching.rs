@@ -3,7 +3,9 @@
 use cell_protocol::PresenceView;
 
 use super::*;
-use crate::session::limits::{FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS};
+use crate::session::limits::{
+    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS,
+};
 
 fn presence(id: &str, online: bool) -> FromHome {
     FromHome::Presence { session: ID, view: PresenceView { user: user(id), online, seen: None } }
@@ -105,4 +107,17 @@ fn a_client_that_has_much_to_read_is_not_told_who_types() {
     rig.outputs.frames = vec![b' '; FLEETING_BACKLOG_MAX + 1];
     rig.home(typing());
     assert_eq!(rig.outputs.frames.len(), FLEETING_BACKLOG_MAX + 1);
+}
+
+#[test]
+fn a_client_that_has_much_to_read_is_told_later_who_went() {
+    let mut rig = Rig::live_at(0);
+    rig.text(r#"{"t":"watch","id":3,"users":["bob"]}"#);
+    rig.home(presence("bob", true));
+    rig.outputs.frames = vec![b' '; FLEETING_BACKLOG_MAX + 1];
+    rig.home(presence("bob", false));
+    rig.pass(PRESENCE_HELD_MS);
+    assert_eq!(std::mem::take(&mut rig.outputs.frames).len(), FLEETING_BACKLOG_MAX + 1);
+    rig.pass(PRESENCE_HELD_MS);
+    assert_eq!(rig.raw_frames(), [json!({"t": "pres", "users": [{"user": "bob", "on": false}]})]);
 }
