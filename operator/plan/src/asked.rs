@@ -8,7 +8,7 @@ use cell_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, Desired, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, range_text, room};
+use crate::{Action, Desired, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, ownership, range_text, room};
 
 /// All of it at once.
 const PERMILLE: u32 = 1000;
@@ -99,14 +99,7 @@ pub fn has_owners(observed: &Observed, range: KeyRange) -> bool {
 
 /// The keys between ranges that are in key order.
 pub fn unowned(owned: &[Owned<'_>]) -> Vec<KeyRange> {
-    let gap = |start: u128, end: u128| KeyRange::new(PlacementKey::new(start.try_into().ok()?), end).ok();
-    let (mut gaps, mut next) = (Vec::new(), 0);
-    for Owned { range, .. } in owned {
-        gaps.extend(gap(next, range.start().get().into()));
-        next = next.max(range.end());
-    }
-    gaps.extend(gap(next, KeyRange::ALL.end()));
-    gaps
+    ownership::between(owned.iter().map(|owned| owned.range))
 }
 
 fn covers(owned: &[Owned<'_>], range: KeyRange) -> bool {

@@ -32,11 +32,18 @@ pub(crate) fn add_moving<'a>(
 
 /// What nobody owns, in key order.
 pub(crate) fn gaps(directory: &Directory) -> Vec<KeyRange> {
-    let mut gaps = vec![KeyRange::ALL];
-    for claim in directory.claims() {
-        let rest = gaps.pop().expect("claims are in key order, and do not overlap");
-        gaps.extend(rest.without(claim.range));
+    between(directory.claims().map(|claim| claim.range))
+}
+
+/// The rest of the key space, beside ranges that come in key order.
+pub(crate) fn between(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
+    let gap = |start: u128, end: u128| KeyRange::new(PlacementKey::new(start.try_into().ok()?), end).ok();
+    let (mut gaps, mut next) = (Vec::new(), 0);
+    for range in ranges {
+        gaps.extend(gap(next, range.start().get().into()));
+        next = next.max(range.end());
     }
+    gaps.extend(gap(next, KeyRange::ALL.end()));
     gaps
 }
 

@@ -57,6 +57,24 @@ pub struct PublicKey {
 }
 
 #[cfg(test)]
+impl Card {
+    /// The first one of the cell with this number, which owns nothing.
+    pub(crate) fn example(number: usize) -> Self {
+        let cell: CellName = format!("c{number}").parse().unwrap();
+        Self {
+            leader: ReplicaName::in_cell(&cell, 0),
+            cell,
+            incarnation: Incarnation::new(1),
+            version: Version(1, 1),
+            replicas: Vec::new(),
+            claims: Vec::new(),
+            keys: Vec::new(),
+            is_retired: false,
+        }
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use cell_raft::seams::PEER_FRAME_LEN_MAX;
     use cell_types::{Epoch, KeyRange};

@@ -155,31 +155,17 @@ async fn receive<T: DeserializeOwned>(connection: &mut Connection) -> io::Result
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Claim, Epoch, Incarnation};
+    use cell_types::{Claim, Epoch};
 
     use super::*;
 
-    fn card(number: usize) -> Card {
-        let cell: CellName = format!("c{number}").parse().unwrap();
-        Card {
-            leader: ReplicaName::in_cell(&cell, 0),
-            cell,
-            incarnation: Incarnation::new(1),
-            version: Version(1, 1),
-            replicas: Vec::new(),
-            claims: Vec::new(),
-            keys: Vec::new(),
-            is_retired: false,
-        }
-    }
-
     #[test]
     fn siblings_are_asked_only_while_an_owner_is_unheard_of() {
-        let (board, own) = (Board::default(), card(0).cell);
+        let (board, own) = (Board::default(), Card::example(0).cell);
         let contacts = Contacts { seeds: Vec::new(), siblings: vec![ReplicaName::in_cell(&own, 1)] };
         let claim = |range: &str, number| Claim {
             range: range.parse().unwrap(),
-            cell: card(number).cell,
+            cell: Card::example(number).cell,
             epoch: Epoch::new(1),
         };
         let plan = || contacts.round(&board, &own, 0);
@@ -187,14 +173,16 @@ mod tests {
         assert_eq!(plan(), (Vec::new(), PERIOD));
         board.take_claims(&[claim("64-80", 1)]);
         assert_eq!(plan(), (contacts.siblings.clone(), PERIOD_WANTING));
-        board.take_cards(vec![card(1)]);
-        assert_eq!(plan(), (vec![card(1).leader], PERIOD));
+        board.take_cards(vec![Card::example(1)]);
+        assert_eq!(plan(), (vec![Card::example(1).leader], PERIOD));
     }
 
     #[test]
     fn whoever_knows_nothing_of_thousands_of_cells_hears_of_them_in_parts() {
         let (old, new) = (Board::default(), Board::default());
-        old.take_cards((0..10_000).map(|number| Card { is_retired: number % 100 > 0, ..card(number) }).collect());
+        old.take_cards(
+            (0..10_000).map(|number| Card { is_retired: number % 100 > 0, ..Card::example(number) }).collect(),
+        );
         let hear = || new.take_cards(some_newer_than(&old, &new.versions())).len();
         assert!(hear() < old.count());
         assert_eq!(new.cells(), old.cells(), "those that have not ended come first");

@@ -131,22 +131,11 @@ fn public(key: &SigningKey) -> PublicKey {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::Incarnation;
-
     use super::*;
 
     #[test]
     fn a_card_is_written_for_each_change_and_in_each_term() {
-        let card = |term, is_retired| Card {
-            cell: "c0".parse().unwrap(),
-            incarnation: Incarnation::new(1),
-            version: Version(term, 0),
-            leader: "c0-0".parse().unwrap(),
-            replicas: Vec::new(),
-            claims: Vec::new(),
-            keys: Vec::new(),
-            is_retired,
-        };
+        let card = |term, is_retired| Card { version: Version(term, 0), is_retired, ..Card::example(0) };
         let first = successor(None, card(1, false)).unwrap();
         let next = |card| successor(Some(&first), card).map(|card| card.version);
         assert!(is_urgent(&first, &card(1, true)) && !is_urgent(&first, &card(1, false)));

@@ -181,40 +181,23 @@ fn tell(queue: &Queue<Down>, news: &[Card]) {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::Incarnation;
-
     use super::*;
-    use crate::gossip::Version;
-
-    fn card(number: usize) -> Card {
-        let cell: CellName = format!("c{number}").parse().unwrap();
-        Card {
-            leader: ReplicaName::in_cell(&cell, 0),
-            cell,
-            incarnation: Incarnation::new(1),
-            version: Version(1, 1),
-            replicas: Vec::new(),
-            claims: Vec::new(),
-            keys: Vec::new(),
-            is_retired: false,
-        }
-    }
 
     #[test]
     fn among_many_cells_only_followers_hear_all_news() {
         let board = Board::default();
         let links = [true, false].map(|is_follower| Served { queue: Arc::default(), is_follower });
         let hear_all = || links.each_ref().map(|served| served.hears_all(&board));
-        board.take_cards((0..CELLS_FEW).map(card).collect());
+        board.take_cards((0..CELLS_FEW).map(Card::example).collect());
         assert_eq!(hear_all(), [true, true]);
-        board.take_cards(vec![card(CELLS_FEW)]);
+        board.take_cards(vec![Card::example(CELLS_FEW)]);
         assert_eq!(hear_all(), [true, false]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn more_cards_than_a_link_may_hold_do_not_end_it() {
         let queue = Queue::default();
-        tell(&queue, &vec![card(0); 200_000]);
+        tell(&queue, &vec![Card::example(0); 200_000]);
         assert_eq!(queue.take().await.map(|told| told.len()), Some(BATCHES_MAX));
     }
 }
