@@ -22,6 +22,10 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 const PING_EVERY: Duration = Duration::from_secs(30);
 const PONG_WITHIN: Duration = Duration::from_secs(10);
 
+/// Connections to a machine that is gone end after about so long, the idle ones too: else each would use up one try of a push.
+const SILENCE_MAX: Duration = Duration::from_secs(7);
+const PROBE_EVERY: Duration = Duration::from_secs(4);
+
 /// Access tokens and errors take 1 or 2 KB.
 const ANSWER_LEN_MAX: usize = 16 << 10;
 
@@ -134,6 +138,10 @@ fn tcp() -> HttpConnector {
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     tcp.set_connect_timeout(Some(CONNECT_WITHIN));
+    tcp.set_keepalive(Some(PROBE_EVERY));
+    tcp.set_keepalive_interval(Some(PROBE_EVERY));
+    #[cfg(target_os = "linux")]
+    tcp.set_tcp_user_timeout(Some(SILENCE_MAX));
     tcp
 }
 
@@ -245,6 +253,37 @@ mod tests {
             panic!("it was trusted")
         };
         assert!(why.contains("invalid peer certificate"), "{why}");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn all_connections_to_a_machine_that_is_gone_end_together() {
+        use tokio::io::{AsyncReadExt, AsyncWriteExt};
+        use tokio::time::{sleep, timeout};
+
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (url, http) = (format!("http://{}", listener.local_addr().unwrap()), HttpClient::new());
+        let push = async || timeout(2 * SILENCE_MAX, http.send(get(&url), 0)).await.expect("it hangs").is_ok();
+        let serve = async |connections| {
+            let mut streams = Vec::new();
+            for _ in 0..connections {
+                streams.push(listener.accept().await.unwrap().0);
+            }
+            for stream in &mut streams {
+                assert!(stream.read(&mut [0; 1_024]).await.unwrap() > 0);
+                stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.unwrap();
+            }
+            streams
+        };
+        let (streams, true, true) = tokio::join!(serve(2), push(), push()) else { panic!("no answer") };
+        // `ret #0`: not even the kernel hears anything.
+        let deaf = [socket2::SockFilter::new(0x06, 0, 0, 0)];
+        streams.iter().for_each(|stream| socket2::SockRef::from(stream).attach_filter(&deaf).unwrap());
+        assert!(!push().await);
+        // A push rests for longer before it is tried again.
+        sleep(PROBE_EVERY).await;
+        let again = timeout(SILENCE_MAX, async { tokio::join!(serve(1), push()).1 });
+        assert_eq!(again.await, Ok(true), "the other connection was used");
     }
 
     #[test]
