@@ -87,7 +87,8 @@ impl Server {
         let inner = self.inner();
         let oldest = inner.past.front().map_or(0, |change| change.version);
         if after + 1 < oldest {
-            return request::respond(refusal(410, "Expired"));
+            // As an event, like a real one: only then does its reader list anew.
+            return request::respond((200, json!({ "type": "ERROR", "object": refusal(410, "Expired").1 })));
         }
         let past: Vec<_> = inner.past.iter().filter(|change| change.version > after).cloned().collect();
         let new = self.changed.subscribe();

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
 use http::{Request, Response};
+use kube::runtime::watcher;
 use tokio::time::{Instant, timeout};
 use tower::{BoxError, Layer, Service};
 
@@ -16,6 +17,14 @@ use crate::ops::Meters;
 /// Until an answer begins; a watch goes on after that. A call to one of several API servers whose machine is gone would hang for a
 /// quarter of an hour or for ever, while the lease is renewed at another one. Admission webhooks may take 30 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(35);
+
+/// A watch on a machine that is gone just falls silent. Five seconds after this it begins anew where it was, without a list.
+const WATCH_SECONDS: u32 = 55;
+
+/// For every watch.
+pub(crate) fn watching() -> watcher::Config {
+    watcher::Config::default().timeout(WATCH_SECONDS)
+}
 
 /// For [`kube::client::ClientBuilder::with_layer`].
 pub(crate) struct Counted(pub(crate) Arc<Meters>, pub(crate) Arc<Clock>);
@@ -47,18 +56,27 @@ where
     }
 
     fn call(&mut self, request: Request<A>) -> Self::Future {
-        let (method, meters) = (request.method().clone(), self.meters.clone());
+        let is_watch = request.uri().query().is_some_and(|query| query.split('&').any(|part| part == "watch=true"));
+        // As the API server's own metrics have it.
+        let method = if is_watch { "WATCH" } else { request.method().as_str() }.to_owned();
+        let meters = self.meters.clone();
         let (clock, asked) = (self.clock.clone(), Instant::now());
         let silent = |_| Err(format!("the API server has not answered within {ANSWER_WITHIN:?}").into());
         let answer = timeout(ANSWER_WITHIN, self.inner.call(request)).unwrap_or_else(silent);
         let answer = answer.inspect_ok(move |answer| clock.hear(answer.headers(), asked));
-        answer.inspect(move |answer| meters.asked(&method, answer.as_ref().ok().map(Response::status))).boxed()
+        answer.inspect(move |answer| meters.asked(method, answer.as_ref().ok().map(Response::status))).boxed()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use axum::body::Body;
+    use futures_util::{StreamExt, stream};
+    use k8s_openapi::api::core::v1::Pod;
     use k8s_openapi::jiff::Timestamp;
+    use kube::{Api, Client};
     use tower::service_fn;
 
     use super::*;
@@ -70,5 +88,22 @@ mod tests {
         let error =
             timeout(2 * ANSWER_WITHIN, counted.layer(silent).call(Request::new(()))).await.unwrap().unwrap_err();
         assert_eq!(error.to_string(), "the API server has not answered within 35s");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_watch_begins_anew_within_a_minute() {
+        static WATCHES: AtomicUsize = AtomicUsize::new(0);
+        let server = service_fn(async |asked: Request<kube::client::Body>| {
+            let body = if asked.uri().to_string().contains("watch=true") {
+                WATCHES.fetch_add(1, Ordering::Relaxed);
+                Body::from_stream(stream::pending::<std::io::Result<Vec<u8>>>())
+            } else {
+                Body::from(r#"{"metadata":{"resourceVersion":"1"},"items":[]}"#)
+            };
+            Ok::<_, BoxError>(Response::new(body))
+        });
+        let events = watcher(Api::<Pod>::all(Client::new(server, "default")), watching());
+        timeout(Duration::from_secs(61), events.for_each(async |_| {})).await.unwrap_err();
+        assert_eq!(WATCHES.load(Ordering::Relaxed), 2);
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{Method, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use kube::ResourceExt;
@@ -108,9 +108,9 @@ impl Meters {
     }
 
     /// The API server was asked for something.
-    pub(crate) fn asked(&self, method: &Method, answer: Option<StatusCode>) {
+    pub(crate) fn asked(&self, method: String, answer: Option<StatusCode>) {
         let code = answer.map_or_else(|| "none".to_owned(), |code| code.as_u16().to_string());
-        self.api_calls.get_or_create(&ByAnswer { method: method.to_string(), code }).inc();
+        self.api_calls.get_or_create(&ByAnswer { method, code }).inc();
     }
 
     pub(crate) fn acted(&self, actions: &[Action], has_failed: impl Fn(&Verb) -> bool) {

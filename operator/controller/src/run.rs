@@ -17,9 +17,9 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::jiff::Timestamp;
 use kube::client::ClientBuilder;
 use kube::core::PartialObjectMeta;
+use kube::runtime::Controller;
 use kube::runtime::controller::{Action, Config};
 use kube::runtime::reflector::ObjectRef;
-use kube::runtime::{Controller, watcher};
 use kube::{Api, Client, ResourceExt};
 use rand::TryRng;
 use rand::rngs::SysRng;
@@ -32,7 +32,7 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing_subscriber::EnvFilter;
 
-use crate::api_calls::Counted;
+use crate::api_calls::{Counted, watching};
 use crate::backoff::Backoff;
 use crate::clock::Clock;
 use crate::cluster::{self, CLUSTER_LABEL, Context, Error, Guarded};
@@ -171,7 +171,7 @@ fn act(
         Some(namespace) => Api::<Guarded>::namespaced(client, namespace),
         None => Api::all(client),
     };
-    let controller = Controller::new(all(client), watcher::Config::default())
+    let controller = Controller::new(all(client), watching())
         // The places are given here, so that those who wait for one can be counted.
         .with_config(Config::default().concurrency(0));
     let controller = watch::<StatefulSet>(controller, &context, options);
@@ -184,9 +184,8 @@ fn act(
     let controller = watch::<ChatCellObject>(controller, &context, options);
     let hears = context.clone();
     let moves = constrained(context.client.clone(), options);
-    let controller = controller.watches(moves, watcher::Config::default(), move |wanted: RangeMoveObject| {
-        hear(&hears, &wanted, &wanted.spec.cluster)
-    });
+    let controller = controller
+        .watches(moves, watching(), move |wanted: RangeMoveObject| hear(&hears, &wanted, &wanted.spec.cluster));
     meters.leads(Some(controller.store()));
     let acting = Acting { context, backoff: Backoff::default(), places: Semaphore::new(CONCURRENCY) };
     controller.run(look, retry, Arc::new(acting)).for_each(async |_| {})
@@ -198,7 +197,7 @@ where
     K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + std::fmt::Debug + Send + 'static,
 {
     let (api, context) = (constrained(context.client.clone(), options), context.clone());
-    controller.watches(api, watcher::Config::default().labels(CLUSTER_LABEL), move |object: PartialObjectMeta<K>| {
+    controller.watches(api, watching().labels(CLUSTER_LABEL), move |object: PartialObjectMeta<K>| {
         hear(&context, &object, object.labels().get(CLUSTER_LABEL)?)
     })
 }

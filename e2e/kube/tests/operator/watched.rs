@@ -70,18 +70,19 @@ pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// An operator with nothing to do asks the API server for nothing, apart from the lease that it renews.
+/// An operator with nothing to do asks the API server for nothing, apart from the lease and the watches that it renews.
 pub(crate) async fn while_nothing_happens(cluster: &Cluster) -> anyhow::Result<()> {
-    let before = reads(cluster).await?;
+    let before = (calls(cluster, "GET").await?, calls(cluster, "WATCH").await?);
     sleep(QUIET).await;
-    let new = reads(cluster).await? - before;
-    // Three looks at least came in between, of twelve calls each. A watch may have begun anew.
-    ensure!(new < 11.0, "a quiet cluster was read {new} times in {QUIET:?}");
+    let (reads, watches) = (calls(cluster, "GET").await? - before.0, calls(cluster, "WATCH").await? - before.1);
+    // Three looks at least came in between, of twelve calls each.
+    ensure!(reads < 11.0, "a quiet cluster was read {reads} times in {QUIET:?}");
+    ensure!(watches <= 10.0, "ten watches began anew {watches} times in {QUIET:?}");
     Ok(())
 }
 
-/// What the process of the operator that acts has read so far. The other one looks at the lease.
-async fn reads(cluster: &Cluster) -> anyhow::Result<f64> {
+/// What the process of the operator that acts has asked so far. The other one looks at the lease.
+async fn calls(cluster: &Cluster, method: &str) -> anyhow::Result<f64> {
     let mut sum = 0.0;
     let pods = cluster.get("pods -l app.kubernetes.io/name=chatcells-operator").await?;
     for pod in pods["items"].as_array().into_iter().flatten() {
@@ -90,7 +91,8 @@ async fn reads(cluster: &Cluster) -> anyhow::Result<f64> {
         if !text.lines().any(|line| line == "chatcells_operator_leads 1") {
             continue;
         }
-        let calls = text.lines().filter(|line| line.starts_with("chatcells_operator_api_calls_total{method=\"GET\""));
+        let name = format!("chatcells_operator_api_calls_total{{method=\"{method}\"");
+        let calls = text.lines().filter(|line| line.starts_with(&name));
         let counts = calls.map(|line| line.rsplit(' ').next().unwrap_or_default().parse::<f64>());
         sum += counts.sum::<Result<f64, _>>()?;
     }
