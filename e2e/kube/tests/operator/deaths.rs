@@ -17,9 +17,12 @@ pub(crate) const TAKEOVER_MAX: Duration = Duration::from_secs(8);
 
 pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "leader").await?;
+    until("the leader is known", HEAL_LIMIT, async || Ok(term_of_the_leader(cluster).await?.is_some())).await?;
     let old = leader(cluster).await?;
+    let term = term_of_the_leader(cluster).await?;
     cluster.control("container-kill", &[cluster.namespace(), &old]).await?;
-    until("another replica leads", HEAL_LIMIT, async || Ok(leader(cluster).await? != old)).await?;
+    // The same replica may be back in time to win.
+    until("a new leader is known", HEAL_LIMIT, async || Ok(term_of_the_leader(cluster).await? > term)).await?;
     settles(cluster).await?;
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < FAILOVER_MAX, "nobody was answered for {:?}", outcome.longest_gap);
@@ -29,6 +32,14 @@ pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
         settles(cluster).await?;
     }
     Ok(())
+}
+
+/// Of the replica that the status names, if it does lead.
+async fn term_of_the_leader(cluster: &Cluster) -> anyhow::Result<Option<u64>> {
+    let metrics = cluster.ask(&format!("{}:9090", leader(cluster).await?), "/metrics").await?;
+    let leads = metrics.lines().any(|line| line == r#"chatcells_raft_role{role="leader"} 1"#);
+    let term = metrics.lines().find_map(|line| line.strip_prefix("chatcells_raft_term ")).context("no term")?;
+    Ok(leads.then_some(term.parse()?))
 }
 
 async fn holder(cluster: &Cluster) -> anyhow::Result<String> {
