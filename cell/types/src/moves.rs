@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{CellName, Epoch, KeyRange, PlacementKey};
 
+/// Ranges of one cell. It owns a handful; what is announced and looked through grows with them.
+pub const RANGES_MAX: usize = 1_024;
+
 /// Tells the attempts to move a range apart: where in the source's log this one started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempt(u64);

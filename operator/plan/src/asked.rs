@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use cell_types::moves::RANGES_MAX;
 use cell_types::{
     ArrivedMove, CellName, Claim, Directory, Epoch, KeyRange, MovePhase, PlacementKey, RangeLoad, ReplicaName,
 };
@@ -209,6 +210,13 @@ impl WantedMove {
             why: format!("only a part of {range} is to move"),
         };
         let splits: Vec<Action> = inside.map(split).collect();
+        if !splits.is_empty() && status.ranges.len() + splits.len() > RANGES_MAX {
+            let why = format!(
+                "it would have to be cut, and {cell} may have no more than {RANGES_MAX} ranges; a rebalance merges \
+                 light neighbours, or move whole ranges away"
+            );
+            return vec![wait(&range, why)];
+        }
         if !splits.is_empty() {
             return splits;
         }

@@ -36,6 +36,17 @@ fn a_range_is_cut_out_at_both_ends_before_it_moves() {
 }
 
 #[test]
+fn a_cell_with_all_the_ranges_that_it_may_have_says_so() {
+    let mut seen = observed(&[("c0", &[HIGH]), ("c1", &[])]);
+    let small = (0..1_022).map(|place| (range(&format!("{:x}-{:x}", 2 * place, 2 * place + 1)), Epoch::new(1)));
+    status(&mut seen, "c0").ranges.splice(..0, small);
+    let one_cut = next(&wanted("8000000000000000-9000000000000000", "c1"), &seen);
+    assert_eq!(one_cut, ["split the range of c0 that holds 9000000000000000"]);
+    let two_cuts = wanted("9000000000000000-a000000000000000", "c1").next(&seen);
+    assert!(matches!(&two_cuts[..], [only] if only.why.contains("no more than 1024 ranges")), "{two_cuts:?}");
+}
+
+#[test]
 fn every_cell_sends_its_pieces_one_after_the_other() {
     let mut seen = observed(&[("c0", &["0-10", "10-20"]), ("c1", &["20-30"]), ("c2", &["30-10000000000000000"])]);
     let wanted = wanted("0-30", "c2");

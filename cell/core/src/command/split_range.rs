@@ -1,11 +1,10 @@
 //! Making two ranges of one: the halves keep the epoch.
 
+use cell_types::moves::RANGES_MAX;
+
 use crate::record::SplitRange;
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
-
-/// A cell owns a handful of ranges; what is announced and looked through grows with them.
-const RANGES_MAX: usize = 1_024;
 
 pub(super) fn split_range(tables: &mut Tables, effects: &mut Vec<Effect>, split: &SplitRange) -> Reply {
     let ranges = &mut tables.cell.ranges;
