@@ -11,7 +11,7 @@ use crate::digest::{self, Recent};
 use crate::record::Batch;
 use crate::store::Disk;
 use crate::tables::Tables;
-use crate::transfer::{ChangedRows, RangeReader, StagedRow, Transfers};
+use crate::transfer::{ChangedRows, RangeReader, StagedRow, Transfers, weigh};
 use crate::view::{Identity, OwnedRange, Registered, Settings, SigningKey, Stats};
 use crate::{Effect, Reply, command, work};
 
@@ -194,9 +194,18 @@ impl State {
         self.tables.rows_forgotten
     }
 
-    /// Rows as they are now.
-    pub fn rows(&self, keys: &[Bytes]) -> Result<Vec<StagedRow>, Error> {
-        keys.iter().map(|key| self.row(key.clone())).collect()
+    /// Rows as they are now; `None` as soon as their keys and values have more bytes than that.
+    pub fn rows(&self, keys: impl Iterator<Item = Bytes>, bytes_max: usize) -> Result<Option<Vec<StagedRow>>, Error> {
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        for key in keys {
+            let row = self.row(key)?;
+            bytes += weigh(&row);
+            if bytes > bytes_max {
+                return Ok(None);
+            }
+            rows.push(row);
+        }
+        Ok(Some(rows))
     }
 
     /// One of them.

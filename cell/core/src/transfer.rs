@@ -16,7 +16,7 @@ pub use changes::ChangedRows;
 pub(crate) use changes::Changes;
 pub use digest::{RangeDigest, RunningDigest};
 pub(crate) use patch::restore;
-pub use reader::{RangeReader, StagedRow};
+pub use reader::{RangeReader, StagedRow, weigh};
 
 /// Moves out of a cell at one time, and into it: each holds rows and memory.
 pub(crate) const TRANSFERS_MAX: usize = 8;

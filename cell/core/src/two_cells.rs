@@ -129,8 +129,8 @@ impl Two {
         meanwhile(self);
         self.cells[from].apply(FreezeRange { attempt });
         let state = &self.cells[from].state;
-        let keys: Vec<Bytes> = state.changed_rows(attempt, progress.as_of).unwrap().keys().collect();
-        let rows = state.rows(&keys).unwrap();
+        let changed = state.changed_rows(attempt, progress.as_of).unwrap();
+        let rows = state.rows(changed.keys(), usize::MAX).unwrap().unwrap();
         let mut digest = RunningDigest::of(reader, range).unwrap();
         let rows = digest.change(&rows).unwrap();
         let digest = digest.digest();

@@ -8,6 +8,7 @@ use std::time::Duration;
 thread_local! {
     static INLINE_MEMBERS_MAX: Cell<Option<usize>> = const { Cell::new(None) };
     static CATCH_UP_PERIOD: Cell<Option<Duration>> = const { Cell::new(None) };
+    static CHANGED_ROWS_MAX: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
 /// Sets the limit of this thread's world, or takes it back.
@@ -31,4 +32,16 @@ pub fn set_catch_up_period(period: Duration) {
 /// How long a range is copied before what has changed of the copied part follows.
 pub fn catch_up_period(usual: Duration) -> Duration {
     if cfg!(simulation) { CATCH_UP_PERIOD.get().unwrap_or(usual) } else { usual }
+}
+
+/// Sets the limit of this thread's world, or takes it back.
+#[cfg(simulation)]
+pub fn set_changed_rows_max(limit: Option<usize>) {
+    CHANGED_ROWS_MAX.set(limit);
+}
+
+/// Rows of a range that may change before the copy has caught up with them.
+#[inline]
+pub fn changed_rows_max(usual: usize) -> usize {
+    if cfg!(simulation) { CHANGED_ROWS_MAX.get().unwrap_or(usual) } else { usual }
 }

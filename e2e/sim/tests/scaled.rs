@@ -27,3 +27,27 @@ fn a_planner_that_meets_faults_and_other_wishes_half_way_ends_up_with_what_is_wi
         assert_eq!(outcome.findings, [], "{plan:?}");
     }
 }
+
+#[test]
+fn a_range_that_outruns_its_copy_moves_in_parts() {
+    let scales = scales(&[(0, 1), (5_000, 2)]);
+    let sizes = Sizes { cells: 2, scales, users: 12, sends_ms: 100, chaos_ms: 30_000, ..Sizes::usual() };
+    let outcome = world::run(&Plan::calm(1, Sizes { changed_rows_max: Some(16), ..sizes }), &Telling::Silent);
+    assert_eq!(outcome.findings, []);
+    let count = |what| outcome.reached.get(&what).copied().unwrap_or_default();
+    let counts = (count(Reached::RangeTakenBack), count(Reached::RangeSplit), count(Reached::RangeMoved));
+    assert!(matches!(counts, (1.., 2.., 1..)), "{counts:?}");
+}
+
+#[test]
+fn copies_that_are_outrun_among_faults_lose_nothing() {
+    let taken_back = |seed, changed_rows_max| {
+        let mut plan = Plan::of(seed).over_cells(2);
+        plan.sizes.changed_rows_max = changed_rows_max;
+        let outcome = world::run(&plan, &Telling::Silent);
+        assert_eq!(outcome.findings, [], "{plan:?}");
+        outcome.reached.get(&Reached::RangeTakenBack).copied().unwrap_or_default()
+    };
+    let [outrun, usual] = [Some(10), None].map(|limit| (1..4).map(|seed| taken_back(seed, limit)).sum::<u64>());
+    assert!(outrun > usual, "{outrun} moves were given up, and {usual} without the limit");
+}

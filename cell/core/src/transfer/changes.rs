@@ -1,18 +1,20 @@
 //! Which rows of a range changed while it is copied, on every replica: so that a new leader can go on.
 //!
-//! A long copy leaves millions of keys, and people wait for whatever holds the state. So they are kept in generations: one that is
+//! A long copy leaves many keys, and people wait for whatever holds the state. So they are kept in generations: one that is
 //! sealed is shared with its reader instead of copied, is forgotten as a whole, and freed bit by bit.
 
 use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_types::small_world::changed_rows_max;
 use cell_types::{Attempt, KeyRange};
 
 use crate::store::key::{KeyBytes, moves_with};
 
-/// Rows that are followed at most, at about a hundred bytes each. Past it the range changes faster than it can be copied.
-const ROWS_MAX: usize = 4_000_000;
+/// Rows that are followed at most, at about a hundred bytes each on every replica and forty more in the leader's digest, whose table
+/// would double soon after: a usual pod has a gibibyte. Past it the range changes faster than it can be copied.
+pub(super) const ROWS_MAX: usize = 1_800_000;
 
 /// Forgotten keys that are freed with each one that is noted: about a microsecond.
 const FREED_AT_ONCE: usize = 16;
@@ -58,7 +60,8 @@ impl Changes {
         if !moves_with(self.range, key.as_slice()) {
             return;
         }
-        if self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len() >= ROWS_MAX {
+        let followed = self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len();
+        if followed >= changed_rows_max(ROWS_MAX) {
             self.has_overflowed = true;
             self.forget(index);
         }

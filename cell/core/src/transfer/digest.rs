@@ -4,9 +4,11 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use cell_types::KeyRange;
+use cell_types::small_world::changed_rows_max;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 
+use super::changes::ROWS_MAX;
 use super::patch::{KEPT_MIN, shorten};
 use super::reader::{RangeReader, StagedRow};
 use crate::Error;
@@ -52,22 +54,19 @@ fn hash(key: &[u8], value: &[u8]) -> u64 {
 pub struct RunningDigest {
     view: RangeReader,
     digest: RangeDigest,
-    /// The rows that changed after the view, as they were last; nothing of those that are gone.
-    changed: HashMap<Bytes, Option<Known>>,
+    /// Hashes of the rows that changed after the view, as they were last; nothing of those that are gone. By the hashes of their
+    /// keys: if two were the same, the target's digest would differ.
+    changed: HashMap<u128, Option<u64>>,
+    /// Some of those rows.
+    kept: HashMap<u128, Bytes>,
     kept_bytes: usize,
-}
-
-struct Known {
-    hash: u64,
-    /// Empty if not kept.
-    value: Bytes,
 }
 
 impl RunningDigest {
     /// Blocks: about a second for a gigabyte.
     pub fn of(view: RangeReader, range: KeyRange) -> Result<Self, Error> {
         let digest = view.digest(range)?;
-        Ok(Self { view, digest, changed: HashMap::new(), kept_bytes: 0 })
+        Ok(Self { view, digest, changed: HashMap::new(), kept: HashMap::new(), kept_bytes: 0 })
     }
 
     /// Takes in rows as they are now. Returns what a target needs that has them as they were known here: nothing of the many that
@@ -75,36 +74,35 @@ impl RunningDigest {
     pub fn change(&mut self, rows: &[StagedRow]) -> Result<Vec<StagedRow>, Error> {
         let mut different = Vec::with_capacity(rows.len());
         for (key, value) in rows {
-            let before = self.take(key)?;
-            let now = value.as_ref().map(|value| self.add(key, value));
-            if before.as_ref().map(|known| known.hash) != now.as_ref().map(|known| known.hash) {
-                let before = before.map(|known| known.value).unwrap_or_default();
-                different.push((key.clone(), value.as_ref().map(|value| shorten(&before, value))));
+            let (id, now) = (xxh3_128(key), value.as_ref().map(|value| hash(key, value)));
+            let (before, kept) = match self.changed.insert(id, now) {
+                Some(before) => (before, self.kept.remove(&id).inspect(|kept| self.kept_bytes -= kept.len())),
+                None => self.view.row(key)?.map(|value| (hash(key, &value), value.into())).unzip(),
+            };
+            before.into_iter().for_each(|hash| self.digest.remove_hash(hash));
+            now.into_iter().for_each(|hash| self.digest.add_hash(hash));
+            if before != now {
+                different.push((key.clone(), value.as_ref().map(|value| shorten(&kept.unwrap_or_default(), value))));
             }
-            self.changed.insert(key.clone(), now);
+            if let Some(value) = value.as_ref().filter(|value| value.len() > KEPT_MIN) {
+                self.keep(id, value);
+            }
         }
         Ok(different)
     }
 
-    /// Takes a row out of the sum.
-    fn take(&mut self, key: &[u8]) -> Result<Option<Known>, Error> {
-        let known = match self.changed.remove(key) {
-            Some(known) => known.inspect(|known| self.kept_bytes -= known.value.len()),
-            None => self.view.row(key)?.map(|value| Known { hash: hash(key, &value), value: value.into() }),
-        };
-        Ok(known.inspect(|known| self.digest.remove_hash(known.hash)))
-    }
-
-    fn add(&mut self, key: &[u8], value: &Bytes) -> Known {
+    fn keep(&mut self, id: u128, value: &Bytes) {
         if self.kept_bytes > KEPT_BYTES_MAX {
-            self.changed.values_mut().flatten().for_each(|known| known.value = Bytes::new());
+            self.kept.clear();
             self.kept_bytes = 0;
         }
-        let is_kept = value.len() > KEPT_MIN;
-        let known = Known { hash: hash(key, value), value: if is_kept { value.clone() } else { Bytes::new() } };
-        self.kept_bytes += known.value.len();
-        self.digest.add_hash(known.hash);
-        known
+        self.kept_bytes += value.len();
+        self.kept.insert(id, value.clone());
+    }
+
+    /// Whether it takes all the memory that it may. It can forget no key, since its view is older: the copy has to be given up.
+    pub fn is_full(&self) -> bool {
+        self.changed.len() >= changed_rows_max(ROWS_MAX)
     }
 
     pub fn digest(&self) -> RangeDigest {

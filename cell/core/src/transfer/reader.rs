@@ -14,6 +14,11 @@ use crate::{Error, LogPosition};
 /// A row as it is stored, or a patch that makes it of what the target has; without a value it is gone.
 pub type StagedRow = (Bytes, Option<Bytes>);
 
+/// Bytes of its key and its value.
+pub fn weigh((key, value): &StagedRow) -> usize {
+    key.len() + value.as_ref().map_or(0, Bytes::len)
+}
+
 /// A view that does not change. The state file cannot use freed pages again meanwhile, so drop it soon.
 #[derive(Clone)]
 pub struct RangeReader {

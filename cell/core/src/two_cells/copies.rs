@@ -1,7 +1,7 @@
 //! Copies that take long, and copies that end half-way.
 
 use super::*;
-use crate::transfer::StagedRow;
+use crate::transfer::{StagedRow, weigh};
 
 /// The lower half on its way to the second cell, with a chat in it.
 struct Copying {
@@ -50,7 +50,7 @@ fn what_has_changed_of_the_copied_part_may_follow_before_the_rest_is_copied() {
 
         let (source, swept) = (&copying.two.cells[0].state, &copying.progress.after);
         let changed = source.changed_rows(attempt, copying.progress.as_of).unwrap();
-        let changed = source.rows(&changed.keys_upto(Some(swept)).collect::<Vec<_>>()).unwrap();
+        let changed = source.rows(changed.keys_upto(Some(swept)), usize::MAX).unwrap().unwrap();
         let (rest, _) = source.range_reader().rows(range, swept, usize::MAX).unwrap();
         let digest = source.range_reader().digest(range).unwrap();
         copying.stage(changed);
@@ -129,4 +129,20 @@ fn a_recovery_leaves_copies_as_they_are() {
     let target = &mut copying.two.cells[1];
     recover_as(target, 2);
     assert_eq!(target.state.range_reader().rows(copying.offer.range, &[], usize::MAX).unwrap().0, copying.rows);
+}
+
+#[test]
+fn rows_are_read_up_to_a_number_of_bytes() {
+    let Copying { two, rows, .. } = Copying::new();
+    let read = |bytes_max| two.cells[0].state.rows(rows.iter().map(|(key, _)| key.clone()), bytes_max).unwrap();
+    let bytes = rows.iter().map(weigh).sum();
+    assert_eq!((read(bytes).as_ref(), read(bytes - 1)), (Some(&rows), None));
+}
+
+#[test]
+fn rows_that_came_and_went_fill_a_digest_too() {
+    let mut digest = RunningDigest::of(Two::new().cells[0].state.range_reader(), KeyRange::ALL).unwrap();
+    let mut gone = (0..2_000_000_u128).map(|key| (Bytes::copy_from_slice(&key.to_be_bytes()), None));
+    let is_full_after = |row| digest.change(&[row]).unwrap().is_empty() && digest.is_full();
+    assert_eq!(gone.position(is_full_after), Some(1_799_999));
 }

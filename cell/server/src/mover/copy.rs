@@ -7,14 +7,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use cell_core::Command;
 use cell_core::record::{NoteCopied, OfferRange, StageRows};
-use cell_core::transfer::{ChangedRows, CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow};
+use cell_core::transfer::{ChangedRows, CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow, weigh};
 use cell_raft::runtime::run_blocking;
 use cell_types::CellName;
 use cell_types::small_world::catch_up_period;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::messages::{CHUNKS_MAX, MESSAGE_BYTES, Parts, messages, weigh};
+use super::hand_over::free;
+use super::messages::{CHUNKS_MAX, MESSAGE_BYTES, Parts, messages};
 use super::moment::{Aim, LONG_ROUND, Rounds};
 use super::rate::CHUNK_BYTES;
 use super::tools::Tools;
@@ -211,6 +212,8 @@ impl<'a> Copy<'a> {
                 self.stage(line, message).await?;
             }
             if is_last {
+                // Not only with the next one: the keys of three periods would count together.
+                self.note_copied(None).await;
                 return Ok(());
             }
         }
@@ -265,6 +268,10 @@ impl<'a> Copy<'a> {
                 let is_last = left.peek().is_none();
                 if let Some(before) = digest.take() {
                     let (after, different) = take_in(before, rows.clone()).await?;
+                    if after.is_full() {
+                        free(after);
+                        return Err(self.outrun());
+                    }
                     digest = Some(after);
                     // The digest began with a checkpoint that is newer than the copy. After one round both know the same.
                     if round > 0 {
@@ -336,14 +343,16 @@ impl<'a> Copy<'a> {
             let changed = state.changed_rows(outgoing.attempt, progress.as_of);
             changed.map(|changed| (changed, applied)).ok_or_else(|| state.changes_overflowed(outgoing.attempt))
         });
-        changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| {
-            if !has_overflowed {
-                return Stop::GivenUp("what has changed is not known after a restart");
-            }
-            // Half of it takes half as long, and changes half as fast.
-            self.tools.progress.take_too_long(outgoing.range);
-            Stop::GivenUp("too much has changed")
+        changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
+            true => self.outrun(),
+            false => Stop::GivenUp("what has changed is not known after a restart"),
         })
+    }
+
+    /// Half of the range takes half as long, and changes half as fast.
+    fn outrun(&self) -> Stop {
+        self.tools.progress.take_too_long(self.outgoing.range);
+        Stop::GivenUp("too much has changed")
     }
 
     /// Has the target take rows, each part with how far the copy is by it; not faster than the rate.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cell_core::record::{FreezeRange, InstallRange, RefuseRange, ReleaseRange, StageRows};
-use cell_core::transfer::Outgoing;
+use cell_core::transfer::{Outgoing, RunningDigest};
 use cell_core::{Command, Reply};
 use cell_raft::Unavailable;
 use cell_raft::runtime::{run_blocking, spawn};
@@ -19,6 +19,9 @@ use crate::calls::{Failed, Line, Told};
 /// A range that is not handed over in this time stays, and is tried again later.
 const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 
+/// Of the rows that are read after the freeze, before patches are made of them: the whole cell waits meanwhile.
+const LAST_BYTES_MAX: usize = 64 << 20;
+
 /// Between questions to the target, doubled up to the larger one: users of the range wait meanwhile.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
@@ -28,18 +31,18 @@ const REFUSALS_MAX: usize = 3;
 
 /// Freezes, sends the last rows, and has the target take the range.
 pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, mut ready: Ready) {
-    let Some(began) = freeze(tools, outgoing).await else { return free(ready) };
+    let Some(began) = freeze(tools, outgoing).await else { return free(ready.digest) };
     let since = Some(began);
     let frozen = began.elapsed();
     let Some(messages) = last_messages(tools, outgoing, term, &mut ready) else {
-        free(ready);
+        free(ready.digest);
         return conclude(tools, line, outgoing, term, since).await;
     };
     let read = began.elapsed();
     let rows: usize = messages.iter().flatten().map(rows_of).sum();
     let bytes: u64 = messages.iter().flatten().map(Command::weight).sum();
     let installed = timeout(HAND_OVER_MAX, bring(line, messages)).await;
-    free(ready);
+    free(ready.digest);
     let [freeze_ms, read_ms, target_ms] = [frozen, read - frozen, began.elapsed() - read].map(|part| part.as_millis());
     tracing::info!(range = %outgoing.range, freeze_ms, read_ms, target_ms, rows, bytes, "the parts of a hand-over");
     if installed.is_err() {
@@ -80,10 +83,10 @@ async fn freeze(tools: &Tools, outgoing: &Outgoing) -> Option<Instant> {
     }
 }
 
-/// The digest knows every row that has changed lately: freeing them may take longer than a hand-over, so nobody waits for it. But it
+/// The digest has many rows that have changed lately: freeing them may take longer than a hand-over, so nobody waits for it. But it
 /// must not stay while the target is waited for, because it keeps the state file from using pages again.
-fn free(ready: Ready) {
-    spawn(run_blocking(move || drop(ready)));
+pub(super) fn free(digest: RunningDigest) {
+    spawn(run_blocking(move || drop(digest)));
 }
 
 fn rows_of(command: &Command) -> usize {
@@ -105,11 +108,14 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Read
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
     let found = tools.caller.replica.query(|state| {
         let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
-        let keys: Vec<_> = changed.keys().collect();
         let as_of = state.applied().0.map_or(0, |at| at.index);
-        Ok(Some((state.rows(&keys)?, as_of, state.log_time())))
+        Ok(state.rows(changed.keys(), LAST_BYTES_MAX)?.map(|rows| (rows, as_of, state.log_time())))
     });
-    let (rows, as_of, log_time) = found??;
+    let Some((rows, as_of, log_time)) = found? else {
+        tracing::warn!(%range, "too much has changed since the last round; the range stays");
+        tools.progress.take_too_long(range);
+        return None;
+    };
     let rows =
         digest.change(&rows).inspect_err(|error| tracing::error!(%error, %range, "a range could not be read")).ok()?;
     let source = tools.caller.mesh.belonging().cell.clone();

@@ -1,7 +1,6 @@
 //! Rows of a range, cut into what goes to its target at once. Pure.
 
-use bytes::Bytes;
-use cell_core::transfer::{CopyProgress, StagedRow};
+use cell_core::transfer::{CopyProgress, StagedRow, weigh};
 
 use super::rate::CHUNK_BYTES;
 
@@ -13,10 +12,6 @@ pub(super) const MESSAGE_BYTES: usize = CHUNKS_MAX * CHUNK_BYTES;
 
 /// What one message brings: chunks of rows, each with how far the copy is by it.
 pub(super) type Parts = Vec<(Vec<StagedRow>, CopyProgress)>;
-
-pub(super) fn weigh((key, value): &StagedRow) -> usize {
-    key.len() + value.as_ref().map_or(0, Bytes::len)
-}
 
 /// Rows that changed, in messages that every frame and log entry has room for; only the last one brings the copy up to `as_of`.
 pub(super) fn messages(rows: Vec<StagedRow>, progress: &CopyProgress, as_of: u64) -> Vec<Parts> {
@@ -48,6 +43,8 @@ pub(super) fn messages(rows: Vec<StagedRow>, progress: &CopyProgress, as_of: u64
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
 
     #[test]

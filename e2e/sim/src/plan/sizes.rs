@@ -39,6 +39,9 @@ pub struct Sizes {
     /// Groups with more members than this count as big, if that is not 256 as everywhere else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inline_members_max: Option<usize>,
+    /// A move is given up when so many rows have changed that its copy lacks, if that is not 1,800,000 as everywhere else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_rows_max: Option<usize>,
     /// What people do beyond writing to each other.
     #[serde(default, skip_serializing_if = "Customs::are_none")]
     pub customs: Customs,
@@ -100,6 +103,7 @@ impl Sizes {
             body_len_max: 100,
             groups: false,
             inline_members_max: None,
+            changed_rows_max: None,
             customs: Customs::default(),
             rates: None,
             omits_after: false,
@@ -131,6 +135,7 @@ impl Sizes {
             body_len_max: if is_large { 60_000 } else { random.random_range(10..=2_000) },
             groups: false,
             inline_members_max: None,
+            changed_rows_max: None,
             customs: Customs::default(),
             rates: None,
             omits_after: false,
