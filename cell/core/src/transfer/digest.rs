@@ -1,12 +1,13 @@
 //! A sum over the rows of a range, by which source and target compare what they have.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 
 use bytes::Bytes;
 use cell_types::KeyRange;
 use cell_types::small_world::changed_rows_max;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::changes::ROWS_MAX;
 use super::patch::{KEPT_MIN, shorten};
@@ -54,19 +55,29 @@ fn hash(key: &[u8], value: &[u8]) -> u64 {
 pub struct RunningDigest {
     view: RangeReader,
     digest: RangeDigest,
-    /// Hashes of the rows that changed after the view, as they were last; nothing of those that are gone. By the hashes of their
-    /// keys: if two were the same, the target's digest would differ.
-    changed: HashMap<u128, Option<u64>>,
+    /// Hashes of the rows that changed after the view, as they were last; nothing of those that are gone.
+    changed: HashMap<KeyId, Option<u64>>,
     /// Some of those rows.
-    kept: HashMap<u128, Bytes>,
+    kept: HashMap<KeyId, Bytes>,
     kept_bytes: usize,
+    secret: RandomState,
 }
+
+/// A key in less memory. Nothing would notice two that are the same, so it has 128 bits and is keyed by a secret.
+type KeyId = [u64; 2];
 
 impl RunningDigest {
     /// Blocks: about a second for a gigabyte.
     pub fn of(view: RangeReader, range: KeyRange) -> Result<Self, Error> {
         let digest = view.digest(range)?;
-        Ok(Self { view, digest, changed: HashMap::new(), kept: HashMap::new(), kept_bytes: 0 })
+        Ok(Self {
+            view,
+            digest,
+            changed: HashMap::new(),
+            kept: HashMap::new(),
+            kept_bytes: 0,
+            secret: RandomState::new(),
+        })
     }
 
     /// Takes in rows as they are now. Returns what a target needs that has them as they were known here: nothing of the many that
@@ -74,7 +85,8 @@ impl RunningDigest {
     pub fn change(&mut self, rows: &[StagedRow]) -> Result<Vec<StagedRow>, Error> {
         let mut different = Vec::with_capacity(rows.len());
         for (key, value) in rows {
-            let (id, now) = (xxh3_128(key), value.as_ref().map(|value| hash(key, value)));
+            let id = [false, true].map(|half| self.secret.hash_one((half, key)));
+            let now = value.as_ref().map(|value| hash(key, value));
             let (before, kept) = match self.changed.insert(id, now) {
                 Some(before) => (before, self.kept.remove(&id).inspect(|kept| self.kept_bytes -= kept.len())),
                 None => self.view.row(key)?.map(|value| (hash(key, &value), value.into())).unzip(),
@@ -91,7 +103,7 @@ impl RunningDigest {
         Ok(different)
     }
 
-    fn keep(&mut self, id: u128, value: &Bytes) {
+    fn keep(&mut self, id: KeyId, value: &Bytes) {
         if self.kept_bytes > KEPT_BYTES_MAX {
             self.kept.clear();
             self.kept_bytes = 0;

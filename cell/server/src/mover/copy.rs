@@ -190,6 +190,8 @@ impl<'a> Copy<'a> {
             self.stage(line, staged).await?;
             let began = Instant::now();
             self.catch_up(line).await?;
+            // Not only with the next one: the keys of three periods would count together.
+            self.note_copied(None).await;
             // The sweep keeps half of the time at least.
             catch_up_at = Instant::now() + period.max(began.elapsed());
             batch = read(tools, outgoing, self.progress.clone(), self.step_bytes(line)).await?;
@@ -212,8 +214,6 @@ impl<'a> Copy<'a> {
                 self.stage(line, message).await?;
             }
             if is_last {
-                // Not only with the next one: the keys of three periods would count together.
-                self.note_copied(None).await;
                 return Ok(());
             }
         }

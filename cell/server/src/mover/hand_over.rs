@@ -109,9 +109,9 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Read
     let found = tools.caller.replica.query(|state| {
         let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
         let as_of = state.applied().0.map_or(0, |at| at.index);
-        Ok(state.rows(changed.keys(), LAST_BYTES_MAX)?.map(|rows| (rows, as_of, state.log_time())))
+        Ok(Some((state.rows(changed.keys(), LAST_BYTES_MAX)?, as_of, state.log_time())))
     });
-    let Some((rows, as_of, log_time)) = found? else {
+    let (Some(rows), as_of, log_time) = found?? else {
         tracing::warn!(%range, "too much has changed since the last round; the range stays");
         tools.progress.take_too_long(range);
         return None;
