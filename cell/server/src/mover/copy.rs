@@ -56,13 +56,6 @@ pub(super) struct Copy<'a> {
     hurries: bool,
 }
 
-pub(super) enum Copied {
-    Ready(Ready),
-    /// Somebody else ended the move, or leads.
-    Ended,
-    GivenUp(&'static str),
-}
-
 /// Everything is at the target but what changes now.
 pub(super) struct Ready {
     pub(super) progress: CopyProgress,
@@ -79,7 +72,8 @@ type Batch = (Vec<Vec<StagedRow>>, bool);
 type Keys<'a> = Peekable<Box<dyn Iterator<Item = Bytes> + Send + 'a>>;
 
 /// Why a step did not succeed.
-enum Stop {
+pub(super) enum Stop {
+    /// Somebody else ended the move, or leads.
     Ended,
     GivenUp(&'static str),
 }
@@ -99,15 +93,7 @@ impl<'a> Copy<'a> {
         }
     }
 
-    pub(super) async fn run(mut self, line: &mut Line) -> Copied {
-        match self.copy(line).await {
-            Ok(ready) => Copied::Ready(ready),
-            Err(Stop::Ended) => Copied::Ended,
-            Err(Stop::GivenUp(why)) => Copied::GivenUp(why),
-        }
-    }
-
-    async fn copy(&mut self, line: &mut Line) -> Result<Ready, Stop> {
+    pub(super) async fn run(mut self, line: &mut Line) -> Result<Ready, Stop> {
         self.offer(line).await?;
         self.sweep(line).await?;
         // Also if an earlier leader has swept.

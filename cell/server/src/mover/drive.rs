@@ -9,7 +9,7 @@ use cell_raft::runtime::spawn;
 use cell_types::{Attempt, Claim};
 use tokio::time::timeout;
 
-use super::copy::{Copied, Copy};
+use super::copy::{Copy, Stop};
 use super::tools::Tools;
 use super::{MoveRate, Progress, hand_over, leftovers};
 use crate::calls::Caller;
@@ -79,9 +79,9 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
     }
     tracing::info!(%range, %to, %attempt, "a range begins to move");
     match Copy::new(tools, &outgoing, term).run(&mut line).await {
-        Copied::Ready(ready) => hand_over::run(tools, &mut line, &outgoing, term, ready).await,
-        Copied::Ended => {}
-        Copied::GivenUp(why) => {
+        Ok(ready) => hand_over::run(tools, &mut line, &outgoing, term, ready).await,
+        Err(Stop::Ended) => {}
+        Err(Stop::GivenUp(why)) => {
             tracing::warn!(%range, %to, why, "a move is given up; the range stays");
             tools.home.meters.move_given_up();
             tools.take_back(attempt, false).await;
