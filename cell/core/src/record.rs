@@ -17,6 +17,7 @@ use cell_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
+use crate::transfer::weigh;
 use crate::view::{MailboxKind, Setting, SigningKey};
 
 pub use amend::{Amend, AmendKind};
@@ -75,7 +76,7 @@ impl Command {
             Self::Send(send) => 64 + send.sender.as_str().len() + send.body.as_bytes().len(),
             Self::Amend(amend) => 64 + amend.change.body().map_or(0, |body| body.as_bytes().len()),
             Self::Acknowledge(acks) => 48 * acks.devices.len(),
-            Self::StageRows(stage) => stage.rows.iter().map(|(key, value)| key.len() + bytes_of(value)).sum(),
+            Self::StageRows(stage) => stage.rows.iter().map(weigh).sum(),
             Self::TakeParcels(take) => {
                 let parcels = take.parcels.iter().map(Parcel::weight).sum::<usize>();
                 parcels + take.contents.iter().map(content_len).sum::<usize>()
@@ -112,10 +113,6 @@ impl Command {
     pub fn is_urgent(&self) -> bool {
         matches!(self, Self::StageRows(_) | Self::FreezeRange(_) | Self::InstallRange(_))
     }
-}
-
-fn bytes_of(value: &Option<Bytes>) -> usize {
-    value.as_ref().map_or(0, Bytes::len)
 }
 
 pub(crate) fn content_len(content: &MailboxKind) -> usize {
