@@ -210,15 +210,15 @@ impl WantedMove {
             why: format!("only a part of {range} is to move"),
         };
         let splits: Vec<Action> = inside.map(split).collect();
-        if !splits.is_empty() && status.ranges.len() + splits.len() > RANGES_MAX {
+        if !splits.is_empty() {
+            if status.ranges.len() + splits.len() <= RANGES_MAX {
+                return splits;
+            }
             let why = format!(
                 "it would have to be cut, and {cell} may have no more than {RANGES_MAX} ranges; a rebalance merges \
                  light neighbours, or move whole ranges away"
             );
             return vec![wait(&range, why)];
-        }
-        if !splits.is_empty() {
-            return splits;
         }
         // One after the other: the first one arrives sooner, and the cell goes on serving the others.
         if status.moves.iter().any(|under_way| under_way.phase != MovePhase::CleaningUp)

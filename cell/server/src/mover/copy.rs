@@ -8,13 +8,12 @@ use bytes::Bytes;
 use cell_core::Command;
 use cell_core::record::{NoteCopied, OfferRange, StageRows};
 use cell_core::transfer::{ChangedRows, CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow, weigh};
-use cell_raft::runtime::run_blocking;
+use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::CellName;
 use cell_types::small_world::catch_up_period;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::hand_over::free;
 use super::messages::{CHUNKS_MAX, MESSAGE_BYTES, Parts, messages};
 use super::moment::{Aim, LONG_ROUND, Rounds};
 use super::rate::CHUNK_BYTES;
@@ -447,6 +446,12 @@ async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, step_b
         Ok((chunks, false))
     });
     read.await.map_err(unreadable)
+}
+
+/// The digest has many rows that have changed lately: freeing them may take longer than a hand-over, so nobody waits for it. But it
+/// must not stay while the target is waited for, because it keeps the state file from using pages again.
+pub(super) fn free(digest: RunningDigest) {
+    spawn(run_blocking(move || drop(digest)));
 }
 
 async fn take_in(mut digest: RunningDigest, rows: Vec<StagedRow>) -> Result<(RunningDigest, Vec<StagedRow>), Stop> {

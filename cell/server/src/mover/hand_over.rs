@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use cell_core::record::{FreezeRange, InstallRange, RefuseRange, ReleaseRange, StageRows};
-use cell_core::transfer::{Outgoing, RunningDigest};
+use cell_core::transfer::Outgoing;
 use cell_core::{Command, Reply};
 use cell_raft::Unavailable;
-use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::copy::Ready;
+use super::copy::{Ready, free};
 use super::messages::messages;
 use super::tools::Tools;
 use crate::calls::{Failed, Line, Told};
@@ -81,12 +80,6 @@ async fn freeze(tools: &Tools, outgoing: &Outgoing) -> Option<Instant> {
             _ => return None,
         }
     }
-}
-
-/// The digest has many rows that have changed lately: freeing them may take longer than a hand-over, so nobody waits for it. But it
-/// must not stay while the target is waited for, because it keeps the state file from using pages again.
-pub(super) fn free(digest: RunningDigest) {
-    spawn(run_blocking(move || drop(digest)));
 }
 
 fn rows_of(command: &Command) -> usize {
