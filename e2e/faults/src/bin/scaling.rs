@@ -65,15 +65,20 @@ async fn main() -> anyhow::Result<()> {
             }
             cluster.scale(cells).await?;
         }
-        stopper.stop();
         anyhow::Ok(())
     };
-    let ((), report) = tokio::try_join!(scale, async { Ok(run.finish().await) })?;
+    let scale = async {
+        let scaled = scale.await;
+        stopper.stop();
+        scaled
+    };
+    let (scaled, report) = tokio::join!(scale, run.finish());
     let verdict = Verdict { report, stalls: probe.end()? };
     print!("{}", verdict.report.summary());
     let printed = print_pauses(&cluster, &verdict);
-    // First: a figure that cannot be had must not hide a message that was lost.
+    // First: a step that takes too long, or a figure that cannot be had, must not hide a message that was lost.
     verdict.assert_clean();
+    scaled?;
     printed?;
     cluster.finish().await
 }
