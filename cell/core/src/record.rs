@@ -113,6 +113,11 @@ impl Command {
     pub fn is_urgent(&self) -> bool {
         matches!(self, Self::StageRows(_) | Self::FreezeRange(_) | Self::InstallRange(_))
     }
+
+    /// It carries what was acknowledged already between cells. Whichever commands it overtakes, at worst something is brought again.
+    pub fn is_delivery(&self) -> bool {
+        matches!(self, Self::TakeParcels(_) | Self::SettleParcels(_))
+    }
 }
 
 pub(crate) fn content_len(content: &MailboxKind) -> usize {

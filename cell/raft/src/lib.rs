@@ -11,6 +11,7 @@ mod machine;
 mod network;
 pub mod options;
 mod pace;
+mod pending;
 mod propose;
 mod read;
 pub mod replica;

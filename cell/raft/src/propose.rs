@@ -2,7 +2,7 @@
 //!
 //! A lone command goes at once; while an entry is in flight, what arrives waits and shares the next, which does not wait
 //! for the first one's end if it carries enough, or what cannot wait. On a busy machine small entries keep a [`Pace`].
-//! Commands are applied in the order of their submission.
+//! Commands are applied in the order of their submission, but deliveries overtake a crowd (ADR 0039).
 
 use std::collections::VecDeque;
 use std::future::ready;
@@ -16,32 +16,30 @@ use futures_util::stream::FuturesOrdered;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
 use crate::machine::Machine;
 use crate::pace::Pace;
+use crate::pending::{ENTRY_BYTES_MAX, ENTRY_EFFORT_MAX, Pending};
 use crate::replica::Unavailable;
 use crate::types::{Record, TypeConfig};
 
-/// [`Command::effort`] of one entry, and so its commands. Nothing else happens in a process while it applies one, not even a heartbeat.
-const ENTRY_EFFORT_MAX: usize = 1_024;
-
-/// Bytes of one entry: several fit into one append message.
-const ENTRY_BYTES_MAX: u64 = 256 << 10;
-
 /// Entries in flight: enough to keep disk and network busy at once, few enough that load makes larger entries.
 const ENTRIES_IN_FLIGHT_MAX: usize = 2;
-
-/// Commands that are worth an entry of their own while another one is in flight: an entry costs every replica about as
-/// much as so many commands.
-const WORTH_AN_ENTRY: usize = 64;
 
 /// Commands that wait: a quarter of a second at full load. More are refused at once.
 const WAITING_MAX: usize = 32_768;
 
 /// Bytes of commands that wait or are in flight.
 const WAITING_BYTES_MAX: usize = 64 << 20;
+
+/// The same of deliveries that overtake: what the couriers of five cells bring at most. More wait like all others.
+const OVERTAKING_ROOM: usize = 16 << 20;
+
+/// So many bytes are a crowd, however few commands they are: twice what a move brings at once.
+const CROWD_BYTES: usize = 8 * ENTRY_BYTES_MAX as usize;
 
 /// A leader whose lease has just expired usually has it back after the next heartbeats.
 const LEASE_RETRY_MAX: Duration = Duration::from_secs(1);
@@ -67,39 +65,61 @@ impl Drop for Asker {
     }
 }
 
-struct Proposal {
-    command: Command,
-    asker: Asker,
-    room: OwnedSemaphorePermit,
+/// Who waits for a command, and the room that it takes until then.
+type Ticket = (Asker, OwnedSemaphorePermit);
+
+/// A queue of commands, bounded in count and bytes.
+#[derive(Clone)]
+struct Lane {
+    queue: mpsc::Sender<(Command, Ticket)>,
+    room: Arc<Semaphore>,
+}
+
+impl Lane {
+    fn new(bytes_max: usize) -> (Self, mpsc::Receiver<(Command, Ticket)>) {
+        let (queue, waiting) = mpsc::channel(WAITING_MAX);
+        (Self { queue, room: Arc::new(Semaphore::new(bytes_max)) }, waiting)
+    }
+
+    fn submit(&self, command: Command, asker: Asker) {
+        let weight = u32::try_from(command.weight()).unwrap_or(u32::MAX);
+        let Ok(room) = self.room.clone().try_acquire_many_owned(weight) else {
+            return asker.tell(Err(Unavailable::Overloaded));
+        };
+        match self.queue.try_send((command, (asker, room))) {
+            Ok(()) => {}
+            Err(TrySendError::Full((_, (asker, _)))) => asker.tell(Err(Unavailable::Overloaded)),
+            Err(TrySendError::Closed((_, (asker, _)))) => asker.tell(Err(Unavailable::NotLeader { leader: None })),
+        }
+    }
 }
 
 /// Where commands are put in.
 #[derive(Clone)]
 pub(crate) struct Proposals {
-    queue: mpsc::Sender<Proposal>,
-    room: Arc<Semaphore>,
+    usual: Lane,
+    /// Deliveries, while the usual one is crowded.
+    overtaking: Lane,
 }
 
 impl Proposals {
     pub(crate) fn new() -> (Self, Waiting) {
-        let (queue, waiting) = mpsc::channel(WAITING_MAX);
-        (Self { queue, room: Arc::new(Semaphore::new(WAITING_BYTES_MAX)) }, Waiting(waiting))
+        let (usual, in_usual) = Lane::new(WAITING_BYTES_MAX);
+        let (overtaking, in_overtaking) = Lane::new(OVERTAKING_ROOM);
+        (Self { usual, overtaking }, Waiting { usual: in_usual, overtaking: in_overtaking })
     }
 
     /// Puts a command into the queue, or refuses it at once; `tell` is called once, in either case.
     pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Answer) + Send + 'static) {
-        let asker = Asker(Some(Box::new(tell)));
-        let weight = u32::try_from(command.weight()).unwrap_or(u32::MAX);
-        let Ok(room) = self.room.clone().try_acquire_many_owned(weight) else {
-            return asker.tell(Err(Unavailable::Overloaded));
-        };
-        match self.queue.try_send(Proposal { command, asker, room }) {
-            Ok(()) => {}
-            Err(mpsc::error::TrySendError::Full(proposal)) => proposal.asker.tell(Err(Unavailable::Overloaded)),
-            Err(mpsc::error::TrySendError::Closed(proposal)) => {
-                proposal.asker.tell(Err(Unavailable::NotLeader { leader: None }));
-            }
-        }
+        let fits = || self.overtaking.room.available_permits() as u64 >= command.weight();
+        let lane = if command.is_delivery() && self.is_crowded() && fits() { &self.overtaking } else { &self.usual };
+        lane.submit(command, Asker(Some(Box::new(tell))));
+    }
+
+    /// More commands wait than the next entries have room for.
+    fn is_crowded(&self) -> bool {
+        let Lane { queue, room } = &self.usual;
+        WAITING_MAX - queue.capacity() > ENTRY_EFFORT_MAX || WAITING_BYTES_MAX - room.available_permits() > CROWD_BYTES
     }
 
     /// As [`Self::submit`], with a channel for the answer.
@@ -111,12 +131,16 @@ impl Proposals {
     }
 }
 
-pub(crate) struct Waiting(mpsc::Receiver<Proposal>);
+/// Where they come out.
+pub(crate) struct Waiting {
+    usual: mpsc::Receiver<(Command, Ticket)>,
+    overtaking: mpsc::Receiver<(Command, Ticket)>,
+}
 
 /// An entry that was handed to openraft, or is about to be again.
 struct Entry {
     record: Record,
-    askers: Vec<(Asker, OwnedSemaphorePermit)>,
+    askers: Vec<Ticket>,
     first_try: Instant,
     /// Some command [`Command::is_bulk`].
     is_bulk: bool,
@@ -128,9 +152,9 @@ pub(crate) async fn run(
     raft: openraft::Raft<TypeConfig, Machine>,
     stamp: impl Fn() -> Option<Timestamp>,
 ) {
-    let Waiting(mut waiting) = waiting;
+    let Waiting { mut usual, mut overtaking } = waiting;
     let mut arrived = Vec::new();
-    let mut pending = VecDeque::new();
+    let mut pending = Pending::new();
     let mut is_urgent = false;
     let (mut pace, mut next_at) = (Pace::new(), Instant::now());
     let mut bulk_ended = Instant::now();
@@ -168,44 +192,30 @@ pub(crate) async fn run(
                     next_at = entry.first_try + pace.interval(entry.askers.len());
                     in_flight.push_back(write(&raft, entry).await);
                 } else {
-                    let refuse = |proposal: Proposal| proposal.asker.tell(Err(Unavailable::NotLeader { leader: None }));
-                    pending.drain(..).for_each(refuse);
+                    pending.take_all().for_each(|(asker, _)| asker.tell(Err(Unavailable::NotLeader { leader: None })));
                 }
                 is_urgent &= !pending.is_empty();
             }
-            taken = waiting.recv_many(&mut arrived, ENTRY_EFFORT_MAX), if pending.len() < ENTRY_EFFORT_MAX => {
+            taken = usual.recv_many(&mut arrived, ENTRY_EFFORT_MAX), if pending.has_room() => {
                 if taken == 0 {
                     return;
                 }
-                is_urgent |= arrived.iter().any(|proposal: &Proposal| proposal.command.is_urgent());
+                is_urgent |= arrived.iter().any(|(command, _): &(Command, _)| command.is_urgent());
                 pending.extend(arrived.drain(..));
             }
+            Some(delivery) = overtaking.recv(), if pending.may_be_overtaken() => pending.overtake(delivery),
             () = sleep_until(next_at), if in_flight.is_empty() && !pending.is_empty() => {}
         }
     }
 }
 
 /// Whether the next entry may go with what waits.
-fn may_go(in_flight: usize, pending: &VecDeque<Proposal>, next_at: Instant) -> bool {
-    let is_full = || pending.iter().map(|proposal| proposal.command.effort()).sum::<usize>() >= ENTRY_EFFORT_MAX;
-    (in_flight == 0 && next_at <= Instant::now())
-        || (in_flight < ENTRIES_IN_FLIGHT_MAX && (pending.len() >= WORTH_AN_ENTRY || is_full()))
+fn may_go(in_flight: usize, pending: &Pending<Ticket>, next_at: Instant) -> bool {
+    (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && pending.is_worth_an_entry())
 }
 
-fn pack(pending: &mut VecDeque<Proposal>, stamp: Timestamp) -> Entry {
-    let mut commands = Vec::new();
-    let mut askers = Vec::new();
-    let (mut bytes, mut effort) = (0, 0);
-    while let Some(next) = pending.front() {
-        bytes += next.command.weight();
-        effort += next.command.effort();
-        if (effort > ENTRY_EFFORT_MAX || bytes > ENTRY_BYTES_MAX) && !commands.is_empty() {
-            break;
-        }
-        let Proposal { command, asker, room } = pending.pop_front().expect("there is a front");
-        commands.push(command);
-        askers.push((asker, room));
-    }
+fn pack(pending: &mut Pending<Ticket>, stamp: Timestamp) -> Entry {
+    let (commands, askers) = pending.pack();
     let is_bulk = commands.iter().any(Command::is_bulk);
     Entry { record: Record::proposed(Batch { stamp, commands }), askers, first_try: Instant::now(), is_bulk }
 }
@@ -258,28 +268,5 @@ fn answer_all(entry: Entry, error: &Unavailable) {
     for (asker, room) in entry.askers {
         asker.tell(Err(error.clone()));
         drop(room);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use cell_core::record::{Recipient, SendMessage};
-    use cell_types::{Body, ConversationId, MessageId, UserId};
-
-    use super::*;
-
-    #[test]
-    fn an_entry_has_fewer_messages_to_groups_than_between_two() {
-        let (sender, mid): (UserId, _) = ("alice".parse().unwrap(), MessageId::from_u128(1));
-        let packed = |to| {
-            let (proposals, Waiting(mut waiting)) = Proposals::new();
-            let (to, body) = (Recipient::Conversation(to), Body::from_checked("1".into()));
-            let send = Command::Send(SendMessage { sender: sender.clone(), to, mid, body, after: None, re: None });
-            (0..2_000).for_each(|_| proposals.submit(send.clone(), drop));
-            let mut pending = std::iter::from_fn(|| waiting.try_recv().ok()).collect();
-            pack(&mut pending, Timestamp::from_millis(1)).askers.len()
-        };
-        let both = [ConversationId::direct(&sender, &sender), ConversationId::group(&sender, mid)];
-        assert_eq!(both.map(packed), [1_024, 64]);
     }
 }

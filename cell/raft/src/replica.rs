@@ -171,8 +171,8 @@ impl Replica {
         self.inner.propose(command).await
     }
 
-    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls. `tell`
-    /// is called once, from the caller or the proposer's task, and must not block; there is no time-out.
+    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls, unless it
+    /// [`Command::is_delivery`]. `tell` is called once, from the caller or the proposer's task, and must not block; there is no time-out.
     pub fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         match self.inner.running() {
             Some(running) => running.proposals.submit(command, tell),
@@ -180,7 +180,7 @@ impl Replica {
         }
     }
 
-    /// As [`Self::propose`], in this order, with one answer each; all in flight at once.
+    /// As [`Self::propose`], in the order of [`Self::submit`], with one answer each; all in flight at once.
     pub async fn propose_many(&self, commands: Vec<Command>) -> Vec<Result<Reply, Unavailable>> {
         let submitted: Vec<_> = commands.into_iter().map(|command| self.inner.ask(command)).collect();
         let deadline = Instant::now() + PROPOSE_TIMEOUT;

@@ -60,7 +60,7 @@ impl Caller {
 }
 
 impl Line {
-    /// Has the cell carry out commands in this order; answers each.
+    /// Has the cell carry out commands in this order, in which a delivery must be alone; answers each.
     pub(crate) async fn call(&mut self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {
         if self.cell == self.caller.mesh.belonging().cell {
             return self.call_home(commands).await;

@@ -5,6 +5,15 @@ use std::collections::{HashSet, VecDeque};
 use cell_core::DueKey;
 use tokio::time::Instant;
 
+/// At work for one cell at a time: while one waits for an answer, the next one packs.
+pub(super) const CARRIERS: usize = 3;
+
+/// Beside them while commands are full. All together bring twelve entries' worth, and wait for about five of sends meanwhile.
+const HELPERS_MAX: usize = 9;
+
+/// Names in one command, at some microseconds each in `apply`.
+pub(super) const PARCELS_MAX: usize = 512;
+
 /// Names that are worth a command of their own while another one is on its way: each costs both cells an entry.
 const WORTH_A_COMMAND: usize = 64;
 
@@ -31,6 +40,10 @@ pub(super) struct Queue {
     again: HashSet<DueKey>,
     /// Commands of [`Lane::Fresh`] on their way.
     commands: usize,
+    /// Some names did not fit into the last command.
+    has_left_out: bool,
+    /// Carriers at work beside the usual ones.
+    helpers: usize,
     /// Since when the cell has taken nothing of what it was brought.
     stalled_since: Option<Instant>,
 }
@@ -44,9 +57,9 @@ impl Queue {
         }
     }
 
-    /// Whether another command may go: what comes while one is on its way mostly waits, and shares the next.
+    /// Whether another command may go: what comes while one is on its way mostly waits, and shares the next, unless that one was full.
     pub(super) fn may_go(&self) -> bool {
-        (self.commands == 0 && !self.waiting.is_empty()) || self.waiting.len() >= WORTH_A_COMMAND
+        (self.commands == 0 && !self.waiting.is_empty()) || self.is_behind() || self.waiting.len() >= WORTH_A_COMMAND
     }
 
     /// Takes what the next command may carry, if one may go: then until [`Self::ends`], and each name until [`Self::back`].
@@ -54,10 +67,32 @@ impl Queue {
         if !self.may_go() {
             return Vec::new();
         }
-        self.commands += 1;
+        (self.commands, self.has_left_out) = (self.commands + 1, false);
         let keys = self.take_out(count_max);
         self.on_its_way.extend(keys.iter().cloned());
         keys
+    }
+
+    /// More waits than one command has room for.
+    fn is_behind(&self) -> bool {
+        (self.has_left_out && !self.waiting.is_empty()) || self.waiting.len() >= PARCELS_MAX
+    }
+
+    /// As [`Self::take`], for a helper.
+    pub(super) fn take_if_behind(&mut self) -> Vec<DueKey> {
+        if self.is_behind() { self.take(PARCELS_MAX) } else { Vec::new() }
+    }
+
+    /// Whether one more helper is to begin, until [`Self::dismiss`]: all others are on their way, and the cell takes what they bring.
+    pub(super) fn hire(&mut self) -> bool {
+        let is_needed = self.commands >= CARRIERS + self.helpers && self.is_behind() && self.stalled_since.is_none();
+        let is_hired = is_needed && self.helpers < HELPERS_MAX;
+        self.helpers += usize::from(is_hired);
+        is_hired
+    }
+
+    pub(super) fn dismiss(&mut self) {
+        self.helpers -= 1;
     }
 
     /// Forgets the names that have waited longest.
@@ -82,7 +117,10 @@ impl Queue {
     /// It did not fit into its command, and waits in its lane again: a refused one before those that have had their turn.
     pub(super) fn leave_out(&mut self, key: DueKey, lane: Lane) {
         match lane {
-            Lane::Fresh => self.back(key, true),
+            Lane::Fresh => {
+                self.has_left_out = true;
+                self.back(key, true);
+            }
             Lane::Refused if self.on_its_way.contains(&key) => self.refused.push_front(key),
             Lane::Refused => {}
         }
@@ -125,7 +163,7 @@ impl Queue {
 
     /// Forgets all names. Commands on their way still end.
     pub(super) fn clear(&mut self) {
-        *self = Self { commands: self.commands, ..Self::default() };
+        *self = Self { commands: self.commands, helpers: self.helpers, ..Self::default() };
     }
 }
 
@@ -196,5 +234,41 @@ mod tests {
         assert!(!queue.may_go(), "the other one is still on its way");
         queue.ends();
         assert!(queue.may_go());
+    }
+
+    #[test]
+    fn what_did_not_fit_goes_at_once() {
+        let mut queue = Queue::default();
+        queue.push(key("a"));
+        queue.push(key("b"));
+        queue.take(9);
+        queue.leave_out(key("b"), Lane::Fresh);
+        assert_eq!(queue.take(9), [key("b")]);
+        queue.push(key("c"));
+        assert!(!queue.may_go(), "that one was not full");
+    }
+
+    #[test]
+    fn a_few_helpers_are_hired_while_all_others_are_away_and_the_cell_takes_what_they_bring() {
+        let mut queue = Queue::default();
+        (0..600).for_each(|name| queue.push(key(&name.to_string())));
+        let mut hired_after_one_more = || queue.take(1).len() == 1 && queue.hire();
+        let hired: Vec<_> = (1..=20).filter(|_| hired_after_one_more()).collect();
+        assert_eq!(hired, (3..12).collect::<Vec<_>>());
+
+        queue.dismiss();
+        queue.note_taken(false, Instant::now());
+        assert!(!queue.hire());
+        queue.note_taken(true, Instant::now());
+        assert!(queue.hire());
+
+        // They are still there when all else is forgotten.
+        queue.clear();
+        (0..600).for_each(|name| queue.push(key(&name.to_string())));
+        assert!(!queue.hire());
+
+        queue.dismiss();
+        assert_eq!(queue.take_if_behind().len(), PARCELS_MAX);
+        assert!(queue.may_go() && !queue.hire() && queue.take_if_behind().is_empty(), "the rest is the carriers'");
     }
 }

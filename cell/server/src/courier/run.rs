@@ -16,16 +16,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::heads::Heads;
 use super::pack::Pack;
-use super::queue::{Lane, Queue};
+use super::queue::{CARRIERS, Lane, PARCELS_MAX, Queue};
 use crate::calls::{Caller, Line, Told};
 
-/// Names in one command, at some microseconds each in `apply`.
-const PARCELS_MAX: usize = 512;
-
-/// The same while a cell does not answer: packing all of them would hold up `apply` for nothing, for as long as it is down.
+/// Names in one command while a cell does not answer: packing all of them would hold up `apply` for nothing, for as long as it is down.
 const PARCELS_TO_PROBE: usize = 4;
 
-/// Of these so many are looked up under one lock, which `apply` waits for: each may need a row from disk.
+/// So many names are looked up under one lock, which `apply` waits for: each may need a row from disk.
 const PARCELS_PER_LOOK: usize = 64;
 
 /// Bytes of one command: several fit into one append message.
@@ -33,9 +30,6 @@ const PACK_BYTES_MAX: usize = 256 << 10;
 
 /// Bytes for one user and conversation in it, so that a long absence does not fill it.
 const PARCEL_BYTES_MAX: usize = 64 << 10;
-
-/// At work for one cell at a time: while one waits for an answer, the next one packs.
-const CARRIERS: usize = 3;
 
 /// Between attempts while a cell cannot take anything; growing up to the larger one.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
@@ -252,6 +246,32 @@ impl Courier {
         }
     }
 
+    /// Carriers wait behind all that both cells have to do, and would bring less than is acknowledged meanwhile (ADR 0039).
+    fn call_for_help(self: &Arc<Self>, cell: &CellName, target: &Arc<Target>) {
+        if target.queue().hire() {
+            spawn(self.clone().help(cell.clone(), target.clone()));
+        }
+    }
+
+    /// One more carrier, for as long as commands are full and the other cell takes them.
+    async fn help(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
+        let mut line = self.caller.line(cell.clone());
+        loop {
+            let keys = target.queue().take_if_behind();
+            if keys.is_empty() {
+                break;
+            }
+            let brought = self.attempt(&mut line, (&cell, &target), keys, Lane::Fresh).await;
+            target.queue().ends();
+            if brought != Some(Brought::Some) {
+                break;
+            }
+        }
+        target.queue().dismiss();
+        // What came meanwhile may have waited for this command's end.
+        target.call_a_carrier();
+    }
+
     /// Brings again what a cell that answers could not take. That can last as long as a third cell is down, for which a range
     /// stays frozen. Ends after the other carriers.
     async fn carry_refused(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
@@ -295,13 +315,14 @@ impl Courier {
     async fn attempt(
         self: &Arc<Self>,
         line: &mut Line,
-        (cell, target): (&CellName, &Target),
+        (cell, target): (&CellName, &Arc<Target>),
         keys: Vec<DueKey>,
         lane: Lane,
     ) -> Option<Brought> {
         let (keys, take) = self.pack(cell, target, keys, lane).into_parts();
         // More may be there than fits one command.
         target.call_a_carrier();
+        self.call_for_help(cell, target);
         if keys.is_empty() {
             return None;
         }

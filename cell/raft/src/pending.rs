@@ -1,0 +1,157 @@
+//! The commands that the next entries are made of, and their order. Pure.
+
+use std::collections::VecDeque;
+
+use cell_core::Command;
+
+/// [`Command::effort`] of one entry, and so its commands. Nothing else happens in a process while it applies one, not even a heartbeat.
+pub(crate) const ENTRY_EFFORT_MAX: usize = 1_024;
+
+/// Bytes of one entry: several fit into one append message.
+pub(crate) const ENTRY_BYTES_MAX: u64 = 256 << 10;
+
+/// Commands that are worth an entry of their own while another one is in flight: an entry costs every replica about as
+/// much as so many commands.
+const WORTH_AN_ENTRY: usize = 64;
+
+/// After so many bytes have overtaken them, the others get an entry. To deliver a short message takes about three times its bytes.
+const OVERTAKING_BYTES_MAX: u64 = 3 * ENTRY_BYTES_MAX;
+
+/// Commands, each with a `T` that waits for it.
+pub(crate) struct Pending<T> {
+    commands: VecDeque<(Command, T)>,
+    /// So many at the front have overtaken the rest.
+    ahead: usize,
+    /// Since an entry was all the others'.
+    overtaking_bytes: u64,
+}
+
+impl<T> Pending<T> {
+    pub(crate) fn new() -> Self {
+        Self { commands: VecDeque::new(), ahead: 0, overtaking_bytes: 0 }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.commands.is_empty()
+    }
+
+    /// Whether to [`Self::extend`] it.
+    pub(crate) fn has_room(&self) -> bool {
+        self.commands.len() - self.ahead < ENTRY_EFFORT_MAX
+    }
+
+    pub(crate) fn extend(&mut self, arrived: impl Iterator<Item = (Command, T)>) {
+        self.commands.extend(arrived);
+    }
+
+    /// Whether to call [`Self::overtake`].
+    pub(crate) fn may_be_overtaken(&self) -> bool {
+        self.overtaking_bytes < OVERTAKING_BYTES_MAX
+    }
+
+    /// It goes before all that came by [`Self::extend`].
+    pub(crate) fn overtake(&mut self, arrived: (Command, T)) {
+        self.overtaking_bytes += arrived.0.weight();
+        self.commands.insert(self.ahead, arrived);
+        self.ahead += 1;
+    }
+
+    pub(crate) fn is_worth_an_entry(&self) -> bool {
+        let effort = || self.commands.iter().map(|(command, _)| command.effort()).sum::<usize>();
+        self.commands.len() >= WORTH_AN_ENTRY || effort() >= ENTRY_EFFORT_MAX
+    }
+
+    /// Takes what fits into one entry, and one command at least.
+    pub(crate) fn pack(&mut self) -> (Vec<Command>, Vec<T>) {
+        let (mut bytes, mut effort) = (0, 0);
+        let fits = |(command, _): &&(Command, T)| {
+            (bytes, effort) = (bytes + command.weight(), effort + command.effort());
+            bytes <= ENTRY_BYTES_MAX && effort <= ENTRY_EFFORT_MAX
+        };
+        let count = self.commands.iter().take_while(fits).count().max(1).min(self.commands.len());
+        let (commands, waiting): (Vec<_>, _) = self.commands.drain(..count).unzip();
+        if self.ahead == 0 || self.commands.is_empty() {
+            self.overtaking_bytes = 0;
+        } else if self.ahead == count {
+            // Else small ones could keep out a large one for thousands of entries.
+            self.overtaking_bytes += ENTRY_BYTES_MAX.saturating_sub(commands.iter().map(Command::weight).sum());
+        }
+        self.ahead = self.ahead.saturating_sub(count);
+        (commands, waiting)
+    }
+
+    pub(crate) fn take_all(&mut self) -> impl Iterator<Item = T> + use<T> {
+        std::mem::replace(self, Self::new()).commands.into_iter().map(|(_, waits)| waits)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::iter::repeat_n;
+
+    use cell_core::record::{Recipient, SendMessage};
+    use cell_types::{Body, ConversationId, MessageId, UserId};
+
+    use super::*;
+
+    fn alice() -> UserId {
+        "alice".parse().unwrap()
+    }
+
+    fn send(to: ConversationId, body_len: usize) -> Command {
+        let (to, body) = (Recipient::Conversation(to), Body::from_checked("1".repeat(body_len).into()));
+        Command::Send(SendMessage { sender: alice(), to, mid: MessageId::from_u128(1), body, after: None, re: None })
+    }
+
+    #[test]
+    fn an_entry_has_fewer_messages_to_groups_than_between_two() {
+        let packed = |to| {
+            let mut pending = Pending::new();
+            pending.extend(repeat_n((send(to, 1), ()), 2_000));
+            pending.pack().0.len()
+        };
+        let both =
+            [ConversationId::direct(&alice(), &alice()), ConversationId::group(&alice(), MessageId::from_u128(1))];
+        assert_eq!(both.map(packed), [1_024, 64]);
+    }
+
+    /// What each of so many entries has, while there is no end of commands that overtake (`o`), each a quarter of an entry.
+    fn entries(waiting: usize, count: usize) -> Vec<String> {
+        let quarter = send(ConversationId::direct(&alice(), &alice()), ENTRY_BYTES_MAX as usize / 4 - 69);
+        assert_eq!(quarter.weight() * 4, ENTRY_BYTES_MAX);
+        let mut pending = Pending::new();
+        pending.extend(repeat_n((quarter.clone(), '.'), waiting));
+        let next = |_| {
+            while pending.may_be_overtaken() {
+                pending.overtake((quarter.clone(), 'o'));
+            }
+            pending.pack().1.into_iter().collect()
+        };
+        (0..count).map(next).collect()
+    }
+
+    #[test]
+    fn who_is_overtaken_gets_every_fourth_entry() {
+        assert_eq!(entries(20, 8), ["oooo", "oooo", "oooo", "....", "oooo", "oooo", "oooo", "...."]);
+    }
+
+    #[test]
+    fn a_trickle_does_not_keep_out_what_needs_a_whole_entry() {
+        let to = ConversationId::direct(&alice(), &alice());
+        let mut pending = Pending::new();
+        pending.extend(repeat_n((send(to, ENTRY_BYTES_MAX as usize), '.'), 2));
+        let next = |_| {
+            if pending.may_be_overtaken() {
+                pending.overtake((send(to, 1), 'o'));
+            }
+            pending.pack().1
+        };
+        assert_eq!((0..8).flat_map(next).collect::<String>(), "ooo.ooo.");
+    }
+
+    #[test]
+    fn overtaking_goes_on_where_nobody_else_waits() {
+        assert_eq!(entries(0, 5), ["oooo"; 5]);
+        assert_eq!(entries(1, 5), ["oooo", "oooo", "oooo", ".", "oooo"]);
+    }
+}
