@@ -214,15 +214,13 @@ impl Home {
         Ok(())
     }
 
-    /// Sends the sessions of ranges that have moved to their new home.
+    /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until [`Self::tell_presence`].
     async fn let_go(self: Arc<Self>) {
         let mut changes = self.cell_changes();
         let mut before = Vec::new();
         while changes.changed().await.is_ok() {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let is_here = |key| is_within(&ranges, key);
-            // Of a range that has not come yet no gateway will hear that it went: those watchers are sent away in time.
-            self.lock().presence.keep(|key| is_here(key) || !is_within(&before, key));
             for ((_, session), gone) in
                 self.lock().table.remove_where(|subscription| !is_here(subscription.key.placement))
             {

@@ -152,17 +152,12 @@ impl Presence {
         }
     }
 
-    /// Whoever asked for a user who is not at home here asks again: their gateway had not heard of a move yet, or this leader has not
-    /// applied it yet. A former home sees no session of that user, and would call them offline in the end.
+    /// Whoever asked for a user who is not at home here asks again. Their gateway may not hear of the move before the range is back, or
+    /// this leader has not applied it yet. A former home sees no session of that user, and would call them offline in the end.
     pub(super) fn send_away(&mut self, is_here: impl Fn(PlacementKey) -> bool) {
         for (_, watched) in self.watched.extract_if(.., |key, _| !is_here(key.placement)) {
             watched.have_all_ask_again();
         }
-    }
-
-    /// Only users whose home is here. Their gateways hear of the move, and ask the new home.
-    pub(super) fn keep(&mut self, is_here: impl Fn(PlacementKey) -> bool) {
-        self.watched.retain(|key, _| is_here(key.placement));
     }
 
     pub(super) fn clear(&mut self) {
