@@ -118,6 +118,21 @@ impl Command {
     pub fn is_delivery(&self) -> bool {
         matches!(self, Self::TakeParcels(_) | Self::SettleParcels(_))
     }
+
+    /// A step of a move that has begun. These rely on their order among themselves, and on no other.
+    pub fn is_step_of_move(&self) -> bool {
+        matches!(
+            self,
+            Self::NoteCopied(_)
+                | Self::FreezeRange(_)
+                | Self::TakeBack(_)
+                | Self::ReleaseRange(_)
+                | Self::OfferRange(_)
+                | Self::StageRows(_)
+                | Self::InstallRange(_)
+                | Self::RefuseRange(_)
+        )
+    }
 }
 
 pub(crate) fn content_len(content: &MailboxKind) -> usize {

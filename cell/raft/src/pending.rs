@@ -61,12 +61,12 @@ impl<T> Pending<T> {
         self.commands.len() >= WORTH_AN_ENTRY || effort() >= ENTRY_EFFORT_MAX
     }
 
-    /// Takes what fits into one entry, and one command at least.
-    pub(crate) fn pack(&mut self) -> (Vec<Command>, Vec<T>) {
+    /// Takes what fits into one entry of so much [`Command::effort`], and one command at least.
+    pub(crate) fn pack(&mut self, effort_max: usize) -> (Vec<Command>, Vec<T>) {
         let (mut bytes, mut effort) = (0, 0);
         let fits = |(command, _): &&(Command, T)| {
             (bytes, effort) = (bytes + command.weight(), effort + command.effort());
-            bytes <= ENTRY_BYTES_MAX && effort <= ENTRY_EFFORT_MAX
+            bytes <= ENTRY_BYTES_MAX && effort <= effort_max
         };
         let count = self.commands.iter().take_while(fits).count().max(1).min(self.commands.len());
         let (commands, waiting): (Vec<_>, _) = self.commands.drain(..count).unzip();
@@ -108,7 +108,7 @@ mod tests {
         let packed = |to| {
             let mut pending = Pending::new();
             pending.extend(repeat_n((send(to, 1), ()), 2_000));
-            pending.pack().0.len()
+            pending.pack(ENTRY_EFFORT_MAX).0.len()
         };
         let both =
             [ConversationId::direct(&alice(), &alice()), ConversationId::group(&alice(), MessageId::from_u128(1))];
@@ -125,7 +125,7 @@ mod tests {
             while pending.may_be_overtaken() {
                 pending.overtake((quarter.clone(), 'o'));
             }
-            pending.pack().1.into_iter().collect()
+            pending.pack(ENTRY_EFFORT_MAX).1.into_iter().collect()
         };
         (0..count).map(next).collect()
     }
@@ -144,7 +144,7 @@ mod tests {
             if pending.may_be_overtaken() {
                 pending.overtake((send(to, 1), 'o'));
             }
-            pending.pack().1
+            pending.pack(ENTRY_EFFORT_MAX).1
         };
         assert_eq!((0..8).flat_map(next).collect::<String>(), "ooo.ooo.");
     }

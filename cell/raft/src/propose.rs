@@ -2,11 +2,11 @@
 //!
 //! A lone command goes at once; while an entry is in flight, what arrives waits and shares the next, which does not wait
 //! for the first one's end if it carries enough, or what cannot wait. On a busy machine small entries keep a [`Pace`].
-//! Commands are applied in the order of their submission, but deliveries overtake a crowd (ADR 0039).
+//! Commands are applied in the order of their submission, but deliveries and the steps of a move overtake a crowd (ADR 0039, 0040).
 
 use std::collections::VecDeque;
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::{Batch, Command, Reply};
@@ -38,7 +38,14 @@ const WAITING_BYTES_MAX: usize = 64 << 20;
 /// The same of deliveries that overtake: what the couriers of five cells bring at most. More wait like all others.
 const OVERTAKING_ROOM: usize = 16 << 20;
 
-/// So many bytes are a crowd, however few commands they are: twice what a move brings at once.
+/// And of the steps of moves, on each of their ways: four of the largest frames between processes.
+const STEPS_ROOM: usize = 32 << 20;
+
+/// [`Command::effort`] of an entry while way is made, and how long that lasts.
+const GIVING_WAY_EFFORT: usize = 256;
+const GIVING_WAY: Duration = Duration::from_secs(3);
+
+/// So many bytes are a crowd, however few commands they are.
 const CROWD_BYTES: usize = 8 * ENTRY_BYTES_MAX as usize;
 
 /// A leader whose lease has just expired usually has it back after the next heartbeats.
@@ -73,16 +80,27 @@ type Ticket = (Asker, OwnedSemaphorePermit);
 struct Lane {
     queue: mpsc::Sender<(Command, Ticket)>,
     room: Arc<Semaphore>,
+    bytes_max: usize,
 }
 
 impl Lane {
     fn new(bytes_max: usize) -> (Self, mpsc::Receiver<(Command, Ticket)>) {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
-        (Self { queue, room: Arc::new(Semaphore::new(bytes_max)) }, waiting)
+        (Self { queue, room: Arc::new(Semaphore::new(bytes_max)), bytes_max }, waiting)
+    }
+
+    /// Into the same queue, with room of its own.
+    fn beside(&self, bytes_max: usize) -> Self {
+        Self { queue: self.queue.clone(), room: Arc::new(Semaphore::new(bytes_max)), bytes_max }
+    }
+
+    /// Of its commands that wait or are in flight; each has one at least.
+    fn bytes(&self) -> usize {
+        self.bytes_max - self.room.available_permits()
     }
 
     fn submit(&self, command: Command, asker: Asker) {
-        let weight = u32::try_from(command.weight()).unwrap_or(u32::MAX);
+        let weight = u32::try_from(command.weight().max(1)).unwrap_or(u32::MAX);
         let Ok(room) = self.room.clone().try_acquire_many_owned(weight) else {
             return asker.tell(Err(Unavailable::Overloaded));
         };
@@ -100,26 +118,59 @@ pub(crate) struct Proposals {
     usual: Lane,
     /// Deliveries, while the usual one is crowded.
     overtaking: Lane,
+    /// The same two for the steps of moves.
+    usual_steps: Lane,
+    overtaking_steps: Lane,
+    way: Way,
+}
+
+/// Until when entries are small.
+#[derive(Clone)]
+struct Way(Arc<Mutex<Instant>>);
+
+impl Way {
+    fn until(&self) -> MutexGuard<'_, Instant> {
+        self.0.lock().expect("no panic happens under this lock")
+    }
+
+    fn effort_max(&self) -> usize {
+        if Instant::now() < *self.until() { GIVING_WAY_EFFORT } else { ENTRY_EFFORT_MAX }
+    }
 }
 
 impl Proposals {
     pub(crate) fn new() -> (Self, Waiting) {
         let (usual, in_usual) = Lane::new(WAITING_BYTES_MAX);
         let (overtaking, in_overtaking) = Lane::new(OVERTAKING_ROOM);
-        (Self { usual, overtaking }, Waiting { usual: in_usual, overtaking: in_overtaking })
+        let (usual_steps, overtaking_steps) = (usual.beside(STEPS_ROOM), overtaking.beside(STEPS_ROOM));
+        let way = Way(Arc::new(Mutex::new(Instant::now())));
+        let waiting = Waiting { usual: in_usual, overtaking: in_overtaking, way: way.clone() };
+        (Self { usual, overtaking, usual_steps, overtaking_steps, way }, waiting)
     }
 
     /// Puts a command into the queue, or refuses it at once; `tell` is called once, in either case.
     pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Answer) + Send + 'static) {
+        self.lane_of(&command).submit(command, Asker(Some(Box::new(tell))));
+    }
+
+    fn lane_of(&self, command: &Command) -> &Lane {
+        if command.is_step_of_move() {
+            // Each takes the way of those before it, or it could pass them.
+            let overtakes = self.overtaking_steps.bytes() > 0 || (self.usual_steps.bytes() == 0 && self.is_crowded());
+            return if overtakes { &self.overtaking_steps } else { &self.usual_steps };
+        }
         let fits = || self.overtaking.room.available_permits() as u64 >= command.weight();
-        let lane = if command.is_delivery() && self.is_crowded() && fits() { &self.overtaking } else { &self.usual };
-        lane.submit(command, Asker(Some(Box::new(tell))));
+        if command.is_delivery() && self.is_crowded() && fits() { &self.overtaking } else { &self.usual }
+    }
+
+    /// As [`crate::Replica::make_way`].
+    pub(crate) fn make_way(&self) {
+        *self.way.until() = Instant::now() + GIVING_WAY;
     }
 
     /// More commands wait than the next entries have room for.
     fn is_crowded(&self) -> bool {
-        let Lane { queue, room } = &self.usual;
-        WAITING_MAX - queue.capacity() > ENTRY_EFFORT_MAX || WAITING_BYTES_MAX - room.available_permits() > CROWD_BYTES
+        WAITING_MAX - self.usual.queue.capacity() > ENTRY_EFFORT_MAX || self.usual.bytes() > CROWD_BYTES
     }
 
     /// As [`Self::submit`], with a channel for the answer.
@@ -135,6 +186,7 @@ impl Proposals {
 pub(crate) struct Waiting {
     usual: mpsc::Receiver<(Command, Ticket)>,
     overtaking: mpsc::Receiver<(Command, Ticket)>,
+    way: Way,
 }
 
 /// An entry that was handed to openraft, or is about to be again.
@@ -152,7 +204,7 @@ pub(crate) async fn run(
     raft: openraft::Raft<TypeConfig, Machine>,
     stamp: impl Fn() -> Option<Timestamp>,
 ) {
-    let Waiting { mut usual, mut overtaking } = waiting;
+    let Waiting { mut usual, mut overtaking, way } = waiting;
     let mut arrived = Vec::new();
     let mut pending = Pending::new();
     let mut is_urgent = false;
@@ -188,7 +240,7 @@ pub(crate) async fn run(
             }
             () = ready(()), if may_propose => {
                 if let Some(stamp) = stamp() {
-                    let entry = pack(&mut pending, stamp);
+                    let entry = pack(&mut pending, way.effort_max(), stamp);
                     next_at = entry.first_try + pace.interval(entry.askers.len());
                     in_flight.push_back(write(&raft, entry).await);
                 } else {
@@ -203,7 +255,10 @@ pub(crate) async fn run(
                 is_urgent |= arrived.iter().any(|(command, _): &(Command, _)| command.is_urgent());
                 pending.extend(arrived.drain(..));
             }
-            Some(delivery) = overtaking.recv(), if pending.may_be_overtaken() => pending.overtake(delivery),
+            Some(arrived) = overtaking.recv(), if pending.may_be_overtaken() => {
+                is_urgent |= arrived.0.is_urgent();
+                pending.overtake(arrived);
+            }
             () = sleep_until(next_at), if in_flight.is_empty() && !pending.is_empty() => {}
         }
     }
@@ -214,8 +269,8 @@ fn may_go(in_flight: usize, pending: &Pending<Ticket>, next_at: Instant) -> bool
     (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && pending.is_worth_an_entry())
 }
 
-fn pack(pending: &mut Pending<Ticket>, stamp: Timestamp) -> Entry {
-    let (commands, askers) = pending.pack();
+fn pack(pending: &mut Pending<Ticket>, effort_max: usize, stamp: Timestamp) -> Entry {
+    let (commands, askers) = pending.pack(effort_max);
     let is_bulk = commands.iter().any(Command::is_bulk);
     Entry { record: Record::proposed(Batch { stamp, commands }), askers, first_try: Instant::now(), is_bulk }
 }
@@ -268,5 +323,48 @@ fn answer_all(entry: Entry, error: &Unavailable) {
     for (asker, room) in entry.askers {
         asker.tell(Err(error.clone()));
         drop(room);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_core::record::StageRows;
+    use cell_core::transfer::CopyProgress;
+    use cell_types::Attempt;
+
+    use super::*;
+
+    /// It has no rows, and so no weight.
+    fn step() -> Command {
+        let (source, progress) = ("c0".parse().unwrap(), CopyProgress::default());
+        Command::StageRows(StageRows { source, attempt: Attempt::new(1), term: 1, rows: Vec::new(), progress })
+    }
+
+    fn crowd(proposals: &Proposals) {
+        (0..=ENTRY_EFFORT_MAX).for_each(|_| proposals.submit(Command::RemoveEnded, drop));
+    }
+
+    fn empty(queue: &mut mpsc::Receiver<(Command, Ticket)>) {
+        while queue.try_recv().is_ok() {}
+    }
+
+    #[test]
+    fn a_step_of_a_move_overtakes_a_crowd_and_never_another_step() {
+        let (proposals, mut waiting) = Proposals::new();
+        let overtakes = |waiting: &Waiting| {
+            let before = waiting.overtaking.len();
+            proposals.submit(step(), drop);
+            waiting.overtaking.len() > before
+        };
+        assert!(!overtakes(&waiting));
+        crowd(&proposals);
+        assert!(!overtakes(&waiting), "one is in the crowd");
+        empty(&mut waiting.usual);
+        crowd(&proposals);
+        assert!(overtakes(&waiting));
+        empty(&mut waiting.usual);
+        assert!(overtakes(&waiting), "one may still wait for its turn there");
+        empty(&mut waiting.overtaking);
+        assert!(!overtakes(&waiting));
     }
 }

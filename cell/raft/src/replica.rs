@@ -171,8 +171,8 @@ impl Replica {
         self.inner.propose(command).await
     }
 
-    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls, unless it
-    /// [`Command::is_delivery`]. `tell` is called once, from the caller or the proposer's task, and must not block; there is no time-out.
+    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls, but for one
+    /// that [`Command::is_delivery`] or [`Command::is_step_of_move`]. `tell` is called once, from the caller or the proposer's task, and must not block; there is no time-out.
     pub fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         match self.inner.running() {
             Some(running) => running.proposals.submit(command, tell),
@@ -192,6 +192,14 @@ impl Replica {
             });
         }
         answers
+    }
+
+    /// Keeps entries small for the next seconds. A saturated process then does fewer commands, and its other tasks have their turns
+    /// sooner; one whose entries are small anyway goes on as before (ADR 0040).
+    pub fn make_way(&self) {
+        if let Some(running) = self.inner.running() {
+            running.proposals.make_way();
+        }
     }
 
     /// After this, [`Self::read`] sees everything that was committed before the call. Only the leader answers; waits

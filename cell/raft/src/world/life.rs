@@ -44,6 +44,23 @@ fn commands_are_applied_in_the_order_of_their_submission() {
 }
 
 #[test]
+fn entries_are_small_for_a_while_after_way_was_made() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let leader = world.leader().await;
+        world.replica(leader).make_way();
+        for (round, entries) in [(0, 20..30), (1, 5..15)] {
+            let before = world.status(leader).last_log;
+            let commands = (1..=5_120).map(|n| message((round * 5_120 + n) * 50)).collect();
+            assert!(world.replica(leader).propose_many(commands).await.iter().all(Result::is_ok));
+            sleep(Duration::from_secs(3)).await;
+            let made = world.status(leader).last_log - before;
+            assert!(entries.contains(&made), "{made} entries in round {round}");
+        }
+    });
+}
+
+#[test]
 fn a_delivery_overtakes_a_crowd_and_nothing_less() {
     run(|| async {
         let world = World::founded(3).await;

@@ -25,6 +25,9 @@ use crate::calls::{Line, Told};
 const ROWS_PER_LOOK: usize = 50;
 const ROWS_PER_LOOK_MAX: usize = 500;
 
+/// A process that was busy with others for so long gives a move too few turns.
+const SATURATED: Duration = Duration::from_millis(30);
+
 /// After a round of more rows, the keys of the next one are sealed first: copying so many holds the state for a millisecond.
 const UNSEALED_ROWS_MAX: usize = 10_000;
 
@@ -315,7 +318,11 @@ impl<'a> Copy<'a> {
             looked.ok_or(Stop::Ended)?;
             let since = Instant::now();
             yield_now().await;
-            at_once = rows_per_look(since.elapsed());
+            let busy = since.elapsed();
+            if busy > SATURATED {
+                self.tools.caller.replica.make_way();
+            }
+            at_once = rows_per_look(busy);
         }
         Ok(rows)
     }
