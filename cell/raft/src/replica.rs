@@ -171,8 +171,9 @@ impl Replica {
         self.inner.propose(command).await
     }
 
-    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls, but for one
-    /// that [`Command::is_delivery`] or [`Command::is_step_of_move`]. `tell` is called once, from the caller or the proposer's task, and must not block; there is no time-out.
+    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls, unless it
+    /// [`Command::is_delivery`] or [`Command::is_step_of_move`]; such steps keep their order among themselves. `tell` is called once,
+    /// from the caller or the proposer's task, and must not block; there is no time-out.
     pub fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         match self.inner.running() {
             Some(running) => running.proposals.submit(command, tell),
