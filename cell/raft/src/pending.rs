@@ -80,6 +80,12 @@ impl<T> Pending<T> {
         (commands, waiting)
     }
 
+    /// Takes the first of those that have not overtaken, for as long as they are stale.
+    pub(crate) fn take_stale(&mut self, is_stale: impl Fn(&T) -> bool) -> impl Iterator<Item = T> {
+        let count = self.commands.range(self.ahead..).take_while(|(_, waits)| is_stale(waits)).count();
+        self.commands.drain(self.ahead..self.ahead + count).map(|(_, waits)| waits)
+    }
+
     pub(crate) fn take_all(&mut self) -> impl Iterator<Item = T> + use<T> {
         std::mem::replace(self, Self::new()).commands.into_iter().map(|(_, waits)| waits)
     }

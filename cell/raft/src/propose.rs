@@ -29,13 +29,17 @@ use crate::types::{Record, TypeConfig};
 /// Entries in flight: enough to keep disk and network busy at once, few enough that load makes larger entries.
 const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 
-/// Commands that wait: a quarter of a second at full load. More are refused at once.
+/// Commands that wait: one to three seconds at full load. More are refused at once.
 const WAITING_MAX: usize = 32_768;
 
 /// Bytes of commands that wait or are in flight.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
-/// The same of deliveries that overtake: what the couriers of five cells bring at most. More wait like all others.
+/// A command that has waited so long is refused. Else a long queue would keep the cell busy with answers that come after their askers
+/// have given up: [`crate::Replica::propose`] does after 5 s, a gateway after 10 (ADR 0041).
+const WAIT_MAX: Duration = Duration::from_secs(4);
+
+/// Bytes of deliveries that overtake: what the couriers of five cells bring at most. More wait like all others.
 const OVERTAKING_ROOM: usize = 16 << 20;
 
 /// And of the steps of moves, on each of their ways: four of the largest frames between processes.
@@ -72,8 +76,18 @@ impl Drop for Asker {
     }
 }
 
-/// Who waits for a command, and the room that it takes until then.
-type Ticket = (Asker, OwnedSemaphorePermit);
+/// Who waits for a command since when, and the room that it takes until then.
+struct Ticket {
+    asker: Asker,
+    since: Instant,
+    _room: OwnedSemaphorePermit,
+}
+
+impl Ticket {
+    fn tell(self, answer: Answer) {
+        self.asker.tell(answer);
+    }
+}
 
 /// A queue of commands, bounded in count and bytes.
 #[derive(Clone)]
@@ -104,10 +118,10 @@ impl Lane {
         let Ok(room) = self.room.clone().try_acquire_many_owned(weight) else {
             return asker.tell(Err(Unavailable::Overloaded));
         };
-        match self.queue.try_send((command, (asker, room))) {
+        match self.queue.try_send((command, Ticket { asker, since: Instant::now(), _room: room })) {
             Ok(()) => {}
-            Err(TrySendError::Full((_, (asker, _)))) => asker.tell(Err(Unavailable::Overloaded)),
-            Err(TrySendError::Closed((_, (asker, _)))) => asker.tell(Err(Unavailable::NotLeader { leader: None })),
+            Err(TrySendError::Full((_, ticket))) => ticket.tell(Err(Unavailable::Overloaded)),
+            Err(TrySendError::Closed((_, ticket))) => ticket.tell(Err(Unavailable::NotLeader { leader: None })),
         }
     }
 }
@@ -239,12 +253,16 @@ pub(crate) async fn run(
                 }
             }
             () = ready(()), if may_propose => {
-                if let Some(stamp) = stamp() {
+                let Some(stamp) = stamp() else {
+                    pending.take_all().for_each(|ticket| ticket.tell(Err(Unavailable::NotLeader { leader: None })));
+                    is_urgent = false;
+                    continue;
+                };
+                refuse_stale(&mut pending);
+                if !pending.is_empty() {
                     let entry = pack(&mut pending, way.effort_max(), stamp);
                     next_at = entry.first_try + pace.interval(entry.askers.len());
                     in_flight.push_back(write(&raft, entry).await);
-                } else {
-                    pending.take_all().for_each(|(asker, _)| asker.tell(Err(Unavailable::NotLeader { leader: None })));
                 }
                 is_urgent &= !pending.is_empty();
             }
@@ -267,6 +285,12 @@ pub(crate) async fn run(
 /// Whether the next entry may go with what waits.
 fn may_go(in_flight: usize, pending: &Pending<Ticket>, next_at: Instant) -> bool {
     (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && pending.is_worth_an_entry())
+}
+
+fn refuse_stale(pending: &mut Pending<Ticket>) {
+    let now = Instant::now();
+    let stale = pending.take_stale(|ticket| now - ticket.since > WAIT_MAX);
+    stale.for_each(|ticket| ticket.tell(Err(Unavailable::Overloaded)));
 }
 
 fn pack(pending: &mut Pending<Ticket>, effort_max: usize, stamp: Timestamp) -> Entry {
@@ -296,9 +320,8 @@ fn settle(entry: Entry, written: Option<Written>, refused: &mut VecDeque<Entry>)
     match written {
         Some(Ok(response)) => {
             debug_assert_eq!(response.data.0.len(), entry.askers.len(), "one reply per command");
-            for ((asker, room), reply) in entry.askers.into_iter().zip(response.data.0) {
-                asker.tell(Ok(reply));
-                drop(room);
+            for (ticket, reply) in entry.askers.into_iter().zip(response.data.0) {
+                ticket.tell(Ok(reply));
             }
             true
         }
@@ -320,9 +343,8 @@ fn settle(entry: Entry, written: Option<Written>, refused: &mut VecDeque<Entry>)
 }
 
 fn answer_all(entry: Entry, error: &Unavailable) {
-    for (asker, room) in entry.askers {
-        asker.tell(Err(error.clone()));
-        drop(room);
+    for ticket in entry.askers {
+        ticket.tell(Err(error.clone()));
     }
 }
 

@@ -54,7 +54,7 @@ pub enum Unavailable {
     /// Nothing happened: ask the leader.
     #[error("not the leader")]
     NotLeader { leader: Option<ReplicaName> },
-    /// Nothing happened: too many commands wait already.
+    /// Nothing happened: too many commands wait already, or this one has waited for too long.
     #[error("too many commands wait")]
     Overloaded,
     /// It may or may not be applied: leadership was lost or the time is up.

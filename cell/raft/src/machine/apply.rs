@@ -87,7 +87,7 @@ impl Machine {
                     Vec::new()
                 }
             };
-            self.shared.press_checkpoint(slot.state.since_checkpoint());
+            self.shared.press_checkpoint(&mut slot);
             (replies, slot.note_unwritten(self.shared.limits))
         };
         if is_due_changed {

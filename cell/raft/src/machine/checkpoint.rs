@@ -8,9 +8,9 @@ use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
 use tokio::sync::Notify;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
-use super::{Machine, Shared, Slot, Snapshot};
+use super::{Machine, Shared, Slot, Snapshot, Throttle};
 use crate::leisure::{at_leisure, give_way};
 use crate::log::Log;
 use crate::runtime::{run_blocking, spawn};
@@ -57,6 +57,11 @@ pub(crate) struct Limits {
 impl Limits {
     pub(super) fn is_due(self, (commands, bytes): (u64, u64)) -> bool {
         commands >= COMMANDS_MAX || bytes >= self.checkpoint_bytes
+    }
+
+    /// How much these changes are of what makes a checkpoint due.
+    fn fullness(self, (commands, bytes): (u64, u64)) -> f64 {
+        (commands as f64 / COMMANDS_MAX as f64).max(bytes as f64 / self.checkpoint_bytes as f64)
     }
 
     /// How long after the oldest of these changes, which are in so many rows, their checkpoint begins.
@@ -159,20 +164,26 @@ impl Machine {
         }
     }
 
-    /// Waits while a checkpoint is due and the one before is still being written: a disk that is too slow slows the
-    /// cell down, and neither memory nor the log to replay grows without bound. Waits for nothing else: openraft counts
-    /// a checkpoint on the task that applies.
+    /// Waits while a checkpoint is due and the one before is still being written, and by the [`Throttle`] shortly before: a disk
+    /// that is too slow slows the cell down, and neither memory nor the log to replay grows without bound. Waits for nothing else:
+    /// openraft counts a checkpoint on the task that applies.
     pub(super) async fn wait_for_room(&self) -> io::Result<()> {
         loop {
             let mut written = std::pin::pin!(self.shared.written.notified());
             // From here on no end of a checkpoint is missed.
             written.as_mut().enable();
-            let is_writing = self.shared.is_writing.load(Ordering::SeqCst);
-            if !is_writing || !self.is_due() {
+            if !self.shared.is_writing.load(Ordering::SeqCst) {
+                return Ok(());
+            }
+            let (is_due, now) = (self.is_due(), Instant::now());
+            let until = self.slot().throttle.holds_until(now);
+            if !is_due && until.is_none() {
                 return Ok(());
             }
             tokio::select! {
+                biased;
                 () = written => {}
+                () = sleep_until(until.unwrap_or(now)), if !is_due => {}
                 fault = self.shared.faults.raised() => return Err(io::Error::other(format!("it stops: {fault:?}"))),
             }
         }
@@ -198,7 +209,7 @@ impl Machine {
             let Some(checkpoint) = slot.state.begin_checkpoint() else {
                 return Ok(());
             };
-            slot.unwritten = None;
+            (slot.unwritten, slot.throttle) = (None, Throttle::default());
             (checkpoint, slot.generation)
         };
         let _writing = Writing::begin(&self.shared);
@@ -234,10 +245,13 @@ impl Slot {
 }
 
 impl Shared {
-    /// Ends the leisure of a checkpoint when the next one is half due: the load has risen, and soon all would wait for it.
-    pub(super) fn press_checkpoint(&self, (commands, bytes): (u64, u64)) {
-        if self.limits.is_due((2 * commands, 2 * bytes)) && self.is_writing.load(Ordering::SeqCst) {
+    /// After an entry was applied. Ends the leisure of a checkpoint when the next one is half due: the load has risen, and soon all
+    /// would wait for it.
+    pub(super) fn press_checkpoint(&self, slot: &mut Slot) {
+        let fullness = self.limits.fullness(slot.state.since_checkpoint());
+        if fullness >= 0.5 && self.is_writing.load(Ordering::SeqCst) {
             self.is_awaited.store(true, Ordering::Relaxed);
+            slot.throttle.note_applied(fullness, Instant::now());
         }
     }
 }

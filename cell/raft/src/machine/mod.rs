@@ -4,6 +4,7 @@
 mod apply;
 mod checkpoint;
 mod snapshot;
+mod throttle;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,6 +18,7 @@ use crate::seams::Volume;
 use crate::types::LogId;
 pub(crate) use checkpoint::{Limits, run as run_checkpoints};
 pub(crate) use snapshot::{Incoming, Snapshot, meta as snapshot_meta};
+use throttle::Throttle;
 
 /// openraft's state machine: a cheap handle.
 #[derive(Clone)]
@@ -52,6 +54,8 @@ struct Slot {
     generation: u64,
     /// Of the changes that are in no checkpoint, if there are any.
     unwritten: Option<checkpoint::Unwritten>,
+    /// Counts only while a checkpoint is being written.
+    throttle: Throttle,
 }
 
 impl Machine {
@@ -62,7 +66,7 @@ impl Machine {
         volume: Arc<dyn Volume>,
         limits: Limits,
     ) -> Self {
-        let slot = Mutex::new(Slot { state, generation: 0, unwritten: None });
+        let slot = Mutex::new(Slot { state, generation: 0, unwritten: None, throttle: Throttle::default() });
         let shared = Shared {
             slot,
             pin: Mutex::new(None),

@@ -3,8 +3,6 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use cell_core::Command;
-use cell_core::record::SettleParcels;
 use tokio::time::sleep;
 
 use super::{World, message, run};
@@ -40,42 +38,6 @@ fn commands_are_applied_in_the_order_of_their_submission() {
         assert_eq!(numbers, (1..=3000).collect::<Vec<_>>());
         assert!(world.status(leader).last_log < 200, "many commands share an entry");
         world.send().await;
-    });
-}
-
-#[test]
-fn entries_are_small_for_a_while_after_way_was_made() {
-    run(|| async {
-        let world = World::founded(3).await;
-        let leader = world.leader().await;
-        world.replica(leader).make_way();
-        for (round, entries) in [(0, 20..30), (1, 5..15)] {
-            let before = world.status(leader).last_log;
-            let commands = (1..=5_120).map(|n| message((round * 5_120 + n) * 50)).collect();
-            assert!(world.replica(leader).propose_many(commands).await.iter().all(Result::is_ok));
-            sleep(Duration::from_secs(3)).await;
-            let made = world.status(leader).last_log - before;
-            assert!(entries.contains(&made), "{made} entries in round {round}");
-        }
-    });
-}
-
-#[test]
-fn a_delivery_overtakes_a_crowd_and_nothing_less() {
-    run(|| async {
-        let world = World::founded(3).await;
-        let leader = world.leader().await;
-        for (sends, places) in [(1_000, 1_000..=1_000), (10_000, 0..=3_072)] {
-            let (answered, answers) = std::sync::mpsc::channel();
-            let delivery = Command::SettleParcels(SettleParcels { taken: Vec::new() });
-            for command in (1..=sends).map(|n| message((sends + n) * 50)).chain([delivery]) {
-                let (answered, is_delivery) = (answered.clone(), command.is_delivery());
-                world.replica(leader).submit(command, move |answer| answered.send((is_delivery, answer)).unwrap());
-            }
-            world.replica(leader).propose(message(sends * 100)).await.unwrap();
-            let place = answers.try_iter().position(|(is_delivery, answer)| is_delivery && answer.is_ok()).unwrap();
-            assert!(places.contains(&place), "{place} of {sends} came first");
-        }
     });
 }
 

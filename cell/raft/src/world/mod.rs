@@ -9,6 +9,7 @@ mod volume;
 mod clocks;
 mod failures;
 mod life;
+mod overload;
 mod recovery;
 mod snapshots;
 mod suite;

@@ -12,6 +12,7 @@ use crate::runtime::{self, Hook};
 
 thread_local! {
     static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
+    static DISK_DELAY: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
 #[derive(Clone)]
@@ -65,11 +66,17 @@ impl Hook for Scopes {
     }
 
     fn disk_delay(&self) -> Duration {
-        Duration::ZERO
+        DISK_DELAY.get()
     }
+}
+
+/// Blocking work that begins from now on takes so long.
+pub(super) fn set_disk_delay(delay: Duration) {
+    DISK_DELAY.set(delay);
 }
 
 /// From here on blocking work runs inline and random numbers repeat on this thread.
 pub(super) fn install(seed: u64) {
+    set_disk_delay(Duration::ZERO);
     runtime::install(Some(Rc::new(Scopes(Cell::new(seed)))));
 }

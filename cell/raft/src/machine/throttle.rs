@@ -1,0 +1,72 @@
+//! Slowing `apply` down while a checkpoint lags, so that it need not stop for seconds when the next one is due (ADR 0041). Pure.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// From this part of what makes the next checkpoint due on.
+const BEGINS_AT: f64 = 0.75;
+
+/// The room that is left is to last so many times as long as has passed since then: nothing tells how much of a checkpoint is left.
+const LASTS: f64 = 3.0;
+
+/// Between two entries; well below the 3 s after which gateways take a silent cell for down.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Of one checkpoint that is being written.
+#[derive(Debug, Default)]
+pub(super) struct Throttle {
+    began: Option<Instant>,
+    /// How full the next checkpoint was after the last entry; it is due at 1.
+    fullness: f64,
+    next_at: Option<Instant>,
+}
+
+impl Throttle {
+    /// An entry has made the next checkpoint so full.
+    pub(super) fn note_applied(&mut self, fullness: f64, now: Instant) {
+        let taken = fullness - std::mem::replace(&mut self.fullness, fullness);
+        if (BEGINS_AT..1.0).contains(&fullness) {
+            let lasts = LASTS * (now - *self.began.get_or_insert(now)).as_secs_f64();
+            let pause = (lasts * taken / (1.0 - fullness)).clamp(0.0, PAUSE_MAX.as_secs_f64());
+            self.next_at = Some(now + Duration::from_secs_f64(pause));
+        }
+    }
+
+    /// When the next entry may be applied, unless that is now.
+    pub(super) fn holds_until(&self, now: Instant) -> Option<Instant> {
+        self.next_at.filter(|at| *at > now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Milliseconds at which entries are applied, of which so many make a checkpoint due, and each takes so many.
+    fn applied_at(entries: u32, each_ms: u64) -> Vec<u128> {
+        let (mut throttle, began) = (Throttle::default(), Instant::now());
+        let mut now = began;
+        let apply = |entry| {
+            let ready = now + Duration::from_millis(each_ms);
+            now = throttle.holds_until(ready).unwrap_or(ready);
+            throttle.note_applied(f64::from(entry) / f64::from(entries), now);
+            (now - began).as_millis()
+        };
+        (1..=entries).map(apply).collect()
+    }
+
+    #[test]
+    fn a_checkpoint_that_ends_in_time_holds_nothing_up() {
+        assert_eq!(applied_at(128, 30)[..104], (1..=104).map(|entry| entry * 30).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn the_last_room_lasts_for_seconds_without_a_long_gap() {
+        for each_ms in [5, 30] {
+            let times = applied_at(128, each_ms);
+            assert!(times[127] > 7_000, "it was used up after {} ms", times[127]);
+            assert!(times.windows(2).all(|two| two[1] - two[0] <= 1_000), "{times:?}");
+        }
+    }
+}

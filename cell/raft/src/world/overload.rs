@@ -1,0 +1,97 @@
+//! More commands than a cell can do, and disks that are too slow for them.
+
+use std::time::Duration;
+
+use cell_core::Command;
+use cell_core::record::SettleParcels;
+use tokio::time::{Instant, sleep};
+
+use super::cell::sized_message;
+use super::process::set_disk_delay;
+use super::{World, message, run};
+use crate::Unavailable;
+
+#[test]
+fn entries_are_small_for_a_while_after_way_was_made() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let leader = world.leader().await;
+        world.replica(leader).make_way();
+        for (round, entries) in [(0, 20..30), (1, 5..15)] {
+            let before = world.status(leader).last_log;
+            let commands = (1..=5_120).map(|n| message((round * 5_120 + n) * 50)).collect();
+            assert!(world.replica(leader).propose_many(commands).await.iter().all(Result::is_ok));
+            sleep(Duration::from_secs(3)).await;
+            let made = world.status(leader).last_log - before;
+            assert!(entries.contains(&made), "{made} entries in round {round}");
+        }
+    });
+}
+
+#[test]
+fn a_delivery_overtakes_a_crowd_and_nothing_less() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let leader = world.leader().await;
+        for (sends, places) in [(1_000, 1_000..=1_000), (10_000, 0..=3_072)] {
+            let (answered, answers) = std::sync::mpsc::channel();
+            let delivery = Command::SettleParcels(SettleParcels { taken: Vec::new() });
+            for command in (1..=sends).map(|n| message((sends + n) * 50)).chain([delivery]) {
+                let (answered, is_delivery) = (answered.clone(), command.is_delivery());
+                world.replica(leader).submit(command, move |answer| answered.send((is_delivery, answer)).unwrap());
+            }
+            world.replica(leader).propose(message(sends * 100)).await.unwrap();
+            let place = answers.try_iter().position(|(is_delivery, answer)| is_delivery && answer.is_ok()).unwrap();
+            assert!(places.contains(&place), "{place} of {sends} came first");
+        }
+    });
+}
+
+#[test]
+fn what_has_waited_too_long_is_refused_and_not_done() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let leader = world.replica(world.leader().await);
+        set_disk_delay(Duration::from_millis(100));
+        let ((answered, mut answers), began) = (tokio::sync::mpsc::unbounded_channel(), Instant::now());
+        for number in 0..1_000 {
+            let answered = answered.clone();
+            leader.submit(sized_message(number, 60_000), move |answer| answered.send((number, answer)).unwrap());
+        }
+        let mut refused = Vec::new();
+        for _ in 0..1_000 {
+            match answers.recv().await.unwrap() {
+                (number, Err(Unavailable::Overloaded)) => refused.push(number),
+                (_, answer) => drop(answer.unwrap()),
+            }
+        }
+        assert!(began.elapsed() < Duration::from_secs(5), "the last answer took {:?}", began.elapsed());
+        assert!(refused[0] > 50, "only {} were done", refused[0]);
+        let again = leader.propose(sized_message(refused[0], 60_000)).await.unwrap();
+        assert!(matches!(again, cell_core::Reply::Sent { again: false, .. }), "{again:?}");
+    });
+}
+
+#[test]
+fn a_slow_checkpoint_slows_a_cell_down_and_does_not_stop_it() {
+    run(|| async {
+        let world = World::founded(1).await;
+        let leader = world.replica(0);
+        leader.propose(message(0)).await.unwrap();
+        set_disk_delay(Duration::from_secs(8));
+        let sending = async {
+            sleep(Duration::from_millis(1)).await;
+            set_disk_delay(Duration::from_millis(5));
+            let mut longest = Duration::ZERO;
+            for number in 1..400 {
+                let since = Instant::now();
+                leader.propose(sized_message(number, 10_000)).await.unwrap();
+                longest = longest.max(since.elapsed());
+            }
+            longest
+        };
+        let (is_written, longest) = tokio::join!(leader.checkpoint(), sending);
+        assert!(is_written);
+        assert!((500..1_100).contains(&longest.as_millis()), "the longest wait was {longest:?}");
+    });
+}
