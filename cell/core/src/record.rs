@@ -119,7 +119,7 @@ impl Command {
         matches!(self, Self::TakeParcels(_) | Self::SettleParcels(_))
     }
 
-    /// A step of a move that has begun. These rely on their order among themselves, and on no other.
+    /// A step of a move that has begun, down to removing what is left. These rely on their order among themselves, and on no other.
     pub fn is_step_of_move(&self) -> bool {
         matches!(
             self,
@@ -131,6 +131,7 @@ impl Command {
                 | Self::StageRows(_)
                 | Self::InstallRange(_)
                 | Self::RefuseRange(_)
+                | Self::ForgetRows(_)
         )
     }
 }

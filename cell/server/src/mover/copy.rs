@@ -25,9 +25,6 @@ use crate::calls::{Line, Told};
 const ROWS_PER_LOOK: usize = 50;
 const ROWS_PER_LOOK_MAX: usize = 500;
 
-/// A process that was busy with others for so long gives a move too few turns.
-const SATURATED: Duration = Duration::from_millis(30);
-
 /// After a round of more rows, the keys of the next one are sealed first: copying so many holds the state for a millisecond.
 const UNSEALED_ROWS_MAX: usize = 10_000;
 
@@ -319,9 +316,7 @@ impl<'a> Copy<'a> {
             let since = Instant::now();
             yield_now().await;
             let busy = since.elapsed();
-            if busy > SATURATED {
-                self.tools.caller.replica.make_way();
-            }
+            self.tools.note_turn(busy);
             at_once = rows_per_look(busy);
         }
         Ok(rows)

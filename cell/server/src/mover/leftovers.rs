@@ -27,6 +27,11 @@ const ROWS_PER_SLOW_ENTRY_MAX: u64 = 500;
 const ROW_BYTES: u64 = 200;
 const ENTRY_BYTES_MAX: usize = 512 << 10;
 
+/// Those limits keep the rate up to entries that take so long. Where all take longer they grow with that, up to so many times: else a
+/// saturated cell would remove a range more slowly than it has copied it (ADR 0041).
+const SLOW_ENTRY: Duration = Duration::from_millis(50);
+const TIMES_MAX: u32 = 4;
+
 /// Between a follower's looks at how far the removal is.
 const FOLLOWER_PAUSE: Duration = Duration::from_millis(25);
 
@@ -77,7 +82,7 @@ async fn remove_rows(tools: &Tools) {
         let left = state.transfers().leftovers.first()?;
         Some((left.clone(), state.rows_forgotten(), state.range_reader()))
     };
-    let (mut took, mut known) = (Duration::ZERO, None::<ReadAhead>);
+    let (mut took, mut known) = (Took::default(), None::<ReadAhead>);
     while let Some((left, forgotten, reader)) = replica.read(next).flatten() {
         let ahead = known.take().filter(|ahead| ahead.is_for(&left, forgotten));
         let ahead = ahead.unwrap_or_else(|| ReadAhead::new(&left, forgotten));
@@ -92,42 +97,71 @@ async fn remove_rows(tools: &Tools) {
         if let Err(error) = replica.propose(Command::ForgetRows(forget)).await {
             tracing::debug!(%error, "rows of a range that went were not removed now");
         }
-        took = began.elapsed();
+        took = Took { last: began.elapsed(), before: took.last };
         sleep(PAUSE).await;
+        tools.note_turn(began.elapsed().saturating_sub(took.last + PAUSE));
     }
 }
 
-/// How many bytes of rows an entry removes at most if the last one took so long.
-fn bytes_per_entry(rate: MoveRate, took: Duration) -> usize {
-    ((rate.bytes_per_s() as f64 * (took + PAUSE).as_secs_f64()) as usize).min(ENTRY_BYTES_MAX)
+/// How long the last two entries took.
+#[derive(Clone, Copy, Default)]
+struct Took {
+    last: Duration,
+    before: Duration,
 }
 
-/// How many rows an entry removes if the last one took so long.
-fn rows_per_entry(rate: MoveRate, took: Duration) -> u32 {
+impl Took {
+    /// How many times the usual limits apply. By the quicker one: a single stall says nothing.
+    fn times(self) -> u32 {
+        (self.last.min(self.before).div_duration_f32(SLOW_ENTRY).ceil() as u32).clamp(1, TIMES_MAX)
+    }
+}
+
+/// How many bytes of rows an entry removes at most.
+fn bytes_per_entry(rate: MoveRate, took: Took) -> usize {
+    let bytes = rate.bytes_per_s() as f64 * (took.last + PAUSE).as_secs_f64();
+    (bytes as usize).min(ENTRY_BYTES_MAX * took.times() as usize)
+}
+
+/// How many rows an entry removes.
+fn rows_per_entry(rate: MoveRate, took: Took) -> u32 {
     let bytes = u128::from(rate.bytes_per_s()) * PAUSE.as_millis() / 1_000;
     let usual = u32::try_from(bytes / u128::from(ROW_BYTES)).unwrap_or(u32::MAX).clamp(1, ROWS_PER_ENTRY_MAX);
-    usual.max((rate.arrears(took, 0) / ROW_BYTES).min(ROWS_PER_SLOW_ENTRY_MAX) as u32)
+    usual.max((rate.arrears(took.last, 0) / ROW_BYTES).min(ROWS_PER_SLOW_ENTRY_MAX * u64::from(took.times())) as u32)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn took(before_ms: u64, last_ms: u64) -> Took {
+        Took { before: Duration::from_millis(before_ms), last: Duration::from_millis(last_ms) }
+    }
+
     #[test]
     fn rows_go_as_fast_as_they_are_copied_and_never_too_fast() {
-        let rows = |rate| rows_per_entry(MoveRate::Fixed(rate), Duration::ZERO);
+        let rows = |rate| rows_per_entry(MoveRate::Fixed(rate), Took::default());
         assert_eq!([0, 20_000, 10_000_000, u64::MAX].map(rows), [1, 1, 100, 100]);
     }
 
     #[test]
     fn large_rows_go_at_the_rate_of_a_copy() {
-        let bytes = |ms| bytes_per_entry(MoveRate::Considerate, Duration::from_millis(ms));
+        let bytes = |ms| bytes_per_entry(MoveRate::Considerate, took(0, ms));
         assert_eq!([0, 15, 5_000].map(bytes), [100_000, 250_000, ENTRY_BYTES_MAX]);
     }
 
     #[test]
     fn slow_entries_remove_more() {
-        let rows = |ms| rows_per_entry(MoveRate::Considerate, Duration::from_millis(ms));
+        let rows = |ms| rows_per_entry(MoveRate::Considerate, took(0, ms));
         assert_eq!([2, 25, 5_000].map(rows), [100, 250, 500]);
+    }
+
+    #[test]
+    fn where_all_entries_are_slow_they_keep_the_rate() {
+        let both = |ms| {
+            let (rate, took) = (MoveRate::Considerate, took(ms, ms));
+            (rows_per_entry(rate, took), bytes_per_entry(rate, took))
+        };
+        assert_eq!([125, 5_000].map(both), [(1_250, 1_350_000), (2_000, 2 << 20)]);
     }
 }

@@ -12,7 +12,7 @@ use cell_types::{Epoch, KeyRange};
 /// Of one read.
 const STEP_BYTES: usize = 64 << 10;
 
-/// What is read and not removed yet: more than two entries remove, and far less than redb's cache holds.
+/// What is read and not removed yet: what four entries remove, or one of a saturated cell, and far less than redb's cache holds.
 const STEPS_AHEAD: usize = 32;
 
 /// How far one leftover was read. Rows are removed in about the order of their keys, so counting them tells how far ahead that is.

@@ -1,6 +1,7 @@
 //! What every part of a move needs of this process.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cell_core::Command;
 use cell_core::record::TakeBack;
@@ -12,6 +13,9 @@ use super::{MoveRate, Progress};
 use crate::calls::Caller;
 use crate::home::Home;
 
+/// A process that was busy with others for so long gives a move too few turns.
+const SATURATED: Duration = Duration::from_millis(30);
+
 #[derive(Clone)]
 pub(super) struct Tools {
     pub(super) caller: Caller,
@@ -21,6 +25,13 @@ pub(super) struct Tools {
 }
 
 impl Tools {
+    /// This task has waited so long for its turn.
+    pub(super) fn note_turn(&self, waited: Duration) {
+        if waited > SATURATED {
+            self.caller.replica.make_way();
+        }
+    }
+
     /// The Raft term in which this replica leads now.
     pub(super) fn term(&self) -> Option<u64> {
         let status = self.caller.replica.status();
