@@ -55,8 +55,8 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    pub(super) fn is_due(self, (commands, bytes): (u64, u64)) -> bool {
-        commands >= COMMANDS_MAX || bytes >= self.checkpoint_bytes
+    fn is_due(self, changed: (u64, u64)) -> bool {
+        self.fullness(changed) >= 1.0
     }
 
     /// How much these changes are of what makes a checkpoint due.
@@ -147,10 +147,6 @@ async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> boo
 }
 
 impl Machine {
-    fn is_due(&self) -> bool {
-        self.shared.limits.is_due(self.slot().state.since_checkpoint())
-    }
-
     async fn until_due(&self) {
         loop {
             let noticed = self.shared.dirty.notified();
@@ -175,8 +171,11 @@ impl Machine {
             if !self.shared.is_writing.load(Ordering::SeqCst) {
                 return Ok(());
             }
-            let (is_due, now) = (self.is_due(), Instant::now());
-            let until = self.slot().throttle.holds_until(now);
+            let now = Instant::now();
+            let (is_due, until) = {
+                let slot = self.slot();
+                (self.shared.limits.is_due(slot.state.since_checkpoint()), slot.throttle.holds_until(now))
+            };
             if !is_due && until.is_none() {
                 return Ok(());
             }
@@ -197,9 +196,10 @@ impl Machine {
 
     /// How long the checkpoint that is due may take its time, so that it is written well before the next one is due.
     fn leisure(&self) -> Duration {
-        let age = self.slot().unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
+        let slot = self.slot();
+        let age = slot.unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
         // Nothing waits for one that is not full: the next is merely a little larger.
-        if self.is_due() { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
+        if self.shared.limits.is_due(slot.state.since_checkpoint()) { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
     }
 
     async fn write_checkpoint(&self, leisure: Duration) -> io::Result<()> {

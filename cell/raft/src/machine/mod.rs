@@ -58,6 +58,12 @@ struct Slot {
     throttle: Throttle,
 }
 
+impl Slot {
+    fn new(state: State, generation: u64) -> Self {
+        Self { state, generation, unwritten: None, throttle: Throttle::default() }
+    }
+}
+
 impl Machine {
     pub(crate) fn new(
         state: State,
@@ -66,7 +72,7 @@ impl Machine {
         volume: Arc<dyn Volume>,
         limits: Limits,
     ) -> Self {
-        let slot = Mutex::new(Slot { state, generation: 0, unwritten: None, throttle: Throttle::default() });
+        let slot = Mutex::new(Slot::new(state, 0));
         let shared = Shared {
             slot,
             pin: Mutex::new(None),

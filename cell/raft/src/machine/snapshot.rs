@@ -11,7 +11,7 @@ use redb::Database;
 use tokio::time::Instant;
 
 use super::apply::stored_membership;
-use super::{Machine, Slot, Throttle};
+use super::{Machine, Slot};
 use crate::runtime::run_blocking;
 use crate::types::{SnapshotMeta, TypeConfig, log_id};
 use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
@@ -130,7 +130,7 @@ impl Machine {
         let replaced = {
             let mut slot = self.slot();
             let generation = slot.generation + 1;
-            std::mem::replace(&mut *slot, Slot { state, generation, unwritten: None, throttle: Throttle::default() })
+            std::mem::replace(&mut *slot, Slot::new(state, generation))
         };
         self.unpin_all();
         self.take_unreadable();
