@@ -1,6 +1,6 @@
 //! What other cells have yet to take from this one, and members of big groups to hear: rows that an index names.
 
-use cell_types::{ConversationId, PlacementKey};
+use cell_types::{ConversationId, ConversationKind, PlacementKey};
 
 use crate::Error;
 use crate::row::{HeadsDueKey, OutboxKey, PersonalDueKey};
@@ -23,6 +23,11 @@ impl DueKey {
     /// The big group whose members are to be told how far it has got ([`crate::record::TellHead`]), if it names one.
     pub fn group(&self) -> Option<ConversationId> {
         HeadsDueKey::from_bytes(&self.0).map(|HeadsDueKey(conversation)| conversation)
+    }
+
+    /// Whether it names events of a direct conversation: no other name shares them.
+    pub fn is_direct_outbox(&self) -> bool {
+        OutboxKey::from_bytes(&self.0).is_some_and(|key| key.conversation.kind() != ConversationKind::Group)
     }
 
     /// Of the user whom it is for. Marks, heads and withdrawals are never refused, and have none.

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use cell_core::record::{MergeRanges, SplitRange, StartMove, TakeBack};
-use cell_core::{Command, Rejection, Reply, State};
+use cell_core::{Command, Rejection, Reply};
 use cell_raft::{Replica, Unavailable};
-use cell_types::{CellName, Claim, KeyRange, PlacementKey};
+use cell_types::{CellName, Claim, Epoch, KeyRange, PlacementKey};
 
 use crate::gossip::Board;
 
@@ -37,19 +37,8 @@ impl Ranges {
 
     /// Makes one range of the two that meet at this key.
     pub async fn merge(&self, at: PlacementKey) -> Result<(), Error> {
-        let halves = |state: &State| {
-            let cell = &state.identity()?.cell;
-            let meeting =
-                state.ranges().iter().filter(|(range, _)| range.start() == at || range.end() == at.get().into());
-            Some(
-                meeting
-                    .map(|(range, epoch)| Claim { range: *range, cell: cell.clone(), epoch: *epoch })
-                    .collect::<Vec<_>>(),
-            )
-        };
-        // With its neighbour's epoch, a range of volumes that have gone back could outrank its true owner.
-        if self.replica.read(halves).flatten().is_some_and(|halves| halves.iter().any(|half| self.board.contests(half)))
-        {
+        let own = self.replica.read(|state| Some((state.identity()?.cell.clone(), state.ranges().to_vec())));
+        if own.flatten().is_some_and(|(cell, ranges)| is_contested_at(at, &cell, &ranges, &self.board)) {
             return Err(Error::Rejected(Rejection::RangeBusy));
         }
         self.ask(Command::MergeRanges(MergeRanges { at })).await
@@ -83,5 +72,31 @@ impl Ranges {
             Ok(_) => Ok(()),
             Err(error) => Err(Error::Unavailable(error)),
         }
+    }
+}
+
+/// Whether another cell has a later claim to one of the ranges that meet at a key. With its neighbour's epoch, a range of volumes that
+/// have gone back could outrank its true owner.
+fn is_contested_at(at: PlacementKey, cell: &CellName, ranges: &[(KeyRange, Epoch)], board: &Board) -> bool {
+    let mut meeting = ranges.iter().filter(|(range, _)| range.start() == at || range.end() == at.get().into());
+    meeting.any(|&(range, epoch)| board.contests(&Claim { range, cell: cell.clone(), epoch }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_with_a_later_owner_is_merged_with_neither_neighbour() {
+        let own = [("0-10", 9), ("10-20", 1), ("20-30", 9), ("30-40", 1)];
+        let own = own.map(|(range, epoch)| (range.parse().unwrap(), Epoch::new(epoch)));
+        let board = Board::default();
+        board.take_claims(&[Claim {
+            range: "14-18".parse().unwrap(),
+            cell: "c1".parse().unwrap(),
+            epoch: Epoch::new(2),
+        }]);
+        let is_contested = |at| is_contested_at(PlacementKey::new(at), &"c0".parse().unwrap(), &own, &board);
+        assert_eq!([0x10, 0x20, 0x30].map(is_contested), [true, true, false]);
     }
 }

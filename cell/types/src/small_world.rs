@@ -5,22 +5,36 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+/// What a world can have less of.
+#[derive(Debug, Clone, Copy)]
+pub enum Limit {
+    /// Members of a group who get every event of it.
+    InlineMembers,
+    /// Rows of a range that may change before the copy has caught up with them.
+    ChangedRows,
+    /// Bytes of changed rows that are read while a range is frozen.
+    LastBytes,
+    /// Bytes that a courier brings in one command.
+    PackBytes,
+}
+
 thread_local! {
-    static INLINE_MEMBERS_MAX: Cell<Option<usize>> = const { Cell::new(None) };
+    static LIMITS: [Cell<Option<usize>>; 4] = const { [const { Cell::new(None) }; 4] };
     static CATCH_UP_PERIOD: Cell<Option<Duration>> = const { Cell::new(None) };
-    static CHANGED_ROWS_MAX: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// Sets the limit of this thread's world, or takes it back.
-#[cfg(simulation)]
-pub fn set_inline_members_max(limit: Option<usize>) {
-    INLINE_MEMBERS_MAX.set(limit);
-}
+impl Limit {
+    /// Sets it for this thread's world, or takes that back.
+    #[cfg(simulation)]
+    pub fn set(self, limit: Option<usize>) {
+        LIMITS.with(|limits| limits[self as usize].set(limit));
+    }
 
-/// Members of a group who get every event of it.
-#[inline]
-pub fn inline_members_max(usual: usize) -> usize {
-    if cfg!(simulation) { INLINE_MEMBERS_MAX.get().unwrap_or(usual) } else { usual }
+    /// That of this thread's world, or else the usual one.
+    #[inline]
+    pub fn or(self, usual: usize) -> usize {
+        if cfg!(simulation) { LIMITS.with(|limits| limits[self as usize].get()).unwrap_or(usual) } else { usual }
+    }
 }
 
 /// Sets the period of this thread's world.
@@ -32,16 +46,4 @@ pub fn set_catch_up_period(period: Duration) {
 /// How long a range is copied before what has changed of the copied part follows.
 pub fn catch_up_period(usual: Duration) -> Duration {
     if cfg!(simulation) { CATCH_UP_PERIOD.get().unwrap_or(usual) } else { usual }
-}
-
-/// Sets the limit of this thread's world, or takes it back.
-#[cfg(simulation)]
-pub fn set_changed_rows_max(limit: Option<usize>) {
-    CHANGED_ROWS_MAX.set(limit);
-}
-
-/// Rows of a range that may change before the copy has caught up with them.
-#[inline]
-pub fn changed_rows_max(usual: usize) -> usize {
-    if cfg!(simulation) { CHANGED_ROWS_MAX.get().unwrap_or(usual) } else { usual }
 }

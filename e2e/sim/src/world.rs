@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_core::{Error, State};
 use cell_types::UserId;
 use cell_types::planted::plant;
-use cell_types::small_world::{set_catch_up_period, set_changed_rows_max, set_inline_members_max};
+use cell_types::small_world::{Limit, set_catch_up_period};
 use jsonwebtoken::{EncodingKey, Header};
 use rand::RngExt;
 use tokio::sync::watch;
@@ -92,8 +92,10 @@ pub enum Telling {
 pub fn run(plan: &Plan, telling: &Telling) -> Outcome {
     machine::run(Seed(plan.seed), || {
         plant(plan.planted().expect("whoever read the plan has checked it"));
-        set_inline_members_max(plan.sizes.inline_members_max);
-        set_changed_rows_max(plan.sizes.changed_rows_max);
+        Limit::InlineMembers.set(plan.sizes.inline_members_max);
+        Limit::ChangedRows.set(plan.sizes.changed_rows_max);
+        Limit::LastBytes.set(plan.sizes.last_bytes_max);
+        Limit::PackBytes.set(plan.sizes.pack_bytes);
         set_catch_up_period(Duration::from_millis(200));
         live(plan, telling)
     })

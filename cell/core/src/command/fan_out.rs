@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use cell_types::small_world::inline_members_max;
+use cell_types::small_world::Limit;
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Ttl, UserId, UserKey};
 
 use super::deliver::{Delivery, Taken, deliver};
@@ -17,7 +17,7 @@ pub const INLINE_MEMBERS_MAX: usize = 256;
 
 /// Whether a group with so many members is a big one.
 pub(super) fn is_big(members: usize) -> bool {
-    members > inline_members_max(INLINE_MEMBERS_MAX)
+    members > Limit::InlineMembers.or(INLINE_MEMBERS_MAX)
 }
 
 /// A conversation's event.

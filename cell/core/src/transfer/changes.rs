@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cell_types::small_world::changed_rows_max;
+use cell_types::small_world::Limit;
 use cell_types::{Attempt, KeyRange};
 
 use crate::store::key::{KeyBytes, moves_with};
@@ -61,7 +61,7 @@ impl Changes {
             return;
         }
         let followed = self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len();
-        if followed >= changed_rows_max(ROWS_MAX) {
+        if followed >= Limit::ChangedRows.or(ROWS_MAX) {
             self.has_overflowed = true;
             self.forget(index);
         }

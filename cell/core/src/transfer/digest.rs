@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use bytes::Bytes;
 use cell_types::KeyRange;
-use cell_types::small_world::changed_rows_max;
+use cell_types::small_world::Limit;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -114,7 +114,7 @@ impl RunningDigest {
 
     /// Whether it takes all the memory that it may. It can forget no key, since its view is older: the copy has to be given up.
     pub fn is_full(&self) -> bool {
-        self.changed.len() >= changed_rows_max(ROWS_MAX)
+        self.changed.len() >= Limit::ChangedRows.or(ROWS_MAX)
     }
 
     pub fn digest(&self) -> RangeDigest {

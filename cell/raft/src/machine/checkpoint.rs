@@ -199,7 +199,11 @@ impl Machine {
         let slot = self.slot();
         let age = slot.unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
         // Nothing waits for one that is not full: the next is merely a little larger.
-        if self.shared.limits.is_due(slot.state.since_checkpoint()) { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
+        if self.shared.limits.is_due(slot.state.since_checkpoint()) {
+            age.saturating_sub(HASTY_PERIOD) / 2
+        } else {
+            age
+        }
     }
 
     async fn write_checkpoint(&self, leisure: Duration) -> io::Result<()> {

@@ -7,6 +7,7 @@ mod acks;
 mod heads;
 mod pack;
 mod queue;
+mod room;
 mod run;
 
 pub(crate) use run::Courier;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::record::{Receipt, SettleParcels, TakeParcels};
-use cell_core::{Command, DueKey, DueLook, State};
+use cell_core::{Command, Due, DueKey, DueLook, State};
 use cell_raft::Role;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::heads::Heads;
 use super::pack::Pack;
 use super::queue::{CARRIERS, Lane, PARCELS_MAX, Queue};
+use super::room::Room;
 use crate::calls::{Caller, Line, Told};
 
 /// Names in one command while a cell does not answer: packing all of them would hold up `apply` for nothing, for as long as it is down.
@@ -24,12 +25,6 @@ const PARCELS_TO_PROBE: usize = 4;
 
 /// So many names are looked up under one lock, which `apply` waits for: each may need a row from disk.
 const PARCELS_PER_LOOK: usize = 64;
-
-/// Bytes of one command: several fit into one append message.
-const PACK_BYTES_MAX: usize = 256 << 10;
-
-/// Bytes for one user and conversation in it, so that a long absence does not fill it.
-const PARCEL_BYTES_MAX: usize = 64 << 10;
 
 /// Between attempts while a cell cannot take anything; growing up to the larger one.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
@@ -256,6 +251,7 @@ impl Courier {
     /// One more carrier, for as long as commands are full and the other cell takes them.
     async fn help(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.caller.line(cell.clone());
+        tracing::debug!(%cell, "one more carrier begins");
         loop {
             let keys = target.queue().take_if_behind();
             if keys.is_empty() {
@@ -268,6 +264,7 @@ impl Courier {
             }
         }
         target.queue().dismiss();
+        tracing::debug!(%cell, "one more carrier ends");
         // What came meanwhile may have waited for this command's end.
         target.call_a_carrier();
     }
@@ -350,19 +347,23 @@ impl Courier {
     /// to their new cell's queue: [`Self::look_again`] may take seconds to find it.
     fn pack(self: &Arc<Self>, cell: &CellName, target: &Target, keys: Vec<DueKey>, lane: Lane) -> Pack {
         let mut pack = Pack::default();
-        let mut bytes_left = PACK_BYTES_MAX;
+        let mut room = Room::new(keys.len());
         let mut found = Vec::with_capacity(keys.len());
         for keys in keys.chunks(PARCELS_PER_LOOK) {
             let looked = self.caller.replica.query(|state| {
                 let mut look = DueLook::default();
                 for key in keys {
                     // What does not fit any more is looked at with the next one.
-                    let due =
-                        if bytes_left == 0 { Err(()) } else { Ok(state.due(key, PARCEL_BYTES_MAX, &mut look)?) };
-                    if let Ok(Some(due)) = &due {
-                        bytes_left = if look.has_read_enough() { 0 } else { bytes_left.saturating_sub(due.weight()) };
+                    let Some(bytes_max) = room.for_parcel(key.is_direct_outbox()) else {
+                        found.push(Err(()));
+                        continue;
+                    };
+                    let due = state.due(key, bytes_max, &mut look)?;
+                    room.take(due.as_ref().map_or(0, Due::weight));
+                    if look.has_read_enough() {
+                        room.close();
                     }
-                    found.push(due);
+                    found.push(Ok(due));
                 }
                 Ok(())
             });

@@ -255,7 +255,7 @@ impl<'a> Copy<'a> {
                     let (after, different) = take_in(before, rows.clone()).await?;
                     if after.is_full() {
                         free(after);
-                        return Err(self.outrun());
+                        return Err(self.outrun("too much has changed since the range was summed up"));
                     }
                     digest = Some(after);
                     // The digest began with a checkpoint that is newer than the copy. After one round both know the same.
@@ -331,15 +331,15 @@ impl<'a> Copy<'a> {
             changed.map(|changed| (changed, applied)).ok_or_else(|| state.changes_overflowed(outgoing.attempt))
         });
         changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
-            true => self.outrun(),
+            true => self.outrun("too much has changed"),
             false => Stop::GivenUp("what has changed is not known after a restart"),
         })
     }
 
     /// Half of the range takes half as long, and changes half as fast.
-    fn outrun(&self) -> Stop {
+    fn outrun(&self, why: &'static str) -> Stop {
         self.tools.progress.take_too_long(self.outgoing.range);
-        Stop::GivenUp("too much has changed")
+        Stop::GivenUp(why)
     }
 
     /// Has the target take rows, each part with how far the copy is by it; not faster than the rate.

@@ -8,6 +8,7 @@ use cell_core::{Command, Reply};
 use cell_raft::Unavailable;
 use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
+use cell_types::small_world::Limit;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::copy::{Ready, free};
@@ -102,7 +103,7 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Read
     let found = tools.caller.replica.query(|state| {
         let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
         let as_of = state.applied().0.map_or(0, |at| at.index);
-        Ok(Some((state.rows(changed.keys(), LAST_BYTES_MAX)?, as_of, state.log_time())))
+        Ok(Some((state.rows(changed.keys(), Limit::LastBytes.or(LAST_BYTES_MAX))?, as_of, state.log_time())))
     });
     let (Some(rows), as_of, log_time) = found?? else {
         tracing::warn!(%range, "too much has changed since the last round; the range stays");

@@ -42,6 +42,12 @@ pub struct Sizes {
     /// A move is given up when so many rows have changed that its copy lacks, if that is not 1,800,000 as everywhere else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_rows_max: Option<usize>,
+    /// A frozen range stays when its last changes have more bytes, if that is not 64 MiB as everywhere else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_bytes_max: Option<usize>,
+    /// Bytes that a courier brings in one command, if that is not 256 KiB as everywhere else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pack_bytes: Option<usize>,
     /// What people do beyond writing to each other.
     #[serde(default, skip_serializing_if = "Customs::are_none")]
     pub customs: Customs,
@@ -104,6 +110,8 @@ impl Sizes {
             groups: false,
             inline_members_max: None,
             changed_rows_max: None,
+            last_bytes_max: None,
+            pack_bytes: None,
             customs: Customs::default(),
             rates: None,
             omits_after: false,
@@ -136,6 +144,8 @@ impl Sizes {
             groups: false,
             inline_members_max: None,
             changed_rows_max: None,
+            last_bytes_max: None,
+            pack_bytes: None,
             customs: Customs::default(),
             rates: None,
             omits_after: false,

@@ -1,0 +1,73 @@
+//! How the bytes of one command are shared among the names that it is for. Pure.
+
+use cell_types::small_world::Limit;
+
+/// Bytes of one command, which its last parcel may exceed: several fit into one append message.
+const PACK_BYTES: usize = 256 << 10;
+
+/// One user and conversation has one part in so many of it, so that a long absence does not fill it.
+const PARTS: usize = 4;
+
+/// Among so few names, one may have all that is left. Each has one parcel on its way at a time, and a busy conversation in a light
+/// cell says more than its part during a round trip through a saturated one (ADR 0042).
+const FEW_NAMES: usize = 128;
+
+/// What is left of one command.
+#[derive(Debug)]
+pub(super) struct Room {
+    bytes_left: usize,
+    part: usize,
+    has_few_names: bool,
+}
+
+impl Room {
+    /// Of a command for so many names.
+    pub(super) fn new(names: usize) -> Self {
+        let bytes = Limit::PackBytes.or(PACK_BYTES);
+        Self { bytes_left: bytes, part: bytes / PARTS, has_few_names: names <= FEW_NAMES }
+    }
+
+    /// Bytes that the next parcel may have; `None` if the command is full. Members of a group never get more than their part: what
+    /// several of them get is in a command only once.
+    pub(super) fn for_parcel(&self, is_direct: bool) -> Option<usize> {
+        let rest = if is_direct && self.has_few_names { self.bytes_left } else { 0 };
+        (self.bytes_left > 0).then_some(rest.max(self.part))
+    }
+
+    pub(super) fn take(&mut self, bytes: usize) {
+        self.bytes_left = self.bytes_left.saturating_sub(bytes);
+    }
+
+    /// Nothing more is to come in.
+    pub(super) fn close(&mut self) {
+        self.bytes_left = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// KiB in one command for so many names, of which the first ones have so much due and all others no end.
+    fn parcels(names: usize, is_direct: bool, first_kib: &[usize]) -> Vec<usize> {
+        let mut room = Room::new(names);
+        let pack = |name| {
+            let bytes = room.for_parcel(is_direct)?.min(first_kib.get(name).map_or(usize::MAX, |kib| kib << 10));
+            room.take(bytes);
+            Some(bytes >> 10)
+        };
+        (0..names).map_while(pack).collect()
+    }
+
+    #[test]
+    fn a_busy_conversation_among_few_has_the_rest_of_a_command() {
+        assert_eq!(parcels(70, true, &[1, 5]), [1, 5, 250]);
+        assert_eq!(parcels(70, true, &[250]), [250, 64], "and never less than its part");
+    }
+
+    #[test]
+    fn many_conversations_and_the_members_of_a_group_share_it() {
+        assert_eq!(parcels(512, true, &[]), [64; 4]);
+        assert_eq!(parcels(70, false, &[]), [64; 4]);
+    }
+}

@@ -1,0 +1,71 @@
+//! What moves and couriers do at their limits, which most worlds never reach. The logs show that these worlds do.
+#![cfg(simulation)]
+
+use e2e_sim::network::Weather;
+use e2e_sim::plan::{Moves, Plan, Sizes};
+use e2e_sim::reached::Reached;
+use e2e_sim::world::{self, Outcome, Telling};
+
+const FAR: Weather = Weather { latency_us: (20_000, 40_000), loss: 0.0 };
+
+/// Two cells between which ranges move while people chat a lot.
+fn busy() -> Sizes {
+    let moves = Some(Moves { wishes_ms: 1_000, rate_kib: None });
+    Sizes { cells: 2, replicas: 1, moves, users: 12, sends_ms: 100, chaos_ms: 20_000, ..Sizes::usual() }
+}
+
+fn run_clean(plan: &Plan) -> Outcome {
+    let outcome =
+        world::run(plan, &Telling::Told { logs: "cell_server::mover=warn,cell_server::courier=debug".into() });
+    assert_eq!(outcome.findings, [], "{plan:?}");
+    outcome
+}
+
+fn said(outcome: &Outcome, words: &str) -> u64 {
+    outcome.story.iter().filter(|line| line.contains(words)).count() as u64
+}
+
+/// In some of these worlds moves were given up for this reason, and each of their ranges was served again.
+fn assert_taken_back(worlds: impl Iterator<Item = Plan>, why: &str) {
+    let given_up = |plan| {
+        let outcome = run_clean(&plan);
+        let given_up = said(&outcome, why);
+        let taken_back = outcome.reached.get(&Reached::RangeTakenBack).copied().unwrap_or_default();
+        assert!(given_up <= taken_back, "{given_up} were given up, {taken_back} taken back: {plan:?}");
+        given_up
+    };
+    assert!(worlds.map(given_up).sum::<u64>() > 0, "no world got so far");
+}
+
+#[test]
+fn a_range_stays_when_its_digest_is_full() {
+    // No round is quick enough for the freeze to follow, so they go on for seconds.
+    let sizes = Sizes { changed_rows_max: Some(400), sends_ms: 300, weather: FAR, ..busy() };
+    assert_taken_back((1..7).map(|seed| Plan::calm(seed, sizes.clone())), "since the range was summed up");
+}
+
+#[test]
+fn a_frozen_range_stays_when_too_much_is_left_to_send() {
+    let sizes = Sizes { last_bytes_max: Some(0), ..busy() };
+    assert_taken_back((1..4).map(|seed| Plan::calm(seed, sizes.clone())), "since the last round");
+}
+
+#[test]
+fn couriers_that_are_behind_among_faults_get_help_and_lose_nothing() {
+    let helpers = |seed| {
+        let mut plan = Plan::of(seed).over_cells(2);
+        plan.sizes = Sizes { pack_bytes: Some(1), users: 24, sends_ms: 500, body_len_max: 100, ..plan.sizes };
+        plan.sizes.weather.latency_us = (2_000, 20_000);
+        let outcome = run_clean(&plan);
+        said(&outcome, "one more carrier begins")
+    };
+    assert!((1..4).map(helpers).sum::<u64>() > 0, "no world got so far");
+}
+
+#[test]
+fn all_help_ends_when_couriers_have_caught_up() {
+    let outcome =
+        run_clean(&Plan::calm(1, Sizes { pack_bytes: Some(1), users: 24, sends_ms: 500, weather: FAR, ..busy() }));
+    let [began, ended] = ["one more carrier begins", "one more carrier ends"].map(|words| said(&outcome, words));
+    assert!(began > 0 && ended == began, "{began} began, {ended} ended");
+}
