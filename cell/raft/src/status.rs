@@ -61,6 +61,8 @@ pub struct Status {
     pub purged: u64,
     /// Bytes of log entries that are kept.
     pub log_bytes: u64,
+    /// Bytes that were sent of a snapshot behind which the log is kept; else 0.
+    pub snapshot_bytes_sent: u64,
     pub voters: Vec<ReplicaName>,
     /// On the leader: every other member.
     pub members: Vec<MemberStatus>,
@@ -114,6 +116,7 @@ impl Status {
             durable: self.durable,
             purged: self.purged,
             log_bytes: self.log_bytes,
+            snapshot_bytes_sent: self.snapshot_bytes_sent,
             members: self.members.clone(),
             ..known.clone()
         };

@@ -107,6 +107,7 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         durable: index(running.machine.durable()),
         purged,
         log_bytes,
+        snapshot_bytes_sent: running.machine.snapshot_bytes_sent(),
         voters: voters.iter().filter_map(slot).collect(),
         members: members(running, &metrics, &voters),
         messages,

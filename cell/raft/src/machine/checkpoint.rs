@@ -8,7 +8,7 @@ use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Machine, Shared, Slot, Snapshot, Throttle};
 use crate::leisure::{at_leisure, give_way};
@@ -44,6 +44,9 @@ const HASTY_PERIOD: Duration = Duration::from_secs(2);
 
 /// An order to openraft that has no effect by then was dropped.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
+
+/// Between looks whether the log is still needed behind a snapshot. A move into this cell may wait for that, and then no checkpoint comes.
+const PINNED_LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// When checkpoints are due, and what stays of the log behind them ([`crate::Options`]).
 #[derive(Debug, Clone, Copy)]
@@ -105,8 +108,13 @@ async fn write(machine: &Machine, written: &Notify) {
 
 /// Ends with openraft.
 async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, Machine>, written: &Notify) {
+    let (tail_bytes, mut is_pinned) = (machine.shared.limits.tail_bytes, false);
     loop {
-        written.notified().await;
+        tokio::select! {
+            biased;
+            () = written.notified() => {}
+            () = sleep(PINNED_LOOK_INTERVAL), if is_pinned => {}
+        }
         let Some(durable) = machine.durable() else { continue };
         if !tell(raft, durable).await {
             return;
@@ -115,8 +123,11 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         if raft.metrics().borrow_watched().state != ServerState::Leader {
             machine.unpin_all();
         }
-        let kept = machine.pinned_at().map_or(durable.index, |at| at.index.min(durable.index));
-        if let Some(upto) = log.purgeable(machine.shared.limits.tail_bytes)
+        machine.unpin_if_outgrown(|bytes_sent| log.purgeable(tail_bytes + bytes_sent));
+        let pinned_at = machine.pinned().and_then(|reader| reader.header().applied);
+        is_pinned = pinned_at.is_some();
+        let kept = pinned_at.map_or(durable.index, |at| at.index.min(durable.index));
+        if let Some(upto) = log.purgeable(tail_bytes)
             && raft.trigger().purge_log(upto.min(kept)).await.is_err()
         {
             return;
@@ -174,7 +185,7 @@ impl Machine {
             let now = Instant::now();
             let (is_due, until) = {
                 let slot = self.slot();
-                (self.shared.limits.is_due(slot.state.since_checkpoint()), slot.throttle.holds_until(now))
+                (slot.is_due(self.shared.limits), slot.throttle.holds_until(now))
             };
             if !is_due && until.is_none() {
                 return Ok(());
@@ -199,11 +210,7 @@ impl Machine {
         let slot = self.slot();
         let age = slot.unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
         // Nothing waits for one that is not full: the next is merely a little larger.
-        if self.shared.limits.is_due(slot.state.since_checkpoint()) {
-            age.saturating_sub(HASTY_PERIOD) / 2
-        } else {
-            age
-        }
+        if slot.is_due(self.shared.limits) { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
     }
 
     async fn write_checkpoint(&self, leisure: Duration) -> io::Result<()> {
@@ -239,6 +246,11 @@ pub(super) struct Unwritten {
 }
 
 impl Slot {
+    /// Whether enough has changed for a full checkpoint.
+    fn is_due(&self, limits: Limits) -> bool {
+        limits.is_due(self.state.since_checkpoint())
+    }
+
     /// After an entry was applied. Whether the next checkpoint begins at another time now.
     pub(super) fn note_unwritten(&mut self, limits: Limits) -> bool {
         let since = self.unwritten.map_or_else(Instant::now, |unwritten| unwritten.since);

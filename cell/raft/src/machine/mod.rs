@@ -3,6 +3,7 @@
 
 mod apply;
 mod checkpoint;
+mod pin;
 mod snapshot;
 mod throttle;
 
@@ -29,7 +30,7 @@ pub(crate) struct Machine {
 struct Shared {
     slot: Mutex<Slot>,
     /// The snapshot that a follower is receiving.
-    pin: Mutex<Option<snapshot::Pin>>,
+    pin: Mutex<Option<pin::Pin>>,
     /// A snapshot could not be read since the leader's upkeep looked.
     is_unreadable: AtomicBool,
     /// One checkpoint at a time.

@@ -3,21 +3,16 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use cell_core::{LogPosition, SnapshotHeader, SnapshotReader, SnapshotWriter, State};
+use cell_core::{SnapshotHeader, SnapshotReader, SnapshotWriter, State};
 use openraft::alias::SnapshotOf;
 use redb::Database;
-use tokio::time::Instant;
 
 use super::apply::stored_membership;
 use super::{Machine, Slot};
 use crate::runtime::run_blocking;
 use crate::types::{SnapshotMeta, TypeConfig, log_id};
 use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
-
-/// How long an interrupted transfer may be resumed: the log behind its snapshot stays as long.
-const PIN_MAX: Duration = Duration::from_secs(600);
 
 /// Copying within the process happens only at a start.
 const COPY_CHUNK_BYTES: usize = 1 << 20;
@@ -33,12 +28,6 @@ pub(crate) enum Snapshot {
 pub(crate) struct Incoming {
     pub(crate) database: Database,
     pub(crate) header: SnapshotHeader,
-}
-
-/// A snapshot that a follower is receiving: kept, so that a cut does not begin it anew.
-pub(super) struct Pin {
-    reader: Arc<SnapshotReader>,
-    used: Instant,
 }
 
 pub(crate) fn meta(header: &SnapshotHeader) -> io::Result<SnapshotMeta> {
@@ -62,19 +51,6 @@ impl Machine {
         outgoing(Arc::new(reader))
     }
 
-    /// A transfer of this snapshot begins or goes on.
-    pub(crate) fn pin(&self, reader: &Arc<SnapshotReader>) {
-        *self.pins() = Some(Pin { reader: reader.clone(), used: Instant::now() });
-    }
-
-    /// The transfer is done.
-    pub(crate) fn unpin(&self, reader: &Arc<SnapshotReader>) {
-        let mut pins = self.pins();
-        if pins.as_ref().is_some_and(|pin| Arc::ptr_eq(&pin.reader, reader)) {
-            *pins = None;
-        }
-    }
-
     /// No fault yet: the cell lacks the replica that the snapshot is for, and may need this one's vote until it has that back.
     pub(crate) fn note_unreadable(&self, error: &io::Error) {
         tracing::error!(%error, "failed to read a snapshot; another replica is to lead and send its own");
@@ -84,28 +60,6 @@ impl Machine {
     /// Whether that has happened since the last call.
     pub(crate) fn take_unreadable(&self) -> bool {
         self.shared.is_unreadable.swap(false, Ordering::Relaxed)
-    }
-
-    /// The log after this entry is needed by a follower that receives a snapshot.
-    pub(super) fn pinned_at(&self) -> Option<LogPosition> {
-        self.pinned()?.header().applied
-    }
-
-    /// Nobody receives a snapshot from here any more.
-    pub(super) fn unpin_all(&self) {
-        *self.pins() = None;
-    }
-
-    fn pinned(&self) -> Option<Arc<SnapshotReader>> {
-        let mut pins = self.pins();
-        if pins.as_ref().is_some_and(|pin| pin.used.elapsed() > PIN_MAX) {
-            *pins = None;
-        }
-        pins.as_ref().map(|pin| pin.reader.clone())
-    }
-
-    fn pins(&self) -> std::sync::MutexGuard<'_, Option<Pin>> {
-        self.shared.pin.lock().expect("no panic under this lock")
     }
 
     /// Swaps the state for a received one. The rename is atomic and durable: before it the old state is whole, after

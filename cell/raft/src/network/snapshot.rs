@@ -45,9 +45,10 @@ pub(super) async fn send(
             machine.note_unreadable(&error);
             Error::Refused(Refusal::Failed(error.to_string()))
         })?;
+        let len = bytes.len() as u64;
         link.request(to, &Request::SnapshotChunk(bytes), SNAPSHOT_CHUNK_TIMEOUT).await?;
         // From here on it is worth resuming; a follower that is away altogether gets the newest when it is back.
-        machine.pin(reader);
+        machine.pin(reader, len);
         is_done = next.is_none();
         after = next;
     }

@@ -73,6 +73,46 @@ fn a_replica_that_was_away_for_long_gets_a_snapshot_and_resumes_it_after_a_cut()
     });
 }
 
+/// A cell one of whose replicas has died after so many chunks of a snapshot: the world, its leader, and that replica.
+async fn with_a_dead_receiver(chunks: usize) -> (World, usize, usize) {
+    let mut world = World::founded(3).await;
+    let leader = world.leader().await;
+    let away = (leader + 1) % 3;
+    world.kill(away);
+    write_much(&mut world).await;
+    let frames = 2 + 2 * chunks;
+    world.net.break_bulk_after(Some(frames));
+    world.start(away).await;
+    world.eventually("the transfer is cut", |world| world.net.bulk_carried() == frames).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    world.kill(away);
+    world.net.break_bulk_after(None);
+    (world, leader, away)
+}
+
+#[test]
+fn the_log_is_kept_for_a_dead_receiver_only_while_it_is_less_than_what_was_sent() {
+    for (chunks, is_kept) in [(20, true), (2, false)] {
+        run(|| async move {
+            let (mut world, leader, away) = with_a_dead_receiver(chunks).await;
+            let sent = world.status(leader).snapshot_bytes_sent as f64 / f64::from(1 << 20);
+            assert_eq!(sent.round() as usize, chunks);
+            write_much(&mut world).await;
+            // No later checkpoint is to be the occasion.
+            world.replica(leader).checkpoint().await;
+            let bytes = |world: &World| world.status(leader).log_bytes >> 20;
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            assert!(bytes(&world) >= 10, "a receiver may be silent for a moment");
+            tokio::time::sleep(Duration::from_secs(25)).await;
+            assert_eq!(bytes(&world) >= 10, is_kept, "{} MiB after {chunks} chunks", bytes(&world));
+            world.start(away).await;
+            world.agree().await;
+            tokio::time::sleep(Duration::from_secs(10)).await;
+            assert!(bytes(&world) < 3, "nobody needs {} MiB", bytes(&world));
+        });
+    }
+}
+
 /// Flips a bit in the long bodies of a replica's state file.
 fn rot(world: &World, n: usize) {
     world.slots[n].volume.damage("state.redb", |bytes| {

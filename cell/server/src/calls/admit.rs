@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cell_core::Command;
 use cell_raft::seams::Volume;
-use cell_raft::{Replica, Role};
+use cell_raft::{Replica, Role, Status};
 use cell_types::{Space, Timestamp};
 use tokio::time::{sleep, timeout};
 
@@ -36,11 +36,11 @@ impl Room {
     pub(super) async fn is_there(&self, replica: &Replica) -> bool {
         let status = replica.status();
         let is_full = || {
-            let (role, log_bytes) = {
+            let (role, is_too_long) = {
                 let status = status.borrow();
-                (status.role, status.log_bytes)
+                (status.role, is_log_too_long(&status, self.log_bytes_max))
             };
-            role == Role::Leader && (log_bytes > self.log_bytes_max || self.is_nearly_full())
+            role == Role::Leader && (is_too_long || self.is_nearly_full())
         };
         let room = async {
             while is_full() {
@@ -49,6 +49,12 @@ impl Room {
         };
         timeout(ROOM_WITHIN, room).await.is_ok()
     }
+}
+
+/// No checkpoint shortens the log behind a snapshot that is being sent. It may grow by as much as has been sent of that: up to there a
+/// silent receiver is waited for, and one that answers has twice as much to take at worst (ADR 0043).
+fn is_log_too_long(status: &Status, bytes_max: u64) -> bool {
+    status.log_bytes > bytes_max + status.snapshot_bytes_sent
 }
 
 /// Log time never goes back. So one cell whose clocks were wrong once would pass that on with every range, to all that is here (ADR 0037).
@@ -68,6 +74,14 @@ mod tests {
     use cell_types::{Attempt, Epoch, KeyRange};
 
     use super::*;
+
+    #[test]
+    fn the_log_may_be_longer_by_what_was_sent_of_a_snapshot() {
+        let is_too_long = |(log_bytes, snapshot_bytes_sent)| {
+            is_log_too_long(&Status { log_bytes, snapshot_bytes_sent, ..Status::default() }, 100)
+        };
+        assert_eq!([(100, 0), (101, 0), (600, 500), (601, 500)].map(is_too_long), [false, true, false, true]);
+    }
 
     #[test]
     fn a_time_far_ahead_is_not_taken_over() {

@@ -1,0 +1,73 @@
+//! The snapshot that a follower is receiving: it is kept, and so is the log behind it, so that a cut does not begin it anew.
+
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use cell_core::SnapshotReader;
+use tokio::time::Instant;
+
+use super::Machine;
+
+/// How long an interrupted transfer may be resumed at most.
+const PIN_MAX: Duration = Duration::from_secs(600);
+
+/// After this time without a chunk a transfer counts as interrupted: longer than one chunk may take.
+const SILENCE: Duration = Duration::from_secs(15);
+
+pub(super) struct Pin {
+    reader: Arc<SnapshotReader>,
+    /// When the last chunk was taken.
+    used: Instant,
+    /// Of all its chunks that were taken.
+    bytes_sent: u64,
+}
+
+impl Machine {
+    /// A receiver has taken a chunk of this snapshot, of so many bytes.
+    pub(crate) fn pin(&self, reader: &Arc<SnapshotReader>, bytes: u64) {
+        let mut pin = self.pin_slot();
+        let before = pin.as_ref().filter(|pin| Arc::ptr_eq(&pin.reader, reader)).map_or(0, |pin| pin.bytes_sent);
+        *pin = Some(Pin { reader: reader.clone(), used: Instant::now(), bytes_sent: before + bytes });
+    }
+
+    /// The transfer is done.
+    pub(crate) fn unpin(&self, reader: &Arc<SnapshotReader>) {
+        self.pin_slot().take_if(|pin| Arc::ptr_eq(&pin.reader, reader));
+    }
+
+    /// Nobody receives a snapshot from here any more.
+    pub(super) fn unpin_all(&self) {
+        *self.pin_slot() = None;
+    }
+
+    /// Gives up an interrupted transfer once a new one would be less to send than the rest of this one and the log behind it.
+    /// `purgeable`: the last entry after which the log has so many bytes.
+    pub(super) fn unpin_if_outgrown(&self, purgeable: impl FnOnce(u64) -> Option<u64>) {
+        let is_outgrown = |pin: &mut Pin| {
+            let at = pin.reader.header().applied.map(|at| at.index);
+            pin.used.elapsed() > SILENCE && purgeable(pin.bytes_sent) > at
+        };
+        if let Some(Pin { bytes_sent, .. }) = self.pin_slot().take_if(is_outgrown) {
+            tracing::info!(
+                bytes_sent,
+                "the receiver of a snapshot is silent; it will get a new one, and the log is let go"
+            );
+        }
+    }
+
+    /// As [`crate::Status::snapshot_bytes_sent`].
+    pub(crate) fn snapshot_bytes_sent(&self) -> u64 {
+        self.pin_slot().as_ref().map_or(0, |pin| pin.bytes_sent)
+    }
+
+    /// The snapshot that is being sent, or whose transfer may be resumed.
+    pub(super) fn pinned(&self) -> Option<Arc<SnapshotReader>> {
+        let mut pin = self.pin_slot();
+        pin.take_if(|pin| pin.used.elapsed() > PIN_MAX);
+        pin.as_ref().map(|pin| pin.reader.clone())
+    }
+
+    fn pin_slot(&self) -> MutexGuard<'_, Option<Pin>> {
+        self.shared.pin.lock().expect("no panic under this lock")
+    }
+}
