@@ -76,6 +76,8 @@ pub struct Seams {
     pub entropy: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// Starts a task.
     pub spawn: Arc<dyn Fn(Task) + Send + Sync>,
+    /// Whether this replica is joining a cell that exists. It may then be without keys for hours, while others serve.
+    pub is_joining: Arc<dyn Fn() -> bool + Send + Sync>,
 }
 
 /// Serves clients; one per process. Dropping it closes no connection ([`Self::shutdown`] does).
@@ -90,6 +92,7 @@ pub(crate) struct Shared {
     pub(crate) homes: Arc<dyn Homes>,
     pub(crate) wheel: Arc<Wheel>,
     clock: Arc<dyn Fn() -> Timestamp + Send + Sync>,
+    pub(crate) is_joining: Arc<dyn Fn() -> bool + Send + Sync>,
     options: Options,
     is_draining: AtomicBool,
     sessions: Mutex<BTreeMap<SessionId, Arc<Mailbox>>>,
@@ -100,7 +103,7 @@ pub(crate) struct Shared {
 
 impl Gateway {
     pub fn new(options: Options, seams: Seams, verifier: Verifier, homes: Arc<dyn Homes>) -> Self {
-        let Seams { clock, entropy, spawn } = seams;
+        let Seams { clock, entropy, spawn, is_joining } = seams;
         let wheel = Arc::new(Wheel::new());
         spawn(Box::pin(Arc::clone(&wheel).run()));
         let asked = Arc::clone(&homes);
@@ -118,6 +121,7 @@ impl Gateway {
             homes,
             wheel,
             clock,
+            is_joining,
             address_rates: options.address_rate.map(Rates::new),
             options,
             is_draining: AtomicBool::new(false),

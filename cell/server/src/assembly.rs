@@ -6,7 +6,7 @@ use cell_gateway::token::{GRACE_DEFAULT, JwtKeys, JwtRules, Keyring};
 use cell_gateway::{Gateway, Verifier};
 use cell_raft::runtime::spawn;
 use cell_raft::seams::{Clock, Entropy, Volume, Wire};
-use cell_raft::{Replica, Seams};
+use cell_raft::{Replica, Role, Seams};
 use cell_types::ReplicaName;
 use tokio::sync::mpsc;
 
@@ -140,7 +140,9 @@ fn gateway(
     entropy: Arc<dyn Entropy>,
     homes: Arc<Uplink>,
 ) -> Arc<Gateway> {
+    let status = replica.status();
     let seams = cell_gateway::Seams {
+        is_joining: Arc::new(move || status.borrow().role == Role::Learner),
         clock: Arc::new(move || replica.time()),
         entropy: Arc::new(move || entropy.u64()),
         spawn: Arc::new(|task| drop(spawn(task))),

@@ -27,6 +27,9 @@ const HANDSHAKE_MS: u64 = 5_000;
 /// How often a client's request is looked at again that came before this replica had its keys.
 const LOOK_AGAIN_MS: u64 = 50;
 
+/// How long it waits for them at a replica that is joining. Not less: a founder that is late seems so for a moment.
+const JOINING_WAIT_MS: u64 = 500;
+
 /// From the decision to close to the end of the connection: for the last bytes to go out and for the client's own
 /// close to come in. Closing a socket on unread bytes would destroy what is on its way to the client.
 const CLOSING_MS: u64 = 3_000;
@@ -156,7 +159,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return true;
         };
         // A cell that has just been founded: better late than sent away, perhaps with nowhere to go.
-        if reply.next == Next::Refused(Refusal::NotReady) && !is_late {
+        let waited_ms = (now.monotonic_ms + HANDSHAKE_MS).saturating_sub(*deadline_ms);
+        let is_worth_waiting = || !is_late && (waited_ms < JOINING_WAIT_MS || !(self.shared.is_joining)());
+        if reply.next == Next::Refused(Refusal::NotReady) && is_worth_waiting() {
             *looks_again_ms = Some((now.monotonic_ms + LOOK_AGAIN_MS).min(*deadline_ms));
             return true;
         }

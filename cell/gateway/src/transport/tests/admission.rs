@@ -84,6 +84,15 @@ async fn a_client_that_comes_before_the_signing_key_waits_for_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replica_that_is_joining_sends_clients_on_after_a_moment() {
+    let world = World::with(Options::default(), Keyring::new(), 0);
+    world.is_joining.store(true, Ordering::Relaxed);
+    let begun = tokio::time::Instant::now();
+    assert_eq!(refused_status(&world).await, 503);
+    assert!((500..700).contains(&begun.elapsed().as_millis()), "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_draining_gateway_takes_no_new_connection() {
     let world = World::new();
     world.gateway.drain(Duration::ZERO);

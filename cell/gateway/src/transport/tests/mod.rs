@@ -5,6 +5,7 @@ mod hostile;
 mod http;
 mod talk;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
@@ -103,6 +104,7 @@ fn event(useq: u64, len: usize) -> Event {
 struct World {
     gateway: Arc<Gateway>,
     home: Arc<FakeHome>,
+    is_joining: Arc<AtomicBool>,
 }
 
 impl World {
@@ -112,7 +114,10 @@ impl World {
 
     fn with(options: Options, keyring: Keyring, page_len: usize) -> Self {
         let start = Instant::now();
+        let is_joining = Arc::new(AtomicBool::new(false));
+        let asked = Arc::clone(&is_joining);
         let seams = Seams {
+            is_joining: Arc::new(move || asked.load(Ordering::Relaxed)),
             clock: Arc::new(move || START.plus(start.elapsed())),
             entropy: Arc::new(|| 7),
             spawn: Arc::new(|task| drop(tokio::spawn(task))),
@@ -120,7 +125,7 @@ impl World {
         let home = Arc::new(FakeHome { page_len, ..FakeHome::default() });
         let gateway = Arc::new(Gateway::new(options, seams, verifier(keyring), Arc::clone(&home) as Arc<dyn Homes>));
         home.gateway.set(Arc::downgrade(&gateway)).unwrap();
-        Self { gateway, home }
+        Self { gateway, home, is_joining }
     }
 
     /// A connection on which nothing was said, with so many bytes of room in each direction.
