@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use support::{Folder, PATIENCE, Person, is_alive, names, pid_of, ranges, replicas, signal};
 use tokio::io::AsyncWriteExt;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 const ANY_PORT: &[&str] = &["--listen", "127.0.0.1:0"];
 const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];
@@ -43,6 +43,22 @@ async fn a_cluster_starts_is_looked_at_and_stops() {
     assert_eq!(up.ended().await, Some(0));
     assert_eq!(folder.status().await.0, 4);
     assert_eq!(folder.run(&["down"]).await.status.code(), Some(4));
+}
+
+#[tokio::test]
+async fn a_reader_that_has_gone_changes_no_exit_code_and_ends_a_watch() {
+    let folder = Folder::new();
+    let _up = folder.up(ONE_REPLICA).await;
+    for arguments in [&["status"][..], &["status", "--watch"], &["top"], &["token", "alice"], &["rebalance"]] {
+        let (_, writer) = std::io::pipe().unwrap();
+        let child = folder.chatctl(arguments).stdout(writer).stderr(Stdio::piped()).spawn().unwrap();
+        let ended = timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
+        assert_eq!(
+            (ended.status.code(), String::from_utf8(ended.stderr).unwrap()),
+            (Some(0), String::new()),
+            "{arguments:?}"
+        );
+    }
 }
 
 #[tokio::test]

@@ -41,7 +41,7 @@ async fn down(args: &Data) -> anyhow::Result<ExitCode> {
         }
         tokio::time::sleep(BETWEEN_LOOKS).await;
     }
-    println!("stopped");
+    super::say("stopped")?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -21,7 +21,7 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }
     if args.no_wait {
-        return Ok(goes_on());
+        return goes_on();
     }
     let judge = |view: &View, actions: &[Action]| match converged(view, actions) {
         _ if view.desired.offline.contains(&args.cell) == args.undo && view.observed.cells.contains_key(&args.cell) => {

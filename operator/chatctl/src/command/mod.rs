@@ -16,6 +16,8 @@ pub(crate) mod up;
 pub(crate) mod users;
 mod waiting;
 
+use std::fmt::Display;
+use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::process::ExitCode;
 
@@ -30,7 +32,7 @@ use crate::local::view::View;
 pub(crate) const EXIT_NOTHING_RUNS: u8 = 4;
 
 /// The main thread does everything: children are tied to the thread that starts them (`local::processes`).
-pub(crate) fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+pub(crate) fn runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
@@ -48,14 +50,22 @@ pub(crate) async fn look(data: &Data) -> anyhow::Result<Option<View>> {
     }
 }
 
+/// Lines on standard output. False if its reader has gone, as `head` does: that is no failure, and `println!` would panic.
+fn say(text: impl Display) -> io::Result<bool> {
+    match writeln!(io::stdout(), "{text}") {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
+        written => written.map(|()| true),
+    }
+}
+
 fn say_that_nothing_runs(data: &Data) {
     eprintln!("chatctl: nothing runs on {}", data.data.display());
 }
 
 /// Of a command that does not wait.
-fn goes_on() -> ExitCode {
-    println!("accepted; `chatctl status --watch` shows how far it is");
-    ExitCode::SUCCESS
+fn goes_on() -> anyhow::Result<ExitCode> {
+    say("accepted; `chatctl status --watch` shows how far it is")?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// WebSocket addresses, in the order of the slots.

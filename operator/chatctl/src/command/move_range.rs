@@ -27,13 +27,13 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }
     for cell in before.iter().flat_map(|view| wanted.refilled(&view.desired, &view.observed)) {
-        println!(
+        super::say(format_args!(
             "this leaves {cell} empty, and an empty cell is filled again like a new one, also if `balance` is `manual`; \
              `chatctl drain {cell}` keeps it empty"
-        );
+        ))?;
     }
     if args.no_wait {
-        return Ok(goes_on());
+        return goes_on();
     }
     let judge = |view: &View| match judge(&wanted, &view.cluster.moves, &view.observed) {
         State::Done(done) if view.desired.balance == Policy::Automatic => State::Done(format!(

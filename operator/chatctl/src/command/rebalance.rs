@@ -24,9 +24,9 @@ async fn run_rebalance(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     };
     let Some(actions) = actions else { return Ok(ExitCode::from(EXIT_NOTHING_RUNS)) };
     if actions.is_empty() {
-        println!("nothing to do: no move would make the load more even");
+        super::say("nothing to do: no move would make the load more even")?;
         return Ok(ExitCode::SUCCESS);
     }
-    actions.iter().for_each(|action| println!("{action}"));
-    Ok(if args.dry_run { ExitCode::SUCCESS } else { goes_on() })
+    super::say(actions.join("\n"))?;
+    if args.dry_run { Ok(ExitCode::SUCCESS) } else { goes_on() }
 }

@@ -23,7 +23,7 @@ async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }
     if args.no_wait {
-        return Ok(goes_on());
+        return goes_on();
     }
     // Each of several cells is recovered by a command of its own.
     let is_of_another = |action: &Action| match &action.verb {

@@ -21,7 +21,7 @@ async fn scale(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }
     if args.no_wait {
-        return Ok(goes_on());
+        return goes_on();
     }
     let judge = |view: &View, actions: &[Action]| match view.desired.cells() {
         cells if cells == args.cells => converged(view, actions),

@@ -8,6 +8,6 @@ use crate::local::user_token;
 
 pub(crate) fn run(args: &TokenArgs) -> anyhow::Result<ExitCode> {
     let dir = DataDir::open(&args.data.data)?.ok_or(user_token::Error::NoCluster)?;
-    println!("{}", user_token::make(&dir, &args.user, args.ttl)?);
+    super::say(user_token::make(&dir, &args.user, args.ttl)?)?;
     Ok(ExitCode::SUCCESS)
 }

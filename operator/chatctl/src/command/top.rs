@@ -37,7 +37,7 @@ async fn once(args: &Data) -> anyhow::Result<ExitCode> {
         super::say_that_nothing_runs(args);
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     };
-    println!("{}", lines(&view).join("\n"));
+    super::say(lines(&view).join("\n"))?;
     Ok(ExitCode::SUCCESS)
 }
 

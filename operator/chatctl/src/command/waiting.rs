@@ -59,7 +59,7 @@ pub(super) async fn wait_despite(
         interrupted = tokio::signal::ctrl_c() => {
             interrupted?;
             progress.close()?;
-            println!("not waiting any more; the work goes on, and `chatctl status --watch` shows how far it is");
+            super::say("not waiting any more; the work goes on, and `chatctl status --watch` shows how far it is")?;
             return Ok(ExitCode::from(EXIT_INTERRUPTED));
         }
     };
@@ -68,7 +68,7 @@ pub(super) async fn wait_despite(
         eprintln!("chatctl: the cluster was stopped meanwhile; the next `chatctl up` goes on with what was asked for");
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     };
-    println!("{done}");
+    super::say(done)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -3,14 +3,14 @@
 mod json;
 mod table;
 
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use operator_show::terminal::CLEAR;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::EXIT_NOTHING_RUNS;
+use super::{EXIT_NOTHING_RUNS, say};
 use crate::cli::{Output, StatusArgs};
 use crate::local::view::View;
 
@@ -31,7 +31,11 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
         if clears {
             print!("{CLEAR}");
         }
-        once(args).await?;
+        if let (Some(text), _) = look(args).await?
+            && !say(text)?
+        {
+            return Ok(ExitCode::SUCCESS);
+        }
         tokio::select! {
             _ = interrupt.recv() => return Ok(ExitCode::SUCCESS),
             () = tokio::time::sleep(WATCH_PERIOD) => {}
@@ -40,6 +44,13 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
+    let (text, code) = look(args).await?;
+    text.map(say).transpose()?;
+    Ok(code)
+}
+
+/// What is to be printed, and the exit code.
+async fn look(args: &StatusArgs) -> anyhow::Result<(Option<String>, ExitCode)> {
     let existing = super::existing(&args.data)?;
     let name = existing.as_ref().map(|(_, cluster)| cluster.cluster.clone());
     let running = match existing {
@@ -47,21 +58,18 @@ async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
         None => None,
     };
     let Some(view) = running else {
-        match args.output {
-            Output::Json => say(&serde_json::to_string(&json::Report::of_nothing(name.as_ref()))?)?,
-            Output::Table => super::say_that_nothing_runs(&args.data),
-        }
-        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+        let text = match args.output {
+            Output::Json => Some(serde_json::to_string(&json::Report::of_nothing(name.as_ref()))?),
+            Output::Table => {
+                super::say_that_nothing_runs(&args.data);
+                None
+            }
+        };
+        return Ok((text, ExitCode::from(EXIT_NOTHING_RUNS)));
     };
-    match args.output {
-        Output::Json => say(&serde_json::to_string(&json::Report::of(&view))?)?,
-        Output::Table => say(&table::of(&view))?,
-    }
-    Ok(if view.health.is_ready() { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) })
-}
-
-fn say(text: &str) -> std::io::Result<()> {
-    let mut out = std::io::stdout();
-    writeln!(out, "{text}")?;
-    out.flush()
+    let text = match args.output {
+        Output::Json => serde_json::to_string(&json::Report::of(&view))?,
+        Output::Table => table::of(&view),
+    };
+    Ok((Some(text), if view.health.is_ready() { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) }))
 }
