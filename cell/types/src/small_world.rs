@@ -2,11 +2,12 @@
 //!
 //! Only a build for the simulation (`--cfg simulation`) can do that; in any other they are what their owners say.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// What a world can have less of.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
     /// Members of a group who get every event of it.
     InlineMembers,
@@ -19,7 +20,7 @@ pub enum Limit {
 }
 
 thread_local! {
-    static LIMITS: [Cell<Option<usize>>; 4] = const { [const { Cell::new(None) }; 4] };
+    static LIMITS: RefCell<BTreeMap<Limit, Option<usize>>> = const { RefCell::new(BTreeMap::new()) };
     static CATCH_UP_PERIOD: Cell<Option<Duration>> = const { Cell::new(None) };
 }
 
@@ -27,13 +28,13 @@ impl Limit {
     /// Sets it for this thread's world, or takes that back.
     #[cfg(simulation)]
     pub fn set(self, limit: Option<usize>) {
-        LIMITS.with(|limits| limits[self as usize].set(limit));
+        LIMITS.with_borrow_mut(|limits| limits.insert(self, limit));
     }
 
     /// That of this thread's world, or else the usual one.
     #[inline]
     pub fn or(self, usual: usize) -> usize {
-        if cfg!(simulation) { LIMITS.with(|limits| limits[self as usize].get()).unwrap_or(usual) } else { usual }
+        if cfg!(simulation) { LIMITS.with_borrow(|limits| *limits.get(&self)?).unwrap_or(usual) } else { usual }
     }
 }
 

@@ -14,9 +14,9 @@ fn cells_come_and_go_while_people_chat() {
     let scales = scales(&[(0, 1), (2_000, 4), (40_000, 2)]);
     let outcome = world::run(&Plan::calm(1, Sizes { cells: 4, scales, ..Sizes::usual() }), &Telling::Silent);
     assert_eq!(outcome.findings, []);
-    assert_eq!(outcome.reached.get(&Reached::CellFounded), Some(&3));
-    assert_eq!(outcome.reached.get(&Reached::CellRetired), Some(&2));
-    assert!(outcome.messages > 100 && outcome.reached.contains_key(&Reached::RangeMoved));
+    assert_eq!(outcome.count(Reached::CellFounded), 3);
+    assert_eq!(outcome.count(Reached::CellRetired), 2);
+    assert!(outcome.messages > 100 && outcome.count(Reached::RangeMoved) > 0);
 }
 
 #[test]
@@ -34,9 +34,8 @@ fn a_range_that_outruns_its_copy_moves_in_parts() {
     let sizes = Sizes { cells: 2, scales, users: 12, sends_ms: 100, chaos_ms: 30_000, ..Sizes::usual() };
     let outcome = world::run(&Plan::calm(1, Sizes { changed_rows_max: Some(16), ..sizes }), &Telling::Silent);
     assert_eq!(outcome.findings, []);
-    let count = |what| outcome.reached.get(&what).copied().unwrap_or_default();
-    let counts = (count(Reached::RangeTakenBack), count(Reached::RangeSplit), count(Reached::RangeMoved));
-    assert!(matches!(counts, (1.., 2.., 1..)), "{counts:?}");
+    let counts = [Reached::RangeTakenBack, Reached::RangeSplit, Reached::RangeMoved].map(|what| outcome.count(what));
+    assert!(matches!(counts, [(1..), (2..), (1..)]), "{counts:?}");
 }
 
 #[test]
@@ -46,7 +45,7 @@ fn copies_that_are_outrun_among_faults_lose_nothing() {
         plan.sizes.changed_rows_max = changed_rows_max;
         let outcome = world::run(&plan, &Telling::Silent);
         assert_eq!(outcome.findings, [], "{plan:?}");
-        outcome.reached.get(&Reached::RangeTakenBack).copied().unwrap_or_default()
+        outcome.count(Reached::RangeTakenBack)
     };
     let [outrun, usual] = [Some(10), None].map(|limit| (1..4).map(|seed| taken_back(seed, limit)).sum::<u64>());
     assert!(outrun > usual, "{outrun} moves were given up, and {usual} without the limit");

@@ -29,9 +29,9 @@ impl Room {
 
     /// Bytes that the next parcel may have; `None` if the command is full. Members of a group never get more than their part: what
     /// several of them get is in a command only once.
-    pub(super) fn for_parcel(&self, is_direct: bool) -> Option<usize> {
-        let rest = if is_direct && self.has_few_names { self.bytes_left } else { 0 };
-        (self.bytes_left > 0).then_some(rest.max(self.part))
+    pub(super) fn for_parcel(&self, is_direct: impl FnOnce() -> bool) -> Option<usize> {
+        let rest = || if self.has_few_names && is_direct() { self.bytes_left } else { 0 };
+        (self.bytes_left > 0).then(|| rest().max(self.part))
     }
 
     pub(super) fn take(&mut self, bytes: usize) {
@@ -52,7 +52,7 @@ mod tests {
     fn parcels(names: usize, is_direct: bool, first_kib: &[usize]) -> Vec<usize> {
         let mut room = Room::new(names);
         let pack = |name| {
-            let bytes = room.for_parcel(is_direct)?.min(first_kib.get(name).map_or(usize::MAX, |kib| kib << 10));
+            let bytes = room.for_parcel(|| is_direct)?.min(first_kib.get(name).map_or(usize::MAX, |kib| kib << 10));
             room.take(bytes);
             Some(bytes >> 10)
         };

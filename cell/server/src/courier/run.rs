@@ -354,7 +354,7 @@ impl Courier {
                 let mut look = DueLook::default();
                 for key in keys {
                     // What does not fit any more is looked at with the next one.
-                    let Some(bytes_max) = room.for_parcel(key.is_direct_outbox()) else {
+                    let Some(bytes_max) = room.for_parcel(|| key.is_direct_outbox()) else {
                         found.push(Err(()));
                         continue;
                     };
