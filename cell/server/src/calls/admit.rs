@@ -52,7 +52,7 @@ impl Room {
 }
 
 /// No checkpoint shortens the log behind a snapshot that is being sent. It may grow by as much as has been sent of that: up to there a
-/// silent receiver is waited for, and one that answers has twice as much to take at worst (ADR 0043).
+/// silent receiver is waited for, and a move about doubles what one that answers has to take at worst (ADR 0043).
 fn is_log_too_long(status: &Status, bytes_max: u64) -> bool {
     status.log_bytes > bytes_max + status.snapshot_bytes_sent
 }
