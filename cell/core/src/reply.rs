@@ -121,6 +121,8 @@ pub enum Rejection {
     Oneself,
     #[error("the named user is no member of the group")]
     NoSuchMember,
+    #[error("the group is nearly full, and other changes of its members are under way; send this one again")]
+    GroupBusy,
 }
 
 impl Rejection {
@@ -151,6 +153,7 @@ impl Rejection {
             Self::Blocked => "blocked",
             Self::Oneself => "oneself",
             Self::NoSuchMember => "no_such_member",
+            Self::GroupBusy => "group_busy",
         }
     }
 }

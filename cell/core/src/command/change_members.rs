@@ -29,6 +29,9 @@ const STAYS_IN_ALL_MAX: usize = 100_000;
 /// For so long the later parts of a change go by what was allowed at its first. One that was broken off is judged anew afterwards.
 const ACCEPTED_FOR_MS: u64 = 60_000;
 
+/// Kept free for each change that was accepted and has parts to come: none names more users.
+const PLACES_KEPT: usize = 256;
+
 /// Somebody who is there already is not added again, and so on: what is so already is no event.
 pub(super) fn change_members(
     tables: &mut Tables,
@@ -59,7 +62,8 @@ pub(super) fn change_members(
     let now = tables.position.log_time.as_millis();
     let is_recent = |at: u64| now.checked_sub(at).is_some_and(|age| age <= ACCEPTED_FOR_MS);
     let is_accepted = change.part > 0 && group.change(asked.whole()).is_some_and(is_recent);
-    if !is_accepted && let Err(rejection) = check(&group, change) {
+    let under_way = group.remembered().filter(|at| is_recent(*at)).count();
+    if !is_accepted && let Err(rejection) = check(&group, change, under_way) {
         return Ok(Reply::Rejected(rejection));
     }
     if !is_accepted && tables.due.is_full() && is_too_much(tables, &group, change)? {
@@ -68,9 +72,11 @@ pub(super) fn change_members(
     drop(group);
     if let Some(mid) = change.mid {
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
-        if change.part + 1 == change.parts() {
+        let is_last = change.part + 1 == change.parts();
+        if is_last || !is_accepted {
             group.forget(asked.whole());
-        } else if change.part == 0 {
+        }
+        if !is_last && !is_accepted {
             group.remember(asked.whole(), now);
         }
         if change.part > 1 {
@@ -129,8 +135,8 @@ fn part_of(mid: MessageId, part: u32) -> MessageId {
     MessageId::from_u128(mid.as_u128().wrapping_add(u128::from(part) << 64))
 }
 
-/// Whether the one who asks may, for the users of all parts.
-fn check(group: &Group, change: &ChangeMembers) -> Result<(), Rejection> {
+/// Whether the one who asks may, for the users of all parts. `under_way`: so many other changes have parts to come.
+fn check(group: &Group, change: &ChangeMembers, under_way: usize) -> Result<(), Rejection> {
     let asker = group.member(change.by.key()).ok_or(Rejection::NoSuchConversation)?;
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
     let named: BTreeSet<&UserId> = change.users.iter().collect();
@@ -141,14 +147,19 @@ fn check(group: &Group, change: &ChangeMembers) -> Result<(), Rejection> {
             let comes_back_too_often =
                 |user: &UserId| group.known(user.key()).is_some_and(|known| known.stays.len() >= STAYS_MAX);
             let coming = count(&|user| group.member(user.key()).is_none());
+            let unknown = count(&|user| group.known(user.key()).is_none());
+            let stays: usize = group.members.iter().map(|member| member.stays.len()).sum();
+            let fits_beside = |others: usize| {
+                group.present().count() + coming + others <= MEMBERS_MAX
+                    && stays + coming + others <= STAYS_IN_ALL_MAX
+                    && group.members.len() + unknown + others <= KNOWN_MAX
+            };
             if asker.role < MemberRole::Admin {
                 Err(Rejection::RoleForbids)
-            } else if group.present().count() + coming > MEMBERS_MAX
-                || group.members.iter().map(|member| member.stays.len()).sum::<usize>() + coming > STAYS_IN_ALL_MAX
-                || group.members.len() + count(&|user| group.known(user.key()).is_none()) > KNOWN_MAX
-                || change.users.iter().any(comes_back_too_often)
-            {
+            } else if !fits_beside(0) || change.users.iter().any(comes_back_too_often) {
                 Err(Rejection::LimitReached("members of a group"))
+            } else if !fits_beside(under_way * PLACES_KEPT) {
+                Err(Rejection::GroupBusy)
             } else {
                 Ok(())
             }
@@ -198,6 +209,10 @@ fn apply(
         MemberChange::Remove | MemberChange::Leave => {
             let Some(member) = group.member_mut(key) else { return Ok(()) };
             let was_owner = member.role == MemberRole::Owner;
+            // Who has inherited the group since the first part.
+            if was_owner && change.change == MemberChange::Remove {
+                return Ok(());
+            }
             if let Some(stay) = member.stays.last_mut() {
                 stay.1 = Some(eseq);
             }

@@ -96,6 +96,11 @@ impl Group {
         self.changes.iter().find(|(known, _)| *known == mid).map(|(_, asked)| *asked)
     }
 
+    /// All that is remembered of changes: hashes and times.
+    pub(crate) fn remembered(&self) -> impl Iterator<Item = u64> {
+        self.changes.iter().map(|(_, asked)| *asked)
+    }
+
     pub(crate) fn forget(&mut self, mid: MessageId) {
         self.changes.retain(|(known, _)| *known != mid);
     }

@@ -14,6 +14,9 @@ const OVERLOADED_RETRY_MS: u64 = 250;
 /// Cells that were away take what waited for them within seconds.
 const BACKLOG_RETRY_MS: u64 = 2_000;
 
+/// A change of members has 16 parts at most, each one commit.
+const GROUP_BUSY_RETRY_MS: u64 = 500;
+
 /// Every command may be repeated (sends by their `mid`, reads by their maximum), so an unknown outcome is asked again.
 pub(super) fn unavailable(error: &Unavailable) -> HomeError {
     match error {
@@ -51,6 +54,7 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
         Rejection::Blocked => (ErrorCode::Blocked, None, false),
         Rejection::Oneself => (ErrorCode::BadRequest, None, false),
         Rejection::Backlog => (ErrorCode::Unavailable, Some(BACKLOG_RETRY_MS), false),
+        Rejection::GroupBusy => (ErrorCode::Unavailable, Some(GROUP_BUSY_RETRY_MS), false),
         // What only planners and other cells ask for is refused to clients.
         _ => (ErrorCode::Denied, None, false),
     };

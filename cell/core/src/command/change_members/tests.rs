@@ -119,6 +119,62 @@ fn a_user_who_is_named_twice_takes_one_place() {
     assert_eq!(add(&["bob", "bob"]), Reply::Done);
 }
 
+/// Of so many users whose names begin alike, and with a `mid` of its own.
+fn many(by: &str, id: ConversationId, change: MemberChange, (name, count): (&str, u128)) -> ChangeMembers {
+    let users = (1..=count).map(|n| user(&format!("{name}{n}"))).collect();
+    ChangeMembers { mid: Some(MessageId::from_u128(1_000 + count)), users, ..members(by, id, change, &[]) }
+}
+
+#[test]
+fn adds_whose_parts_take_turns_do_not_pass_the_limit_together() {
+    let mut cell = TestCell::new();
+    let id = cell.group_of(MEMBERS_MAX - 280);
+    let [one, other, few] =
+        [("a", 256), ("b", 200), ("c", 16)].map(|users| many("alice", id, MemberChange::Add, users));
+    assert_eq!(cell.apply(one.clone()), Reply::Done);
+    assert_eq!(cell.apply(other.clone()), rejected(Rejection::GroupBusy));
+    cell.wait(DAY);
+    assert_eq!(cell.apply(few), Reply::Done, "no places are kept for one that was broken off");
+    assert_eq!(cell.apply(one.next_part().unwrap()), Reply::Done);
+    assert_eq!(cell.apply(other), rejected(Rejection::GroupBusy), "until it goes on");
+}
+
+#[test]
+fn who_inherits_a_group_between_two_parts_is_not_removed() {
+    let mut cell = TestCell::new();
+    let id = cell.group_of(18);
+    change(&mut cell, id, "alice", MemberChange::Add, "bob");
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    let first = many("bob", id, MemberChange::Remove, ("u", 17));
+    assert_eq!(cell.apply(first.clone()), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Role, "u17");
+    change(&mut cell, id, "alice", MemberChange::Leave, "alice");
+    assert_eq!(cell.apply(first.next_part().unwrap()), Reply::Done);
+    let left = cell.state.members(&user("bob"), id, None).unwrap().unwrap().items;
+    assert!(left.contains(&(user("u17"), MemberRole::Owner)), "{left:?}");
+}
+
+#[test]
+fn an_admin_who_is_made_a_member_again_adds_nobody() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    let demote = ChangeMembers { role: Some(MemberRole::Member), ..members("alice", id, MemberChange::Role, &["bob"]) };
+    assert_eq!(cell.apply(demote), Reply::Done);
+    assert_eq!(change(&mut cell, id, "bob", MemberChange::Add, "carol"), rejected(Rejection::RoleForbids));
+}
+
+#[test]
+fn a_message_itself_goes_to_256_members_and_not_to_257() {
+    let get_it = |members| {
+        let mut cell = TestCell::new();
+        let id = cell.group_of(members);
+        say(&mut cell, id, "alice", "hello");
+        heard(&mut cell).iter().filter(|line| line.ends_with("hello")).count()
+    };
+    assert_eq!([256, 257].map(get_it), [256, 0]);
+}
+
 #[test]
 fn the_largest_row_of_a_group_fits_an_entry() {
     let (mut group, late) = (Group::new(String::new(), GroupHistory::Join, 0), Eseq::new(1 << 32));
@@ -130,7 +186,7 @@ fn the_largest_row_of_a_group_fits_an_entry() {
     others.for_each(|member| member.stays = vec![(late, Some(late)); STAYS_IN_ALL_MAX / KNOWN_MAX]);
     let back: Vec<_> = (2..12).map(|n| format!("{n:0128}")).collect();
     let back: Vec<_> = back.iter().map(String::as_str).collect();
-    let add = |users| check(&group, &members("alice", ConversationId::FIRST, MemberChange::Add, users)).is_ok();
+    let add = |users| check(&group, &members("alice", ConversationId::FIRST, MemberChange::Add, users), 0).is_ok();
     assert_eq!([add(&back[1..]), add(&back)], [true, false]);
     assert!(postcard::to_stdvec(&group).unwrap().len() < 4_500_000);
 }
@@ -184,14 +240,10 @@ fn a_repeat_is_known_after_255_later_changes_of_many_parts() {
 fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
-    let all: Vec<_> = (0..40).map(|n| format!("u{n}")).collect();
-    let all: Vec<_> = all.iter().map(String::as_str).collect();
-    let many = |change, by: &str, mid| ChangeMembers { mid, ..members(by, id, change, &all) };
-    let mid = |number| Some(MessageId::from_u128(number));
     let count = |cell: &TestCell| cell.state.members(&user("alice"), id, None).unwrap().unwrap().items.len();
 
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
-    let first = many(MemberChange::Add, "bob", mid(9));
+    let first = many("bob", id, MemberChange::Add, ("u", 40));
     assert_eq!(cell.apply(first.clone()), Reply::Done);
     assert_eq!(count(&cell), 2 + 16);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
@@ -202,10 +254,10 @@ fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
     assert_eq!(cell.apply(third.clone()), Reply::Done);
     assert_eq!((count(&cell), third.next_part()), (1 + 40, None));
 
-    for admin in ["u0", "u39"] {
+    for admin in ["u39", "u40"] {
         change(&mut cell, id, "alice", MemberChange::Role, admin);
     }
-    let removed = many(MemberChange::Remove, "u0", mid(10));
+    let removed = many("u40", id, MemberChange::Remove, ("u", 39));
     assert_eq!(cell.apply(removed), rejected(Rejection::RoleForbids), "the last of them is an admin, too");
     assert_eq!(count(&cell), 1 + 40);
 }
