@@ -36,10 +36,9 @@ impl Uplink {
     /// Keeps a link to another cell's leader, wherever it is, until no session needs it.
     pub(super) async fn keep_far(&self, gateway: &Arc<Gateway>, cell: &CellName) {
         tokio::select! {
-            () = self.follow_leader(gateway, cell) => {}
-            () = self.idle(cell) => {}
+            () = self.follow_leader(gateway, cell) => self.set(cell, None),
+            () = self.close_when_idle(cell) => {}
         }
-        self.set(cell, None);
     }
 
     /// Goes from leader to leader of a cell, by what is heard of it.
@@ -72,11 +71,14 @@ impl Uplink {
         }
     }
 
-    async fn idle(&self, cell: &CellName) {
+    async fn close_when_idle(&self, cell: &CellName) {
         let mut looks = interval(LOOK_INTERVAL);
         loop {
             looks.tick().await;
-            if matches!(self.links().get(cell), Some(Link::Remote(remote)) if remote.is_idle()) {
+            // Under one lock: what another thread sent in between would go into a queue that nobody writes out.
+            let mut links = self.links();
+            if matches!(links.get(cell), Some(Link::Remote(remote)) if remote.is_idle()) {
+                links.remove(cell);
                 return;
             }
         }
