@@ -9,6 +9,7 @@ use cell_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::turns::Turns;
 use crate::{Action, Desired, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, ownership, range_text, room};
 
 /// All of it at once.
@@ -107,7 +108,7 @@ fn covers(owned: &[Owned<'_>], range: KeyRange) -> bool {
     owned.iter().filter_map(|owned| owned.range.intersection(range)).map(KeyRange::len).sum::<u128>() >= range.len()
 }
 
-/// What to do next for moves that belong together: a cell sends one range at a time for all of them.
+/// What to do next for moves that belong together: for all of them a cell sends one range at a time, and takes one.
 pub fn next(wanted: &[WantedMove], observed: &Observed) -> Vec<Action> {
     ByHand::default().add(wanted, observed).to_vec()
 }
@@ -118,21 +119,22 @@ pub fn permille(wanted: &[WantedMove], observed: &Observed) -> u32 {
     wanted.iter().map(|wanted| wanted.permille_among(&owned)).min().unwrap_or_default()
 }
 
-/// What people ask for in one look at a cluster, all of it together: a cell sends one range at a time for all of them.
+/// What people ask for in one look at a cluster, all of it together: for all of them a cell sends one range at a time, and takes one.
 #[derive(Debug, Default)]
 pub struct ByHand {
     wanted: Vec<WantedMove>,
     /// Those of them whose cells can take them now. The others must not keep a cell from being emptied.
     possible: Vec<WantedMove>,
     actions: Vec<Action>,
-    sending: BTreeSet<CellName>,
+    turns: Turns,
 }
 
 impl ByHand {
     /// Adds moves that belong together, and returns what to do next for them.
     pub fn add(&mut self, wanted: &[WantedMove], observed: &Observed) -> &[Action] {
         let owned = owned(observed);
-        let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.sending)).collect();
+        self.turns.note_under_way(observed);
+        let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.turns)).collect();
         self.wanted.extend(wanted.iter().cloned());
         let has_room = |to: &CellName| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
         let is_possible = |wanted: &&WantedMove| {
@@ -155,10 +157,13 @@ impl ByHand {
         waits
     }
 
-    /// The whole plan: a person's moves come before what the planner would do with the same ranges, or send from the same cells.
+    /// The whole plan: a person's moves come before what the planner would do with the same ranges, sources or targets.
     pub fn over(self, mut planned: Vec<Action>) -> Vec<Action> {
-        let sends = |verb: &Verb| matches!(verb, Verb::Move { cell, .. } if self.sending.contains(cell));
-        planned.retain(|action| !sends(&action.verb) && !self.possible.iter().any(|wanted| wanted.minds(&action.verb)));
+        let gives_way = |verb: &Verb| match verb {
+            Verb::Move { cell, to, .. } if self.turns.why_not(cell, to).is_some() => true,
+            verb => self.possible.iter().any(|wanted| wanted.minds(verb)),
+        };
+        planned.retain(|action| !gives_way(&action.verb));
         planned.extend(self.actions);
         planned
     }
@@ -172,22 +177,25 @@ impl WantedMove {
 
     /// Whether the cell that is to have the range can take it now.
     pub fn can_arrive(&self, observed: &Observed) -> bool {
-        observed.cells.get(&self.to).and_then(ObservedCell::serving_leader).is_some()
+        serves(observed, &self.to)
     }
 
-    fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, sending: &mut BTreeSet<CellName>) -> Vec<Action> {
+    fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, turns: &mut Turns) -> Vec<Action> {
         let mut actions = Vec::new();
         for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
             if *owned.cell == self.to {
                 actions.extend(stay(owned));
             } else if let Some(full) = observed.cells.get(&self.to).and_then(ObservedCell::lacking_room) {
                 return vec![room::blocked(full, &format!("{} does not go there", self.range))];
-            } else if self.can_arrive(observed) {
-                actions.extend(self.next_of(owned, sending));
-            } else {
+            } else if !self.can_arrive(observed) {
                 // A copy would be tried for a minute, again and again, and its cell could send nothing else.
                 let why = format!("it has no leader that serves, and {} is to go there", self.range);
                 return vec![Action { verb: Verb::Wait { object: self.to.to_string() }, why }];
+            } else if serves(observed, owned.cell) {
+                actions.extend(self.next_of(owned, turns));
+            } else {
+                // It takes no turn: the target could take nothing from others meanwhile.
+                actions.push(wait(&owned.range, format!("{} has no leader that serves", owned.cell)));
             }
         }
         if actions.is_empty() && !covers(owned, self.range) {
@@ -196,8 +204,7 @@ impl WantedMove {
         actions
     }
 
-    /// `sending`: cells that were told to send a range already.
-    fn next_of(&self, owned: &Owned<'_>, sending: &mut BTreeSet<CellName>) -> Vec<Action> {
+    fn next_of(&self, owned: &Owned<'_>, turns: &mut Turns) -> Vec<Action> {
         let Owned { cell, leader, status, range, .. } = *owned;
         let (cell, leader) = (cell.clone(), leader.clone());
         if let Some(under_way) = status.moves.iter().find(|under_way| under_way.range.overlaps(range)) {
@@ -220,11 +227,10 @@ impl WantedMove {
             );
             return vec![wait(&range, why)];
         }
-        // One after the other: the first one arrives sooner, and the cell goes on serving the others.
-        if status.moves.iter().any(|under_way| under_way.phase != MovePhase::CleaningUp)
-            || !sending.insert(cell.clone())
-        {
-            return vec![wait(&range, format!("{cell} sends one range at a time"))];
+        let why_not = turns.why_not(&cell, &self.to);
+        turns.add(&cell, &self.to);
+        if let Some(why) = why_not {
+            return vec![wait(&range, why)];
         }
         let verb = Verb::Move { cell, leader, range, to: self.to.clone() };
         vec![Action { verb, why: "asked for by hand".to_owned() }]
@@ -286,6 +292,10 @@ fn stay(owned: &Owned<'_>) -> Option<Action> {
         MovePhase::HandingOver | MovePhase::TakingBack => moves::wait_for(cell, leaving),
         MovePhase::CleaningUp => return None,
     })
+}
+
+fn serves(observed: &Observed, cell: &CellName) -> bool {
+    observed.cells.get(cell).and_then(ObservedCell::serving_leader).is_some()
 }
 
 fn wait(range: &KeyRange, why: String) -> Action {

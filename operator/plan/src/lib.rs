@@ -25,6 +25,7 @@ mod renew;
 mod replace;
 mod replicas;
 mod room;
+mod turns;
 mod voters;
 mod weight;
 

@@ -47,18 +47,38 @@ fn a_cell_with_all_the_ranges_that_it_may_have_says_so() {
 }
 
 #[test]
-fn every_cell_sends_its_pieces_one_after_the_other() {
+fn pieces_leave_a_cell_and_come_to_one_after_the_other() {
     let mut seen = observed(&[("c0", &["0-10", "10-20"]), ("c1", &["20-30"]), ("c2", &["30-10000000000000000"])]);
     let wanted = wanted("0-30", "c2");
     let expected = [
         format!("move {} from c0 to c2", range("0-10")),
         format!("wait for {}", range("10-20")),
-        format!("move {} from c1 to c2", range("20-30")),
+        format!("wait for {}", range("20-30")),
     ];
     assert_eq!(next(&wanted, &seen), expected);
     status(&mut seen, "c0").moves = vec![under_way("0-10", "c2", MovePhase::Copying, 500)];
-    assert_eq!(next(&wanted, &seen)[..2], [range("0-10"), range("10-20")].map(|range| format!("wait for {range}")));
+    let whys: Vec<String> = wanted.next(&seen).into_iter().map(|action| action.why).collect();
+    assert_eq!(
+        whys,
+        ["it is on its way from c0 to c2", "c0 sends one range at a time", "c2 takes one range at a time"]
+    );
     assert_eq!(wanted.permille(&seen), 166, "half of one of three");
+}
+
+#[test]
+fn the_planner_leaves_both_cells_alone_between_which_a_move_waits_and_no_others() {
+    let last = "40-10000000000000000";
+    let mut seen = observed(&[("c0", &["0-10", "10-20"]), ("c1", &["20-30"]), ("c2", &["30-40"]), ("c3", &[last])]);
+    let planned = [("10-20", "c3"), ("30-40", "c1"), (last, "c0")].map(|(text, to)| wanted(text, to).next(&seen));
+    for busy in [("c0", "10-20", "c2"), ("c2", "30-40", "c1")] {
+        status(&mut seen, busy.0).moves = vec![under_way(busy.1, busy.2, MovePhase::Copying, 500)];
+        let mut by_hand = ByHand::default();
+        by_hand.add(&[wanted("0-10", "c1")], &seen);
+        let verbs: Vec<String> = by_hand.over(planned.concat()).iter().map(|action| action.verb.to_string()).collect();
+        assert_eq!(verbs, [format!("move {} from c3 to c0", range(last)), format!("wait for {}", range("0-10"))]);
+        status(&mut seen, busy.0).moves[0].phase = MovePhase::CleaningUp;
+        assert_eq!(next(&wanted("0-10", "c1"), &seen), [format!("move {} from c0 to c1", range("0-10"))]);
+    }
 }
 
 #[test]
@@ -164,6 +184,20 @@ fn a_move_to_a_cell_that_is_down_waits_for_it_and_holds_up_no_other() {
     by_hand.add(&[wanted(HIGH, "c0")], &seen);
     let verbs: Vec<String> = by_hand.over(Vec::new()).iter().map(|action| action.verb.to_string()).collect();
     assert_eq!(verbs, ["wait for c2".to_owned(), format!("move {} from c1 to c0", range(HIGH))]);
+}
+
+#[test]
+fn a_move_that_waits_keeps_its_place_unless_its_source_is_down() {
+    let mut seen = observed(&[("c0", &["0-10", "10-20"]), ("c1", &[]), ("c2", &[]), ("c3", &["20-10000000000000000"])]);
+    status(&mut seen, "c0").moves = vec![under_way("10-20", "c2", MovePhase::Copying, 500)];
+    let later_one_begins = |seen: &Observed, to| {
+        let mut by_hand = ByHand::default();
+        by_hand.add(&[wanted("0-10", "c1")], seen);
+        matches!(by_hand.add(&[wanted("20-10000000000000000", to)], seen)[0].verb, Verb::Move { .. })
+    };
+    assert_eq!(["c1", "c2"].map(|to| later_one_begins(&seen, to)), [false; 2]);
+    status(&mut seen, "c0").serving = false;
+    assert_eq!(["c1", "c2"].map(|to| later_one_begins(&seen, to)), [true; 2]);
 }
 
 #[test]

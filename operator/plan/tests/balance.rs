@@ -3,6 +3,7 @@
 
 mod support;
 
+use cell_types::{Epoch, KeyRange, PlacementKey};
 use operator_plan::{Action, ConditionKind, Policy, Verb, plan, rebalance};
 use support::cluster::{Cluster, Noise, name};
 use support::users::Users;
@@ -134,4 +135,22 @@ fn while_a_cell_is_down_nobody_knows_whether_the_load_is_even() {
     let balanced = cluster.health().conditions.into_iter().find(|one| one.kind == ConditionKind::Balanced).unwrap();
     assert_eq!((balanced.holds, balanced.reason), (false, "Unknown"), "{balanced:?}");
     assert!(balanced.message.starts_with("c1 has no leader"), "{balanced:?}");
+}
+
+#[test]
+fn light_neighbours_are_merged_and_heavy_ones_stay_apart() {
+    // Each of twelve equal parts is worth a move; crumbs at the start are not.
+    for (part, left) in [(1 << 20, 8), ((1 << 63) / 12, 12)] {
+        let mut cluster = Cluster::settled(2, Users::none());
+        let [whole] = cluster.owned(0)[..] else { panic!("{:?}", cluster.owned(0)) };
+        let ranges = &mut cluster.cells.get_mut(&name(0)).unwrap().ranges;
+        ranges.clear();
+        let rest = (1..12).fold(whole, |rest: KeyRange, _| {
+            let (first, rest) = rest.split(PlacementKey::new(rest.start().get() + part)).unwrap();
+            ranges.insert(first, Epoch::new(1));
+            rest
+        });
+        ranges.insert(rest, Epoch::new(1));
+        assert_eq!(cluster.settle().owned(0).len(), left);
+    }
 }

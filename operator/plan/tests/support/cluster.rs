@@ -129,6 +129,10 @@ impl Cluster {
             assert!(action.why.len() > 10, "{action:?}");
             self.perform(&action.verb);
         }
+        if actions.iter().any(|action| matches!(action.verb, Verb::Move { .. })) {
+            let under_way: usize = self.cells.values().map(|cell| cell.moves.len()).sum();
+            assert!(under_way <= self.cells.len().div_ceil(4), "{under_way} moves among {} cells", self.cells.len());
+        }
         self.pass_time();
         self.check_ownership();
         actions
@@ -200,7 +204,7 @@ impl Cluster {
         1.0 + swing * (f64::from(self.round) * std::f64::consts::TAU / period + number * 2.4).sin()
     }
 
-    /// No range is named twice, and there are not too many moves.
+    /// No range is named twice.
     fn check(&self, actions: &[Action]) {
         let mut touched: Vec<(CellName, KeyRange)> = Vec::new();
         let resting = |cell: &CellName, key: PlacementKey| {
