@@ -4,6 +4,7 @@ use cell_client::{
     Body, ConversationKind, ConversationView, Cseq, MemberChange, MemberRole, MemberView, MessageView, Reaction, Ttl,
     UserId, parse_body,
 };
+use operator_show::amount::counted;
 
 /// How far an own message has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,12 +51,16 @@ fn role_name(role: MemberRole) -> &'static str {
 }
 
 pub(super) fn members_lines(members: &[MemberView]) -> Vec<String> {
-    let mut lines = vec![format!("— {} members —", members.len())];
+    let mut lines = vec![heading(members.len(), "member")];
     lines.extend(members.iter().map(|member| match member.role {
         MemberRole::Member => member.user.to_string(),
         role => format!("{} ({})", member.user, role_name(role)),
     }));
     lines
+}
+
+fn heading(count: usize, thing: &str) -> String {
+    format!("— {} —", counted(count, thing))
 }
 
 /// What others wrote must not steer the reader's terminal.
@@ -97,7 +102,7 @@ pub(super) fn timer_line(by: &UserId, ttl: Option<Ttl>) -> String {
 }
 
 pub(super) fn history_lines(messages: &[MessageView]) -> Vec<String> {
-    let mut lines = vec![format!("— {} messages —", messages.len())];
+    let mut lines = vec![heading(messages.len(), "message")];
     lines.extend(messages.iter().map(|message| format!("{} {}", message.cseq, message_line(message))));
     lines
 }
@@ -116,7 +121,7 @@ pub(super) fn list_lines(conversations: &[ConversationView]) -> Vec<String> {
         let last = conversation.last.last().map(message_line).unwrap_or_default();
         format!("{name} ({} unread)  {last}", conversation.unread())
     };
-    let mut lines = vec![format!("— {} conversations —", conversations.len())];
+    let mut lines = vec![heading(conversations.len(), "conversation")];
     lines.extend(conversations.iter().map(line));
     lines
 }

@@ -8,7 +8,7 @@ mod typed;
 use std::collections::{BTreeMap, VecDeque};
 
 use cell_client::{
-    ClientEvent, ConversationId, Cseq, MessageId, MessageView, SendTarget, Sent, Snapshot, StopReason, UserId,
+    ClientEvent, ConversationId, Cseq, MessageId, MessageView, SendTarget, Sent, Snapshot, StopReason, UserId, WhyFresh,
 };
 
 use self::groups::Groups;
@@ -166,7 +166,7 @@ impl Talk {
             ClientEvent::Typing { .. } | ClientEvent::Presence { .. } => Vec::new(),
             ClientEvent::Live => self.live(),
             ClientEvent::Reconnecting { why, .. } => self.lost(&why),
-            ClientEvent::Reset { snapshot, .. } => self.reset(&snapshot),
+            ClientEvent::Reset { why, snapshot } => self.reset(why, &snapshot),
             ClientEvent::Message(message) => self.message(&message),
             ClientEvent::Conversation(view) => self.conversation(&view),
             ClientEvent::Member { conversation, user, change, role, by, .. } => {
@@ -221,7 +221,13 @@ impl Talk {
     }
 
     /// Shows what was not shown before: all of it to one who has just come, nothing twice to one who was here.
-    fn reset(&mut self, snapshot: &Snapshot) -> Vec<Do> {
+    fn reset(&mut self, why: WhyFresh, snapshot: &Snapshot) -> Vec<Do> {
+        // A cell that was recovered gives numbers again (ADR 0017).
+        if matches!(why, WhyFresh::Epoch | WhyFresh::Ahead) {
+            self.shown.clear();
+            self.followed.clear();
+        }
+        self.groups.are_some_unheard = snapshot.next.is_some();
         let mut wants = Vec::new();
         for conversation in &snapshot.conversations {
             self.groups.note(conversation);

@@ -16,6 +16,8 @@ pub(super) struct Groups {
     names: BTreeMap<ConversationId, String>,
     /// Those of the last list; the first has the number 1.
     listed: Vec<ConversationId>,
+    /// Then a name that seems to be one group's may be another one's, too.
+    pub(super) are_some_unheard: bool,
 }
 
 pub(super) fn is_group(conversation: ConversationId) -> bool {
@@ -29,6 +31,14 @@ impl Groups {
         is_group(view.id) && self.names.insert(view.id, name).is_none()
     }
 
+    /// Learns the names of all that there are.
+    fn note_all(&mut self, conversations: &[ConversationView]) {
+        for conversation in conversations {
+            self.note(conversation);
+        }
+        self.are_some_unheard = false;
+    }
+
     pub(super) fn name(&self, group: ConversationId) -> &str {
         self.names.get(&group).map_or(UNNAMED, String::as_str)
     }
@@ -40,33 +50,30 @@ impl Groups {
 }
 
 impl Talk {
-    /// The group of this name, or with this number in the last list.
+    /// The group with this number in the last list, or else of this name: anybody can make one of any name, and add the person to it.
     pub(super) fn find_group(&self, wanted: &str) -> Result<ConversationId, String> {
+        let place = wanted.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
+        if let Some(group) = place.and_then(|place| self.groups.listed.get(place)) {
+            return Ok(*group);
+        }
         let mut named = self.groups.names.iter().filter(|(_, name)| *name == wanted).map(|(group, _)| *group);
         match (named.next(), named.next()) {
-            (Some(group), None) => return Ok(group),
-            (Some(_), Some(_)) => return Err(format!("several groups are called {wanted}: take a number from /list")),
-            (None, _) => {}
+            (Some(group), None) if !self.groups.are_some_unheard => Ok(group),
+            (Some(_), Some(_)) => Err(format!("several groups are called {wanted}: take a number from /list")),
+            _ => Err(format!("no group is called {wanted:?}: /list shows names and numbers")),
         }
-        let place = wanted.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
-        let listed = place.and_then(|place| self.groups.listed.get(place)).copied();
-        listed.ok_or_else(|| format!("no group is called {wanted:?}: /list shows names and numbers"))
     }
 
     /// The answer to [`Do::ShowList`].
     pub(in crate::chat) fn listed(&mut self, conversations: &[ConversationView]) -> Vec<Do> {
-        for conversation in conversations {
-            self.groups.note(conversation);
-        }
+        self.groups.note_all(conversations);
         self.groups.listed = conversations.iter().map(|view| view.id).filter(|id| is_group(*id)).collect();
         list_lines(conversations).into_iter().map(print).collect()
     }
 
     /// The answer to [`Do::LookForGroup`].
     pub(in crate::chat) fn looked_for(&mut self, name: &str, conversations: &[ConversationView]) -> Vec<Do> {
-        for conversation in conversations {
-            self.groups.note(conversation);
-        }
+        self.groups.note_all(conversations);
         match self.find_group(name) {
             Ok(group) => self.turn_to(SendTarget::Conversation(group)),
             Err(why) => self.without_group(&why),

@@ -139,9 +139,38 @@ fn a_reset_shows_nothing_twice() {
         next: None,
         shown_to: Default::default(),
     };
-    let reset = ClientEvent::Reset { why: cell_client::WhyFresh::New, snapshot };
-    assert_eq!(printed(talk.heard(reset.clone())), ["bob: one", "bob: two"]);
-    assert!(talk.heard(reset).is_empty());
+    let reset = |why| ClientEvent::Reset { why, snapshot: snapshot.clone() };
+    assert_eq!(printed(talk.heard(reset(WhyFresh::New))), ["bob: one", "bob: two"]);
+    assert!(talk.heard(reset(WhyFresh::Trimmed)).is_empty());
+}
+
+#[test]
+fn numbers_that_are_given_again_after_a_recovery_are_new_messages() {
+    let mut talk = alice_with_bob();
+    talk.heard(ClientEvent::Message(message("bob", 1, "lost")));
+    sent(&mut talk, 2, "lost, too");
+    let snapshot =
+        Snapshot { at: Default::default(), conversations: Vec::new(), next: None, shown_to: Default::default() };
+    talk.heard(ClientEvent::Reset { why: WhyFresh::Epoch, snapshot });
+    assert_eq!(printed(talk.heard(ClientEvent::Message(message("bob", 1, "anew")))), ["bob: anew"]);
+    let read = ClientEvent::Read { conversation: conversation(), user: user("bob"), upto: Cseq::new(2) };
+    assert_eq!(talk.heard(read), [], "nobody has read what was lost");
+}
+
+#[test]
+fn a_strangers_group_takes_neither_the_number_nor_the_name_of_another() {
+    let mut talk = Talk::new(user("alice"), None);
+    let strange = |mid, name| view(ConversationId::group(&user("mallory"), MessageId::from_u128(mid)), name, 0);
+    talk.listed(&[view(team(), "team", 0), strange(1, "1")]);
+    talk.typed("/group 1");
+    assert_eq!(talk.here(), Some(team()));
+
+    let mut talk = Talk::new(user("alice"), None);
+    let (conversations, next) = (vec![strange(2, "team")], Some("more".to_owned()));
+    let snapshot = Snapshot { at: Default::default(), conversations, next, shown_to: Default::default() };
+    talk.heard(ClientEvent::Reset { why: WhyFresh::New, snapshot });
+    assert_eq!(talk.typed("/group team"), [Do::LookForGroup { name: "team".into() }]);
+    assert_eq!(printed(talk.looked_for("team", &[strange(2, "team")])), ["talking to [team]"]);
 }
 
 #[test]
@@ -282,7 +311,7 @@ fn who_comes_into_a_group_is_told_and_sees_what_is_unread_there() {
         next: None,
         shown_to: Default::default(),
     };
-    let reset = ClientEvent::Reset { why: cell_client::WhyFresh::New, snapshot };
+    let reset = ClientEvent::Reset { why: WhyFresh::New, snapshot };
     assert_eq!(printed(talk.heard(reset)), ["2 unread in [team]: /group team"]);
 }
 
