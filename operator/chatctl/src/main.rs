@@ -1,5 +1,8 @@
 //! `chatctl`: a whole chat cluster on one machine, and the commands that look at it and talk through it.
 
+// `println!` panics on a closed pipe: `operator_show::output::say` does not.
+#![warn(clippy::print_stdout)]
+
 mod chat;
 mod cli;
 mod command;

@@ -9,7 +9,7 @@ use std::process::Stdio;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use support::{Folder, PATIENCE, Person, is_alive, names, pid_of, ranges, replicas, signal};
+use support::{Folder, PATIENCE, Person, Up, is_alive, names, pid_of, ranges, replicas, signal};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -326,25 +326,79 @@ async fn a_script_changes_a_group_between_its_messages_and_says_when_it_fails() 
 
     assert_eq!(script("/group team\n/remove alice carol\nsecret\n/to carol\nthat was all\n").await, Some(1));
     assert!(!carol.hears("alice: that was all").await.join("\n").contains("secret"));
+
+    carol.types("/group team\n/leave").await;
+    carol.hears("you left [team]").await;
+    let mut alice = Person::joins(&folder, "alice", "carol").await;
+    alice.types("/group team\n/members").await;
+    alice.hears("— 1 member —").await;
+}
+
+/// Two cells that both own something, and between which nothing moves by itself.
+async fn balanced_by_hand(folder: &Folder) -> Up {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
+        spec: { cells: 2, replicas: 1, balance: manual }\n";
+    std::fs::write(file.path(), text).unwrap();
+    let up = folder.up(&["-f", file.path().to_str().unwrap(), "--listen", "127.0.0.1:0"]).await;
+    let filled = |code: i32, status: &Value| code == 0 && status["moves"] == serde_json::json!([]);
+    folder
+        .status_until("both cells own something", |code, status| filled(code, status) && !ranges(status, 1).is_empty())
+        .await;
+    up
+}
+
+#[tokio::test]
+async fn a_dry_run_changes_nothing_and_a_rebalance_evens_out_once() {
+    let folder = Folder::new();
+    let _up = balanced_by_hand(&folder).await;
+    let share = |status: &Value| {
+        let key = |text: &Value| u128::from_str_radix(text.as_str().unwrap(), 16).unwrap();
+        ranges(status, 1).iter().map(|range| key(&range["end"]) - key(&range["start"])).sum::<u128>() >> 60
+    };
+    let unbalance = async || {
+        folder.says(&["move", "0-1000000000000000", "--to", "c1"]).await;
+        folder.says(&["move", "1000000000000000-10000000000000000", "--to", "c0"]).await;
+    };
+    unbalance().await;
+    let rests = async || {
+        let status = folder.status_until("nothing moves", |_, status| status["moves"] == serde_json::json!([])).await;
+        // It waits until nothing is planned.
+        folder.says(&["scale", "2"]).await;
+        assert_eq!((share(&status), share(&folder.status().await.1)), (1, 1), "sixteenths of all keys in c1");
+    };
+    rests().await;
+    let planned = folder.says(&["rebalance", "--dry-run"]).await;
+    assert!(planned.contains("c0") && !planned.contains("nothing to do"), "{planned}");
+    rests().await;
+
+    folder.says(&["rebalance"]).await;
+    folder.says(&["scale", "2"]).await;
+    let status = folder.status().await.1;
+    assert!((6..10).contains(&share(&status)), "{status:#}");
+    assert!(folder.says(&["rebalance", "--dry-run"]).await.contains("nothing to do"));
+    unbalance().await;
+    rests().await;
+}
+
+#[tokio::test]
+async fn a_drained_cell_stays_empty_until_that_is_undone() {
+    let folder = Folder::new();
+    let _up = balanced_by_hand(&folder).await;
+    assert!(folder.says(&["drain", "c1"]).await.contains("c1 is offline"));
+    let status = folder.status().await.1;
+    assert!(names(&status).contains(&"c1".to_owned()) && ranges(&status, 1).is_empty(), "{status:#}");
+    folder.says(&["drain", "c1", "--undo"]).await;
+    assert!(!ranges(&folder.status().await.1, 1).is_empty());
 }
 
 #[tokio::test]
 async fn a_range_moves_to_the_cell_that_a_person_names() {
     let folder = Folder::new();
-    let file = tempfile::NamedTempFile::new().unwrap();
-    let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
-        spec: { cells: 2, replicas: 1, balance: manual }\n";
-    std::fs::write(file.path(), text).unwrap();
-    let _up = folder.up(&["-f", file.path().to_str().unwrap(), "--listen", "127.0.0.1:0"]).await;
-    let filled = |code: i32, status: &Value| code == 0 && status["moves"] == serde_json::json!([]);
-    folder
-        .status_until("both cells own something", |code, status| filled(code, status) && !ranges(status, 1).is_empty())
-        .await;
-
+    let _up = balanced_by_hand(&folder).await;
     for (cell, place) in [("c1", 1), ("c0", 0), ("c0", 0)] {
-        let moved = folder.run(&["move", "1000-2000000000000000", "--to", cell]).await;
-        let said = String::from_utf8(moved.stdout).unwrap();
-        assert!(moved.status.success() && said.contains(&format!("is in {cell}")), "{said}\n{}", folder.logs());
+        let said = folder.says(&["move", "1000-2000000000000000", "--to", cell]).await;
+        assert!(said.contains(&format!("is in {cell}")), "{said}");
         let status = folder.status().await.1;
         let has_it = |range: &Value| {
             range["start"].as_str() <= Some("0000000000001000") && range["end"].as_str() >= Some("2000000000000000")

@@ -1,5 +1,8 @@
 //! `kubectl chat`: a chat cluster on Kubernetes, for somebody on call. All it knows and does goes through the API server.
 
+// `println!` panics on a closed pipe: `operator_show::output::say` does not.
+#![warn(clippy::print_stdout)]
+
 mod cli;
 mod command;
 mod place;

@@ -1,11 +1,13 @@
 //! What a command that waits shows: lines that stay, and on a terminal one more that is drawn anew.
 
 use std::collections::BTreeSet;
+use std::fmt::Arguments;
 use std::io::{self, IsTerminal, Write};
 
+use crate::output::is_read;
 use crate::terminal::{ERASE, fit, width};
 
-/// Writes to a terminal or a pipe.
+/// Writes to a terminal or a pipe. When the reader goes, the work that is shown goes on.
 #[derive(Debug)]
 pub struct Progress<W> {
     out: W,
@@ -36,10 +38,9 @@ impl<W: Write> Progress<W> {
             return Ok(());
         }
         match self.columns {
-            Some(_) => write!(self.out, "{ERASE}{line}\n{}", self.drawn)?,
-            None => writeln!(self.out, "{line}")?,
+            Some(_) => show(&mut self.out, format_args!("{ERASE}{line}\n{}", self.drawn)),
+            None => show(&mut self.out, format_args!("{line}\n")),
         }
-        self.out.flush()
     }
 
     /// How it is at this moment. Through a pipe it is a line of its own whenever `milestone` changes.
@@ -48,24 +49,26 @@ impl<W: Write> Progress<W> {
         if drawn == self.drawn {
             return Ok(());
         }
-        match self.columns {
-            Some(_) => write!(self.out, "{ERASE}{drawn}")?,
-            None if !line.is_empty() => writeln!(self.out, "{line}")?,
-            None => {}
-        }
         self.drawn = drawn;
-        self.out.flush()
+        match self.columns {
+            Some(_) => show(&mut self.out, format_args!("{ERASE}{}", self.drawn)),
+            None if !line.is_empty() => show(&mut self.out, format_args!("{line}\n")),
+            None => Ok(()),
+        }
     }
 
     /// Leaves the terminal on a fresh line.
     pub fn close(&mut self) -> io::Result<()> {
         if self.columns.is_some() {
             self.drawn.clear();
-            write!(self.out, "{ERASE}")?;
-            self.out.flush()?;
+            show(&mut self.out, format_args!("{ERASE}"))?;
         }
         Ok(())
     }
+}
+
+fn show(out: &mut impl Write, text: Arguments<'_>) -> io::Result<()> {
+    is_read(out.write_fmt(text).and_then(|()| out.flush())).map(drop)
 }
 
 #[cfg(test)]
@@ -95,5 +98,15 @@ mod tests {
         }
         progress.close().unwrap();
         assert_eq!(written(&progress), "11 %\n21 %\n");
+    }
+
+    #[test]
+    fn a_reader_that_has_gone_is_no_failure_and_a_full_disk_is() {
+        let (_, unread) = io::pipe().unwrap();
+        let mut progress = Progress::new(unread, None);
+        progress.say("split", "split c0").unwrap();
+        progress.draw("11 %", "1").unwrap();
+        let full: &mut [u8] = &mut [];
+        assert!(Progress::new(full, None).draw("11 %", "1").is_err());
     }
 }

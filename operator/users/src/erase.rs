@@ -6,6 +6,7 @@ use anyhow::{Context, bail};
 use cell_admin::users::{ErasedPart, Person, PersonsConversation, Rest, Undelivered};
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use operator_show::amount::counted;
+use operator_show::output::say;
 use operator_show::progress::Progress;
 use tokio::time::sleep;
 
@@ -28,11 +29,11 @@ pub(super) async fn erase(homes: Homes<impl Cells>, args: &EraseArgs) -> anyhow:
     progress.close()?;
     let Erasure { user, conversations, messages, reactions, .. } = erasure;
     let (conversations, messages) = (counted(conversations, "conversation"), counted(messages, "message"));
-    println!("erased: {conversations}, {messages} and {} of {user}", counted(reactions, "reaction"));
+    say(format_args!("erased: {conversations}, {messages} and {} of {user}", counted(reactions, "reaction")))?;
     if !ended? {
         bail!("others write to {user} all the time, and what they write is kept; run it again to erase that, too");
     }
-    println!("checked: an export of {user} is empty now, and tokens from before are refused");
+    say(format_args!("checked: an export of {user} is empty now, and tokens from before are refused"))?;
     Ok(())
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_admin::users::{PersonsCompany, PersonsConversation};
 use cell_types::{Audience, ConversationId, Timestamp};
+use operator_show::output::say;
 use operator_show::progress::Progress;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -26,7 +27,7 @@ pub(super) async fn export(homes: Homes<impl Cells>, args: &ExportArgs) -> anyho
     progress.close()?;
     written.with_context(|| format!("{} is not complete; remove it and export again", args.out.display()))?;
     let counts = export.writer.end()?;
-    println!("exported: {counts}, into {}", args.out.display());
+    say(format_args!("exported: {counts}, into {}", args.out.display()))?;
     Ok(())
 }
 

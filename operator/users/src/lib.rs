@@ -1,6 +1,9 @@
 //! What an administrator does to one user: the same commands for a local cluster and for one on Kubernetes, which differ in how their
 //! cells are reached.
 
+// `println!` panics on a closed pipe: `operator_show::output::say` does not.
+#![warn(clippy::print_stdout)]
+
 mod cli;
 mod erase;
 mod export;
@@ -12,6 +15,7 @@ mod revoke;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use cell_types::Timestamp;
+use operator_show::output::say;
 
 pub use cli::UsersCommand;
 pub use homes::Cells;
@@ -52,7 +56,7 @@ pub enum Done {
 
 fn verify(args: &VerifyArgs) -> anyhow::Result<()> {
     let (user, counts) = file::verify(&args.file)?;
-    println!("{} is complete: {user}, {counts}", args.file.display());
+    say(format_args!("{} is complete: {user}, {counts}", args.file.display()))?;
     Ok(())
 }
 

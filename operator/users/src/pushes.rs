@@ -1,6 +1,7 @@
 //! `users pushes`: notifications that no provider took.
 
 use operator_show::amount::counted;
+use operator_show::output::say;
 
 use crate::cli::PushesArgs;
 use crate::homes::{Cells, Homes};
@@ -10,14 +11,14 @@ pub(super) async fn pushes(mut homes: Homes<impl Cells>, args: &PushesArgs) -> a
     let dead = homes.ask(user.placement(), async |home| home.dead_pushes(user).await).await?;
     for push in &dead {
         let minutes = crate::now().since(push.at).as_secs() / 60;
-        println!("{}  {minutes} min ago  {}", push.device, push.why);
+        say(format_args!("{}  {minutes} min ago  {}", push.device, push.why))?;
     }
     let count = counted(u32::try_from(dead.len())?, "notification");
     if !args.replay || dead.is_empty() {
-        println!("{count} given up");
+        say(format_args!("{count} given up"))?;
         return Ok(());
     }
     homes.ask(user.placement(), async |home| home.replay_pushes(user).await).await?;
-    println!("{count} tried again, unless a device has the messages by now, or they are more than a day old");
+    say(format_args!("{count} tried again, unless a device has the messages by now, or they are more than a day old"))?;
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! `users revoke`: tokens from before are refused.
 
+use operator_show::output::say;
+
 use crate::cli::RevokeArgs;
 use crate::homes::{Cells, Homes};
 
@@ -8,6 +10,8 @@ pub(super) async fn revoke(mut homes: Homes<impl Cells>, args: &RevokeArgs) -> a
     let before = homes.ask(user.placement(), async |home| home.revoke_tokens(user, device).await).await?;
     let whose = device.map_or_else(|| user.to_string(), |device| format!("{user} on {device}"));
     let seconds = before.since(crate::now()).as_millis().div_ceil(1_000);
-    println!("revoked: every token that {whose} was given so far; one that is issued in {seconds} s or later is taken");
+    say(format_args!(
+        "revoked: every token that {whose} was given so far; one that is issued in {seconds} s or later is taken"
+    ))?;
     Ok(())
 }

@@ -16,7 +16,7 @@ pub(super) async fn ask(data: &Data, request: &Request, instead: &str) -> anyhow
         Ok(Answer::Accepted { actions }) => Ok(Some(actions)),
         Ok(Answer::Refused { why }) => bail!("{why}"),
         Err(control::Error::NothingRuns) => {
-            eprintln!("chatctl: nothing runs on {}{instead}", data.data.display());
+            eprintln!("chatctl: {}{instead}", super::nothing_runs(data));
             Ok(None)
         }
         Err(error) => {

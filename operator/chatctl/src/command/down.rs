@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use operator_show::output::say;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::Instant;
 
@@ -27,7 +28,7 @@ pub(crate) fn run(args: &Data) -> anyhow::Result<ExitCode> {
 
 async fn down(args: &Data) -> anyhow::Result<ExitCode> {
     let nothing = || {
-        eprintln!("chatctl: nothing runs on {}", args.data.display());
+        super::say_that_nothing_runs(args);
         Ok(ExitCode::from(EXIT_NOTHING_RUNS))
     };
     let Some(dir) = DataDir::open(&args.data)? else { return nothing() };
@@ -41,7 +42,7 @@ async fn down(args: &Data) -> anyhow::Result<ExitCode> {
         }
         tokio::time::sleep(BETWEEN_LOOKS).await;
     }
-    super::say("stopped")?;
+    say("stopped")?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -16,12 +16,12 @@ pub(crate) mod up;
 pub(crate) mod users;
 mod waiting;
 
-use std::fmt::Display;
-use std::io::{self, Write};
+use std::io;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use cell_types::ReplicaName;
+use operator_show::output::say;
 
 use crate::cli::Data;
 use crate::local::cluster_file::{Addresses, ClusterFile};
@@ -50,16 +50,12 @@ pub(crate) async fn look(data: &Data) -> anyhow::Result<Option<View>> {
     }
 }
 
-/// Lines on standard output. False if its reader has gone, as `head` does: that is no failure, and `println!` would panic.
-fn say(text: impl Display) -> io::Result<bool> {
-    match writeln!(io::stdout(), "{text}") {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
-        written => written.map(|()| true),
-    }
+fn nothing_runs(data: &Data) -> String {
+    format!("nothing runs on {}", data.data.display())
 }
 
 fn say_that_nothing_runs(data: &Data) {
-    eprintln!("chatctl: nothing runs on {}", data.data.display());
+    eprintln!("chatctl: {}", nothing_runs(data));
 }
 
 /// Of a command that does not wait.

@@ -2,17 +2,19 @@
 
 use std::process::ExitCode;
 
-use operator_plan::{Observed, Policy, Verb};
+use cell_types::ReplicaName;
+use operator_plan::asked::{WantedMove, owners};
+use operator_plan::{Action, Observed, Policy, Verb};
 use operator_show::amount::{bar, percent};
+use operator_show::output::say;
 
-use super::waiting::{State, wait};
+use super::waiting::{State, wait_despite};
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::MoveArgs;
 use crate::local::control::Request;
 use crate::local::move_list::MoveList;
 use crate::local::view::View;
 use crate::show::moves;
-use operator_plan::asked::WantedMove;
 
 pub(crate) fn run(args: &MoveArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(move_range(args))
@@ -27,7 +29,7 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }
     for cell in before.iter().flat_map(|view| wanted.refilled(&view.desired, &view.observed)) {
-        super::say(format_args!(
+        say(format_args!(
             "this leaves {cell} empty, and an empty cell is filled again like a new one, also if `balance` is `manual`; \
              `chatctl drain {cell}` keeps it empty"
         ))?;
@@ -39,9 +41,24 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
         State::Done(done) if view.desired.balance == Policy::Automatic => State::Done(format!(
             "{done}; it may be moved again when the load is evened out, unless `balance` is `manual`"
         )),
+        State::Done(done) if view.cluster.rebalancing => {
+            State::Done(format!("{done}; it may be moved again by the rebalance that is under way"))
+        }
         state => state,
     };
-    wait(&args.data, |view, _| judge(view)).await
+    let is_elsewhere =
+        |action: &Action| before.as_ref().is_some_and(|view| is_elsewhere(action, &wanted, &view.observed));
+    wait_despite(&args.data, is_elsewhere, |view, _| judge(view)).await
+}
+
+/// Whether it is a block at a cell that neither gives nor takes any of the range.
+fn is_elsewhere(action: &Action, wanted: &WantedMove, observed: &Observed) -> bool {
+    let (Verb::Blocked { object, .. }, Some(owners)) = (&action.verb, owners(observed, wanted.range)) else {
+        return false;
+    };
+    let of_replica = object.parse().ok().and_then(|replica: ReplicaName| replica.cell());
+    let cell = observed.cells.keys().find(|cell| cell.as_str() == object || of_replica.as_ref() == Some(cell));
+    cell.is_some_and(|cell| *cell != wanted.to && owners.iter().all(|owner| owner.to != *cell))
 }
 
 /// `moves` were read before the cells were asked.
@@ -76,6 +93,7 @@ fn judge(wanted: &WantedMove, moves: &MoveList, observed: &Observed) -> State {
 #[cfg(test)]
 mod tests {
     use cell_types::{Epoch, MovePhase};
+    use operator_plan::action::Gate;
 
     use super::*;
     use crate::local::example::{cell, observed, range, status, under_way};
@@ -98,6 +116,17 @@ mod tests {
         status(&mut seen, "c1").ranges.clear();
         moves.arrive(&wanted);
         assert_eq!(judge(&wanted, &moves, &seen), done, "it was there, and has gone on since");
+    }
+
+    #[test]
+    fn only_a_block_at_another_cell_is_none_of_the_move() {
+        let wanted = WantedMove { range: range("0-10"), to: cell("c1") };
+        let seen = observed(&[("c0", &[ALL]), ("c1", &[]), ("c2", &[])]);
+        let is_elsewhere = |object: &str| {
+            let verb = Verb::Blocked { gate: Gate::QuorumLost, object: object.into(), clears: String::new() };
+            is_elsewhere(&Action { verb, why: String::new() }, &wanted, &seen)
+        };
+        assert_eq!(["c0", "c1-0", "local", "c2", "c2-1"].map(is_elsewhere), [false, false, false, true, true]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use operator_plan::rebalance;
+use operator_show::output::say;
 
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::RebalanceArgs;
@@ -24,9 +25,9 @@ async fn run_rebalance(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     };
     let Some(actions) = actions else { return Ok(ExitCode::from(EXIT_NOTHING_RUNS)) };
     if actions.is_empty() {
-        super::say("nothing to do: no move would make the load more even")?;
+        say("nothing to do: no move would make the load more even")?;
         return Ok(ExitCode::SUCCESS);
     }
-    super::say(actions.join("\n"))?;
+    say(actions.join("\n"))?;
     if args.dry_run { Ok(ExitCode::SUCCESS) } else { goes_on() }
 }

@@ -2,12 +2,14 @@
 
 use std::process::ExitCode;
 
+use operator_show::output::say;
+
 use crate::cli::TokenArgs;
 use crate::local::data_dir::DataDir;
 use crate::local::user_token;
 
 pub(crate) fn run(args: &TokenArgs) -> anyhow::Result<ExitCode> {
     let dir = DataDir::open(&args.data.data)?.ok_or(user_token::Error::NoCluster)?;
-    super::say(user_token::make(&dir, &args.user, args.ttl)?)?;
+    say(user_token::make(&dir, &args.user, args.ttl)?)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use operator_plan::Observed;
 use operator_show::amount::{bar, bytes, counted, percent, share, thousandths};
+use operator_show::output::say;
 use operator_show::table::align;
 use operator_show::terminal::{CLEAR, ERASE_BELOW, ERASE_REST, HOME, Keys, fit, width};
 use tokio::io::AsyncReadExt;
@@ -37,7 +38,7 @@ async fn once(args: &Data) -> anyhow::Result<ExitCode> {
         super::say_that_nothing_runs(args);
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     };
-    super::say(lines(&view).join("\n"))?;
+    say(lines(&view).join("\n"))?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -7,6 +7,7 @@ use anyhow::bail;
 use cell_types::{CellName, ReplicaName};
 use operator_plan::{Action, Observed, ObservedCell, Verb, plan};
 use operator_show::amount::counted;
+use operator_show::output::say;
 use operator_show::progress::Progress;
 use tokio::time::Instant;
 
@@ -59,7 +60,7 @@ pub(super) async fn wait_despite(
         interrupted = tokio::signal::ctrl_c() => {
             interrupted?;
             progress.close()?;
-            super::say("not waiting any more; the work goes on, and `chatctl status --watch` shows how far it is")?;
+            say("not waiting any more; the work goes on, and `chatctl status --watch` shows how far it is")?;
             return Ok(ExitCode::from(EXIT_INTERRUPTED));
         }
     };
@@ -68,7 +69,7 @@ pub(super) async fn wait_despite(
         eprintln!("chatctl: the cluster was stopped meanwhile; the next `chatctl up` goes on with what was asked for");
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     };
-    super::say(done)?;
+    say(done)?;
     Ok(ExitCode::SUCCESS)
 }
 

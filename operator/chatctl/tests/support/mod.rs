@@ -40,6 +40,13 @@ impl Folder {
         timeout(PATIENCE, self.chatctl(arguments).stdin(Stdio::null()).output()).await.unwrap().unwrap()
     }
 
+    /// What a command prints that must succeed.
+    pub(crate) async fn says(&self, arguments: &[&str]) -> String {
+        let output = self.run(arguments).await;
+        assert!(output.status.success(), "{arguments:?}: {output:?}\n{}", self.logs());
+        String::from_utf8(output.stdout).unwrap()
+    }
+
     /// The exit code and what was printed.
     pub(crate) async fn status(&self) -> (i32, Value) {
         let output = self.run(&["status", "-o", "json"]).await;

@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{ListParams, LogParams};
 use kube::{Api, Client, ResourceExt};
+use operator_show::output::say;
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -52,7 +53,7 @@ pub(crate) async fn run(place: &Place, args: &BundleArgs) -> anyhow::Result<Exit
     if operators.is_empty() {
         let advice =
             format!("no operator runs in this namespace: add `kubectl logs -n ITS-NAMESPACE -l {OPERATOR} --tail=-1`");
-        println!("{advice}");
+        say(&advice)?;
         write("operator.log", Ok(advice))?;
     }
     pods.extend(operators);
@@ -70,7 +71,11 @@ pub(crate) async fn run(place: &Place, args: &BundleArgs) -> anyhow::Result<Exit
         }
         write(&format!("{name}.metrics"), metrics)?;
     }
-    println!("{} has what is known of {}, without secrets and messages", absolute(folder).display(), place.name);
+    say(format_args!(
+        "{} has what is known of {}, without secrets and messages",
+        absolute(folder).display(),
+        place.name
+    ))?;
     Ok(ExitCode::SUCCESS)
 }
 

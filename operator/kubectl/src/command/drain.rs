@@ -6,6 +6,7 @@ use anyhow::Context;
 use crds::ChatCellObject;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
+use operator_show::output::say;
 use serde_json::json;
 
 use super::waiting::{State, refuse_if_paused, wait_unless_stuck};
@@ -22,11 +23,11 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
     if args.undo {
         let also = place.cluster().await?.spec.offline.is_some_and(|offline| offline.contains(&args.cell));
         let rest = if also { ", once spec.offline of the ChatCluster does not name it any more" } else { "" };
-        println!("{name} takes ranges again{rest}");
+        say(format_args!("{name} takes ranges again{rest}"))?;
         return Ok(ExitCode::SUCCESS);
     }
     if args.no_wait {
-        println!("{name} gives its ranges away; `kubectl chat status --watch` shows how far it is");
+        say(format_args!("{name} gives its ranges away; `kubectl chat status --watch` shows how far it is"))?;
         return Ok(ExitCode::SUCCESS);
     }
     wait_unless_stuck(place, async |cluster| {

@@ -6,6 +6,7 @@ use anyhow::Context;
 use crds::range_move::{Phase, RangeMoveObject, Spec, State};
 use kube::ResourceExt;
 use kube::api::PostParams;
+use operator_show::output::say;
 
 use super::waiting::{self, wait_unless_stuck};
 use crate::cli::MoveArgs;
@@ -19,9 +20,9 @@ pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCo
     let api = place.api::<RangeMoveObject>();
     let name = api.create(&PostParams::default(), &wanted).await.context("failed to make a RangeMove")?.name_any();
     if args.no_wait || args.hold {
-        println!(
+        say(format_args!(
             "rangemove/{name} says how far it is. Its spec.state: Go, Hold (nothing more begins) or Back (as it was)"
-        );
+        ))?;
         return Ok(ExitCode::SUCCESS);
     }
     wait_unless_stuck(place, async |_| {

@@ -8,6 +8,7 @@ use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
+use operator_show::output::say;
 use serde_json::json;
 
 use super::waiting::{State, wait_unless_stuck};
@@ -20,7 +21,7 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
         && let Some(Rebalance { steps, done: false, .. }) =
             place.cluster().await?.status.and_then(|status| status.rebalance)
     {
-        println!("{}\nthis is under way", steps.join("\n"));
+        say(format_args!("{}\nthis is under way", steps.join("\n")))?;
         return Ok(ExitCode::SUCCESS);
     }
     // Only a new value asks anew.

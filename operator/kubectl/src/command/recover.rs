@@ -6,6 +6,7 @@ use anyhow::Context;
 use crds::ChatCellObject;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
+use operator_show::output::say;
 use serde_json::json;
 
 use super::waiting::{State, refuse_if_paused, wait};
@@ -23,7 +24,7 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
     let api = place.api::<ChatCellObject>();
     api.patch(&cell.name_any(), &PatchParams::default(), &patch).await.context("failed to change spec.recovery")?;
     if args.no_wait {
-        println!("the operator goes on; `kubectl chat status --watch` shows how far it is");
+        say("the operator goes on; `kubectl chat status --watch` shows how far it is")?;
         return Ok(ExitCode::SUCCESS);
     }
     let name = &args.cell;

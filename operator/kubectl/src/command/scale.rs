@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use crds::ChatClusterObject;
 use kube::api::{Patch, PatchParams};
+use operator_show::output::say;
 use serde_json::json;
 
 use super::waiting::until_as_wished;
@@ -16,7 +17,7 @@ pub(crate) async fn run(place: &Place, args: &ScaleArgs) -> anyhow::Result<ExitC
     let clusters = place.api::<ChatClusterObject>();
     clusters.patch(&place.name, &PatchParams::default(), &patch).await.context("failed to change spec.cells")?;
     if args.no_wait {
-        println!("the operator goes on; `kubectl chat status --watch` shows how far it is");
+        say("the operator goes on; `kubectl chat status --watch` shows how far it is")?;
         return Ok(ExitCode::SUCCESS);
     }
     until_as_wished(place).await

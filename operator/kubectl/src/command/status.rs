@@ -1,6 +1,6 @@
 //! `kubectl chat status`: how the cluster is, what is wrong, and the load of each cell.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use operator_show::amount::bytes;
+use operator_show::output::say;
 use operator_show::table::align;
 use operator_show::terminal::CLEAR;
 
@@ -28,8 +29,8 @@ pub(crate) async fn run(place: &Place, args: &StatusArgs) -> anyhow::Result<Exit
         let cluster = place.cluster().await?;
         let lines = lines(&cluster, &place.cells().await?, &place.moves().await?);
         let clear = if args.watch && io::stdout().is_terminal() { CLEAR } else { "" };
-        writeln!(io::stdout(), "{clear}{}", lines.join("\n"))?;
-        if !args.watch {
+        let is_read = say(format_args!("{clear}{}", lines.join("\n")))?;
+        if !args.watch || !is_read {
             let is_ready = holding(&cluster, "Ready").is_some();
             return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use crds::ChatClusterObject;
+use operator_show::output::say;
 use operator_show::progress::Progress;
 use tokio::time::{Instant, sleep};
 
@@ -38,7 +39,7 @@ pub(super) async fn wait(look: impl AsyncFn() -> anyhow::Result<State>) -> anyho
         sleep(BETWEEN_LOOKS).await;
     };
     progress.close()?;
-    println!("{done}");
+    say(done)?;
     Ok(ExitCode::SUCCESS)
 }
 

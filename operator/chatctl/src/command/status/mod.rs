@@ -7,10 +7,11 @@ use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use operator_show::output::say;
 use operator_show::terminal::CLEAR;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{EXIT_NOTHING_RUNS, say};
+use super::EXIT_NOTHING_RUNS;
 use crate::cli::{Output, StatusArgs};
 use crate::local::view::View;
 
@@ -24,16 +25,12 @@ pub(crate) fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let clears = args.output == Output::Table && std::io::stdout().is_terminal();
+    let clear = if args.output == Output::Table && std::io::stdout().is_terminal() { CLEAR } else { "" };
     // One for all rounds, so that Ctrl-C during a look is kept.
     let mut interrupt = signal(SignalKind::interrupt())?;
     loop {
-        if clears {
-            print!("{CLEAR}");
-        }
-        if let (Some(text), _) = look(args).await?
-            && !say(text)?
-        {
+        let text = look(args).await?.0.unwrap_or_else(|| super::nothing_runs(&args.data));
+        if !say(format_args!("{clear}{text}"))? {
             return Ok(ExitCode::SUCCESS);
         }
         tokio::select! {
@@ -45,11 +42,14 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 
 async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let (text, code) = look(args).await?;
-    text.map(say).transpose()?;
+    match text {
+        Some(text) => drop(say(text)?),
+        None => super::say_that_nothing_runs(&args.data),
+    }
     Ok(code)
 }
 
-/// What is to be printed, and the exit code.
+/// What is to be printed, and the exit code. There is no table if nothing runs.
 async fn look(args: &StatusArgs) -> anyhow::Result<(Option<String>, ExitCode)> {
     let existing = super::existing(&args.data)?;
     let name = existing.as_ref().map(|(_, cluster)| cluster.cluster.clone());
@@ -60,10 +60,7 @@ async fn look(args: &StatusArgs) -> anyhow::Result<(Option<String>, ExitCode)> {
     let Some(view) = running else {
         let text = match args.output {
             Output::Json => Some(serde_json::to_string(&json::Report::of_nothing(name.as_ref()))?),
-            Output::Table => {
-                super::say_that_nothing_runs(&args.data);
-                None
-            }
+            Output::Table => None,
         };
         return Ok((text, ExitCode::from(EXIT_NOTHING_RUNS)));
     };
