@@ -1,10 +1,8 @@
 //! What senders feel while one cell becomes four and then two, with the checker on.
 
-use std::time::Duration;
-
 use anyhow::Context;
 use clap::Parser;
-use e2e_faults::{LocalCluster, Options, Status, Verdict};
+use e2e_faults::{LocalCluster, Options, Verdict};
 use e2e_load::chat::{Config, Load, Run};
 use e2e_load::measure::{Gap, StallProbe, stalled_ms};
 
@@ -12,9 +10,6 @@ const SENDERS: u32 = 100;
 
 /// Of chat before the first wish: the planner knows the load by then.
 const SECONDS_BEFORE: u64 = 5;
-
-/// From the wish to the first range on its way: cells are founded before.
-const MOVE_LIMIT: Duration = Duration::from_secs(60);
 
 /// Waits that begin so soon after a hand-over count for it: sessions follow their users, and what was held comes all at once.
 const AFTERMATH_MS: u64 = 250;
@@ -37,6 +32,9 @@ struct Cli {
     /// SIGKILL for the leaders of source and target, in a move of each of the two steps
     #[arg(long)]
     kills: bool,
+    /// SIGKILL for `chatctl up` itself, and so for all replicas, in a move of each of the two steps
+    #[arg(long)]
+    kills_up: bool,
     /// Milliseconds that an event may wait for its ack; our clients take 200
     #[arg(long, default_value_t = 20)]
     ack_after_ms: u64,
@@ -44,7 +42,7 @@ struct Cli {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
-    let Cli { replicas, rate, kills, ack_after_ms } = Cli::parse();
+    let Cli { replicas, rate, kills, kills_up, ack_after_ms } = Cli::parse();
     let mut cluster = LocalCluster::start(Options { replicas, ..Options::default() }).await?;
     let mut config = Config::new(cluster.target().await?, "scaling", SENDERS);
     config.load = Load::Open { inflight: 32, per_sender_per_s: f64::from(rate) / f64::from(SENDERS) };
@@ -59,9 +57,17 @@ async fn main() -> anyhow::Result<()> {
     let scale = async {
         progress.wait_for(|now| now.counters.acked >= SECONDS_BEFORE * u64::from(rate)).await?;
         for cells in [4, 2] {
-            if kills {
+            if kills || kills_up {
                 cluster.begin_to_scale(cells).await?;
+            }
+            if kills {
                 kill_both_ends(&mut cluster).await?;
+            }
+            if kills_up {
+                cluster.wait_copying().await?;
+                cluster.kill_up().await?;
+                println!("`up` was killed");
+                cluster.up_again().await?;
             }
             cluster.scale(cells).await?;
         }
@@ -119,8 +125,7 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
 }
 
 async fn kill_both_ends(cluster: &mut LocalCluster) -> anyhow::Result<()> {
-    let copying = |status: &Status| status.moves.iter().find(|under_way| under_way.phase == "Copying").cloned();
-    let under_way = cluster.wait_for("a range is on its way", MOVE_LIMIT, copying).await?;
+    let under_way = cluster.wait_copying().await?;
     for cell in [under_way.from, under_way.to] {
         let leader = cluster.leader_of(&cell).await?.name;
         cluster.pid(&leader).await?.kill().await?;

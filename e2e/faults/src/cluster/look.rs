@@ -3,16 +3,22 @@
 use std::time::Duration;
 
 use anyhow::Context;
+use cell_admin::{CellIdentity, Fence, OperatorTerm};
+use cell_client::{Client, Events};
+use cell_types::{Incarnation, UserId};
 use e2e_load::net::{Target, Url};
 
 use super::{HEAL_LIMIT, LocalCluster};
 use crate::logs;
 use crate::process::Pid;
-use crate::status::{Replica, Status};
+use crate::status::{Move, Replica, Status};
 use crate::wait::await_condition;
 
 /// An election takes a second; a status that asks a stopped process takes longer.
 const ELECTION_LIMIT: Duration = Duration::from_secs(20);
+
+/// From the wish to the first range on its way: cells are founded before.
+const MOVE_LIMIT: Duration = Duration::from_secs(60);
 
 impl LocalCluster {
     /// What `status` says now.
@@ -56,6 +62,12 @@ impl LocalCluster {
     /// Ready: a leader serves, whoever is missing.
     pub async fn wait_ready(&mut self) -> anyhow::Result<Status> {
         self.wait_for("a leader serves", ELECTION_LIMIT, |status| status.ready.then(|| status.clone())).await
+    }
+
+    /// A move whose range is being copied.
+    pub async fn wait_copying(&mut self) -> anyhow::Result<Move> {
+        let copying = |status: &Status| status.moves.iter().find(|under_way| under_way.phase == "Copying").cloned();
+        self.wait_for("a range is on its way", MOVE_LIMIT, copying).await
     }
 
     pub async fn leader(&mut self) -> anyhow::Result<Replica> {
@@ -102,6 +114,21 @@ impl LocalCluster {
         let urls = status.replicas().map(url).collect::<anyhow::Result<_>>()?;
         let key = std::fs::read_to_string(self.data.join("token.key")).context("failed to read the tokens' key")?;
         Ok(Target::new(urls, &key)?)
+    }
+
+    /// The Rust client, as a device of this user at this replica.
+    pub async fn connect(&mut self, user: &UserId, at: &Replica) -> anyhow::Result<(Client, Events)> {
+        let (url, token) = (format!("ws://{}/v1/ws", at.client), self.target().await?.token(user.as_str()));
+        Ok(Client::builder("server".parse()?).url(&url).token(token).connect().await?)
+    }
+
+    /// For asking a cell's leader what no planner would; the cell was never recovered.
+    pub async fn admin_of(&mut self, cell: &str) -> anyhow::Result<cell_admin::Client> {
+        let (cluster, address) = (self.status().await?.cluster.parse()?, self.leader_of(cell).await?.admin.to_string());
+        let identity = CellIdentity { cluster, cell: cell.parse()?, incarnation: Incarnation::new(1) };
+        let token = std::fs::read_to_string(self.data.join("peer.token")).context("failed to read the peers' token")?;
+        // That of the first `up`: a higher one would lock it out.
+        Ok(cell_admin::Client::new(&address, &token.parse()?, Fence { identity, term: OperatorTerm::new(1) })?)
     }
 
     /// Waits until some process logged this.

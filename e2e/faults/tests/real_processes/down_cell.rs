@@ -1,12 +1,12 @@
-//! One of two cells loses its majority while a bot has much to say there: its other conversations go on.
+//! A cell is down while a bot has much to say there: its other conversations go on.
 
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_client::{Client, UserId};
+use cell_client::{ClientEvent, Events, UserId, from_body};
 use cell_types::ConversationId;
 use e2e_faults::status::Cell;
-use e2e_faults::{HEAL_LIMIT, LocalCluster, Role};
+use e2e_faults::{HEAL_LIMIT, LocalCluster, Options, Role, await_condition, metrics};
 use tokio::time::timeout;
 
 /// More than a connection may have in flight.
@@ -26,9 +26,7 @@ async fn messages_for_a_cell_that_is_down_hold_up_no_others_and_arrive_in_order_
     let [stays, goes] = &status.cells[..] else { anyhow::bail!("not two cells: {status}") };
     let bot = users().find(|user| stays.owns(user.placement())).context("the first cell has no users")?;
     let (near, far) = (partner(&bot, stays)?, partner(&bot, goes)?);
-    let (url, token) =
-        (format!("ws://{}/v1/ws", stays.replicas[0].client), cluster.target().await?.token(bot.as_str()));
-    let (client, mut events) = Client::builder("server".parse()?).url(&url).token(token).connect().await?;
+    let (client, mut events) = cluster.connect(&bot, &stays.replicas[0]).await?;
     tokio::spawn(async move { while events.next().await.is_some() {} });
     client.send(far.clone(), "all is well").await?.await?;
 
@@ -58,6 +56,67 @@ async fn messages_for_a_cell_that_is_down_hold_up_no_others_and_arrive_in_order_
     }
     client.close().await;
     cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deliveries_to_a_cell_that_is_down_are_counted_and_hold_up_none_to_a_third() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
+    cluster.scale(3).await?;
+    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    let [home, stays, goes] = &status.cells[..] else { anyhow::bail!("not three cells: {status}") };
+    let mut bots = users().filter(|user| home.owns(user.placement()));
+    let guest = |bot: &UserId, of: &Cell| {
+        users().find(|user| of.owns(user.placement()) && home.owns(ConversationId::direct(bot, user).home()))
+    };
+    let (near, far, bot) =
+        bots.find_map(|bot| Some((guest(&bot, stays)?, guest(&bot, goes)?, bot))).context("nobody lives so")?;
+    let (client, mut events) = cluster.connect(&bot, &home.replicas[0]).await?;
+    tokio::spawn(async move { while events.next().await.is_some() {} });
+    let (_near, mut near_events) = cluster.connect(&near, &stays.replicas[0]).await?;
+    let (_far, mut far_events) = cluster.connect(&far, &home.replicas[0]).await?;
+
+    let sleeper = cluster.pid(&goes.replicas[0].name).await?;
+    sleeper.stop().await?;
+    let others = async {
+        for number in 0..20 {
+            client.send(far.clone(), &number).await?.await?;
+            client.send(near.clone(), &number).await?.await?;
+            assert_eq!(next_number(&mut near_events).await?, number);
+        }
+        anyhow::Ok(())
+    };
+    timeout(OTHERS_LIMIT, others).await.context("they wait for the cell that is down")??;
+    backlog(home, goes, "the backlog shows", |value| value > 0).await?;
+
+    sleeper.resume()?;
+    for number in 0..20 {
+        let next = timeout(HEAL_LIMIT, next_number(&mut far_events)).await;
+        assert_eq!(next.context("the cell is back, in vain")??, number);
+    }
+    backlog(home, goes, "the backlog is gone", |value| value == 0).await?;
+    cluster.finish().await
+}
+
+/// Waits until all metrics of what one cell has for another are so.
+async fn backlog(from: &Cell, to: &Cell, what: &str, is_so: impl Fn(u64) -> bool) -> anyhow::Result<()> {
+    let label = format!("{{cell=\"{}\"}}", to.name);
+    for name in [format!("waiting{label}"), format!("stalled_seconds{label}"), "due".to_owned()] {
+        let name = format!("chatcells_courier_{name}");
+        await_condition(what, HEAL_LIMIT, async || {
+            let value = metrics::value(&from.replicas[0].metrics, &name).await.map_err(|error| error.to_string())?;
+            if is_so(value) { Ok(()) } else { Err(format!("{name} is {value}")) }
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+async fn next_number(events: &mut Events) -> anyhow::Result<u64> {
+    loop {
+        if let ClientEvent::Message(message) = events.next().await.context("the client has stopped")? {
+            return from_body(&message).context("a message without a number");
+        }
+    }
 }
 
 fn users() -> impl Iterator<Item = UserId> {

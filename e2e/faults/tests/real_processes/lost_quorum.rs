@@ -120,6 +120,11 @@ async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when
 
     cluster.restore("c1-0", copy.path()).await?;
     cluster.wait_logged("another cell says that it owns this range").await?;
+    // With a neighbour's epoch it could outrank its true owner.
+    let admin = cluster.admin_of("c1").await?;
+    admin.split(key).await?;
+    let refused = admin.merge(key).await.unwrap_err().to_string();
+    assert!(refused.contains("another change of that range"), "{refused}");
     cluster.recover("c1 --from c1-0").await?;
     owns_only_what_is_its_own(&mut cluster, "c1").await?;
     cluster.finish().await

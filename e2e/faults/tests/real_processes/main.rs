@@ -7,6 +7,7 @@ mod documented_example;
 mod down_cell;
 mod foreign_volume;
 mod full_disk;
+mod group_roles;
 mod half_open;
 mod killed_cell;
 mod killed_replica;

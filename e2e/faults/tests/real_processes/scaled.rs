@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, Status};
-
-/// From the wish to the first range on its way: a cell is founded before.
-const MOVE_LIMIT: Duration = Duration::from_secs(60);
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options};
 
 /// Of 80 users: some 30 MB, half of which take seconds to copy at the default rate.
 const MESSAGES_PER_USER: u32 = 400;
@@ -38,10 +35,10 @@ async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> an
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
-    for victim in ["source", "target", "up"] {
-        cluster.begin_to_scale(2).await?;
-        let copying = |status: &Status| status.moves.iter().find(|under_way| under_way.phase == "Copying").cloned();
-        let Move { from, to, .. } = cluster.wait_for("a range is on its way", MOVE_LIMIT, copying).await?;
+    // To a new cell, and from one that is to end.
+    for (victim, cells) in ["source", "target", "up"].into_iter().flat_map(|victim| [(victim, 2), (victim, 1)]) {
+        cluster.begin_to_scale(cells).await?;
+        let Move { from, to, .. } = cluster.wait_copying().await?;
         println!("a range moves from {from} to {to}: end of the {victim}");
         if victim == "up" {
             cluster.kill_up().await?;
@@ -51,9 +48,8 @@ async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> an
             cluster.pid(&leader.name).await?.kill().await?;
         }
         chat.goes_on().await?;
-        cluster.scale(2).await?;
+        cluster.scale(cells).await?;
         cluster.wait_whole(HEAL_LIMIT).await?;
-        cluster.scale(1).await?;
     }
 
     chat.goes_on().await?;
