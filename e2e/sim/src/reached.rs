@@ -6,11 +6,33 @@ use std::collections::BTreeMap;
 use cell_protocol::{CloseCode, Command, ErrorCode, WhyFresh};
 
 thread_local! {
-    static COUNTS: RefCell<Counts> = const { RefCell::new(Counts::new()) };
+    static COUNTS: RefCell<Counts> = RefCell::default();
 }
 
 /// How often each was met.
-pub type Counts = BTreeMap<Reached, u64>;
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Counts(BTreeMap<Reached, u64>);
+
+impl Counts {
+    /// How often this was met.
+    pub fn of(&self, what: Reached) -> u64 {
+        self.0.get(&what).copied().unwrap_or_default()
+    }
+
+    /// Of all kinds together.
+    pub fn total(&self) -> u64 {
+        self.0.values().sum()
+    }
+
+    /// Adds those of another world.
+    pub fn merge(&mut self, other: Self) {
+        other.0.into_iter().for_each(|(what, count)| self.add(what, count));
+    }
+
+    fn add(&mut self, what: Reached, count: u64) {
+        *self.0.entry(what).or_default() += count;
+    }
+}
 
 macro_rules! reached {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {
@@ -108,10 +130,10 @@ pub fn reach(what: Reached) {
 }
 
 pub fn reach_by(what: Reached, count: u64) {
-    COUNTS.with(|counts| *counts.borrow_mut().entry(what).or_default() += count);
+    COUNTS.with_borrow_mut(|counts| counts.add(what, count));
 }
 
 /// What this thread's world has reached; it begins anew.
 pub fn take() -> Counts {
-    COUNTS.with(|counts| std::mem::take(&mut *counts.borrow_mut()))
+    COUNTS.take()
 }

@@ -75,18 +75,12 @@ impl Totals {
         for kind in outcome.faults {
             *self.faults.entry(kind).or_default() += 1;
         }
-        for (state, count) in outcome.reached {
-            *self.reached.entry(state).or_default() += count;
-        }
+        self.reached.merge(outcome.reached);
         self.broken.extend(outcome.findings.into_iter().map(|finding| Broken { seed, is_operated, finding }));
     }
 
     fn hours(&self) -> f64 {
         self.simulated.as_secs_f64() / 3_600.0
-    }
-
-    fn count(&self, state: Reached) -> u64 {
-        self.reached.get(&state).copied().unwrap_or_default()
     }
 
     /// Progress in a line.
@@ -98,12 +92,12 @@ impl Totals {
             self.hours(),
             self.messages,
             self.faults.values().sum::<u64>(),
-            self.count(Reached::LeaderChanged),
-            self.count(Reached::SnapshotInstalled),
-            self.count(Reached::ReplicaJoined),
-            self.count(Reached::MailboxTrimmed),
-            self.count(Reached::SendRepeated),
-            self.count(Reached::RangeMoved),
+            self.reached.of(Reached::LeaderChanged),
+            self.reached.of(Reached::SnapshotInstalled),
+            self.reached.of(Reached::ReplicaJoined),
+            self.reached.of(Reached::MailboxTrimmed),
+            self.reached.of(Reached::SendRepeated),
+            self.reached.of(Reached::RangeMoved),
             self.broken.len(),
         )
     }
@@ -111,7 +105,7 @@ impl Totals {
     /// Faults and states that no world met.
     pub fn holes(&self) -> Vec<&'static str> {
         let faults = What::KINDS.into_iter().filter(|kind| !self.faults.contains_key(kind));
-        let states = Reached::ALL.iter().filter(|state| self.count(**state) == 0).map(|state| state.text());
+        let states = Reached::ALL.iter().filter(|state| self.reached.of(**state) == 0).map(|state| state.text());
         faults.chain(states).collect()
     }
 }
@@ -126,9 +120,9 @@ impl fmt::Display for Totals {
         for kind in What::KINDS {
             row(kind, self.faults.get(kind).copied().unwrap_or_default())?;
         }
-        row("STATES", self.reached.values().sum())?;
+        row("STATES", self.reached.total())?;
         for state in Reached::ALL {
-            row(state.text(), self.count(*state))?;
+            row(state.text(), self.reached.of(*state))?;
         }
         writeln!(f, "{}", self.line())?;
         write!(f, "a healed cell answered after {} ms at the latest", self.served_after.as_millis())

@@ -19,7 +19,7 @@ use crate::cluster::{Cell, Cluster, TOKEN_KEY};
 use crate::machine::{self, EPOCH_MS, Seed, WallClock};
 use crate::network::Host;
 use crate::plan::Plan;
-use crate::reached::{self, Counts, Reached};
+use crate::reached::{self, Counts};
 use crate::{logs, story};
 
 /// From the machines' start to a cell that serves; a late replica included.
@@ -76,13 +76,6 @@ pub struct Outcome {
     pub messages: u64,
     /// If it was asked for.
     pub story: Vec<String>,
-}
-
-impl Outcome {
-    /// How often the world has met this.
-    pub fn count(&self, state: Reached) -> u64 {
-        self.reached.get(&state).copied().unwrap_or_default()
-    }
 }
 
 /// Whether to keep the story for people.

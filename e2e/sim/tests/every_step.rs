@@ -1,4 +1,5 @@
-//! Failpoints: each step that a range goes through meets a crash, two partitions and a power loss, in each cell, just before and just after.
+//! Failpoints: each step that a range goes through, and the end of a cell, meets a crash, two partitions and a power loss, in each cell,
+//! just before and just after.
 //!
 //! The server has no hooks. A rehearsal notes when each step is first applied; worlds repeat, so a fault can come within the
 //! millisecond before that, while the step's entry is on its way.
@@ -7,7 +8,7 @@
 use std::time::Duration;
 
 use e2e_sim::network::Direction::Both;
-use e2e_sim::plan::{Aim, Fault, Moves, Plan, Sizes, Step, Upon, What};
+use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
 use e2e_sim::world::{self, Outcome, Telling};
 
 /// Longer than an election, and than a hand-over may take.
@@ -19,24 +20,47 @@ const FROM_MS: u64 = 1_000;
 /// An undisturbed move has ended by then; the next one is broken off, so that a range is refused and taken back.
 const BROKEN_OFF_FROM_MS: u64 = 5_000;
 
+/// The second cell has its share by then.
+const SHRINKS_FROM_MS: u64 = 5_000;
+
 fn upon(step: Step, cell: u32, what: What) -> Fault {
     Fault { at_ms: FROM_MS, upon: Some(Upon { step, after_us: 0 }), for_ms: FAULT_MS, cell, what }
 }
 
-/// The first faults do nothing, and tell when each step came; the one that is tried is the last.
-fn live(chaos_ms: u64, fault: Option<Fault>) -> (Plan, Outcome) {
+fn two_cells(chaos_ms: u64) -> Sizes {
+    Sizes { cells: 2, users: 8, sends_ms: 300, groups: true, chaos_ms, ..Sizes::usual() }
+}
+
+/// Somebody splits, merges and moves ranges.
+fn moving(chaos_ms: u64) -> Plan {
     let moves = Some(Moves { wishes_ms: 300, rate_kib: Some(20_000) });
-    let mut plan = Plan::calm(1, Sizes { cells: 2, users: 8, sends_ms: 300, moves, chaos_ms, ..Sizes::usual() });
-    plan.faults = Step::OF_RANGES.map(|step| upon(step, 0, What::ClockJumps(Aim::Replica(0), 0))).into();
+    let mut plan = Plan::calm(1, Sizes { moves, ..two_cells(chaos_ms) });
     plan.faults.push(Fault { at_ms: BROKEN_OFF_FROM_MS, ..upon(Step::RangeFrozen, 0, What::CutCell(Both)) });
+    plan
+}
+
+/// A planner empties the second cell and ends it.
+fn shrinking(chaos_ms: u64) -> Plan {
+    let scales = vec![Scale { at_ms: 0, cells: 2 }, Scale { at_ms: SHRINKS_FROM_MS, cells: 1 }];
+    Plan::calm(1, Sizes { scales, ..two_cells(chaos_ms) })
+}
+
+/// The first faults do nothing, and tell when each step came; the one that is tried is the last.
+fn live(mut plan: Plan, steps: &[Step], fault: Option<Fault>) -> (Plan, Outcome) {
+    plan.faults.splice(..0, steps.iter().map(|step| upon(*step, 0, What::ClockJumps(Aim::Replica(0), 0))));
     plan.faults.extend(fault);
     let outcome = world::run(&plan, &Telling::Silent);
     (plan, outcome)
 }
 
 fn meets_every_step(what: &What) {
-    let rehearsed = live(20_000, None).1.faults_began;
-    for (place, step) in Step::OF_RANGES.into_iter().enumerate() {
+    meets(what, &Step::OF_RANGES, moving);
+    meets(what, &[Step::CellRetired], shrinking);
+}
+
+fn meets(what: &What, steps: &[Step], world: fn(u64) -> Plan) {
+    let rehearsed = live(world(20_000), steps, None).1.faults_began;
+    for (place, &step) in steps.iter().enumerate() {
         let came = rehearsed[place].unwrap_or_else(|| panic!("{step:?} never came: {rehearsed:?}"));
         let before_ms = u64::try_from(came.saturating_sub(Duration::from_nanos(1)).as_millis()).expect("some seconds");
         for cell in 0..2 {
@@ -45,7 +69,7 @@ fn meets_every_step(what: &What) {
             // No replica tells of staged rows, so they are noticed up to 10 ms late: after the offer is before them.
             let before = (step != Step::RowsStaged).then_some((before, true));
             for (fault, is_before) in before.into_iter().chain([(after, false)]) {
-                let (plan, outcome) = live(before_ms + 2 * FAULT_MS, Some(fault));
+                let (plan, outcome) = live(world(before_ms + 2 * FAULT_MS), steps, Some(fault));
                 let name = format!("{what:?} in c{cell} {} {step:?}", if is_before { "before" } else { "after" });
                 assert_eq!(outcome.findings, [], "{name}: {plan:?}");
                 let began = outcome.faults_began[plan.faults.len() - 1].unwrap_or_else(|| panic!("{name} never came"));

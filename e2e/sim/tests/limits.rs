@@ -30,7 +30,7 @@ fn assert_taken_back(worlds: impl Iterator<Item = Plan>, why: &str) {
     let given_up = |plan| {
         let outcome = run_clean(&plan);
         let given_up = said(&outcome, why);
-        let taken_back = outcome.count(Reached::RangeTakenBack);
+        let taken_back = outcome.reached.of(Reached::RangeTakenBack);
         assert!(given_up <= taken_back, "{given_up} were given up, {taken_back} taken back: {plan:?}");
         given_up
     };

@@ -14,9 +14,9 @@ fn cells_come_and_go_while_people_chat() {
     let scales = scales(&[(0, 1), (2_000, 4), (40_000, 2)]);
     let outcome = world::run(&Plan::calm(1, Sizes { cells: 4, scales, ..Sizes::usual() }), &Telling::Silent);
     assert_eq!(outcome.findings, []);
-    assert_eq!(outcome.count(Reached::CellFounded), 3);
-    assert_eq!(outcome.count(Reached::CellRetired), 2);
-    assert!(outcome.messages > 100 && outcome.count(Reached::RangeMoved) > 0);
+    assert_eq!(outcome.reached.of(Reached::CellFounded), 3);
+    assert_eq!(outcome.reached.of(Reached::CellRetired), 2);
+    assert!(outcome.messages > 100 && outcome.reached.of(Reached::RangeMoved) > 0);
 }
 
 #[test]
@@ -34,7 +34,8 @@ fn a_range_that_outruns_its_copy_moves_in_parts() {
     let sizes = Sizes { cells: 2, scales, users: 12, sends_ms: 100, chaos_ms: 30_000, ..Sizes::usual() };
     let outcome = world::run(&Plan::calm(1, Sizes { changed_rows_max: Some(16), ..sizes }), &Telling::Silent);
     assert_eq!(outcome.findings, []);
-    let counts = [Reached::RangeTakenBack, Reached::RangeSplit, Reached::RangeMoved].map(|what| outcome.count(what));
+    let counts =
+        [Reached::RangeTakenBack, Reached::RangeSplit, Reached::RangeMoved].map(|what| outcome.reached.of(what));
     assert!(matches!(counts, [(1..), (2..), (1..)]), "{counts:?}");
 }
 
@@ -45,7 +46,7 @@ fn copies_that_are_outrun_among_faults_lose_nothing() {
         plan.sizes.changed_rows_max = changed_rows_max;
         let outcome = world::run(&plan, &Telling::Silent);
         assert_eq!(outcome.findings, [], "{plan:?}");
-        outcome.count(Reached::RangeTakenBack)
+        outcome.reached.of(Reached::RangeTakenBack)
     };
     let [outrun, usual] = [Some(10), None].map(|limit| (1..4).map(|seed| taken_back(seed, limit)).sum::<u64>());
     assert!(outrun > usual, "{outrun} moves were given up, and {usual} without the limit");

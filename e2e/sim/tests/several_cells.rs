@@ -25,7 +25,7 @@ fn ranges_move_between_cells_while_people_chat() {
     let outcome = world::run(&plan, &Telling::Silent);
     assert_eq!(outcome.findings, []);
     for state in [Reached::RangeSplit, Reached::RangesMerged, Reached::RangeMoved] {
-        assert!(outcome.reached.contains_key(&state), "never reached: {}", state.text());
+        assert!(outcome.reached.of(state) > 0, "never reached: {}", state.text());
     }
 }
 
