@@ -124,9 +124,9 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
             machine.unpin_all();
         }
         machine.unpin_if_outgrown(|bytes_sent| log.purgeable(tail_bytes + bytes_sent));
-        let pinned_at = machine.pinned().and_then(|reader| reader.header().applied);
+        let pinned_at = machine.pinned_index();
         is_pinned = pinned_at.is_some();
-        let kept = pinned_at.map_or(durable.index, |at| at.index.min(durable.index));
+        let kept = pinned_at.map_or(durable.index, |at| at.min(durable.index));
         if let Some(upto) = log.purgeable(tail_bytes)
             && raft.trigger().purge_log(upto.min(kept)).await.is_err()
         {

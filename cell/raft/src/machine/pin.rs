@@ -22,6 +22,13 @@ pub(super) struct Pin {
     bytes_sent: u64,
 }
 
+impl Pin {
+    /// Of the last entry that the snapshot has.
+    fn index(&self) -> Option<u64> {
+        self.reader.header().applied.map(|at| at.index)
+    }
+}
+
 impl Machine {
     /// A receiver has taken a chunk of this snapshot, of so many bytes.
     pub(crate) fn pin(&self, reader: &Arc<SnapshotReader>, bytes: u64) {
@@ -43,10 +50,7 @@ impl Machine {
     /// Gives up an interrupted transfer once a new one would be less to send than the rest of this one and the log behind it.
     /// `purgeable`: the last entry after which the log has so many bytes.
     pub(super) fn unpin_if_outgrown(&self, purgeable: impl FnOnce(u64) -> Option<u64>) {
-        let is_outgrown = |pin: &mut Pin| {
-            let at = pin.reader.header().applied.map(|at| at.index);
-            pin.used.elapsed() > SILENCE && purgeable(pin.bytes_sent) > at
-        };
+        let is_outgrown = |pin: &mut Pin| pin.used.elapsed() > SILENCE && purgeable(pin.bytes_sent) > pin.index();
         if let Some(Pin { bytes_sent, .. }) = self.pin_slot().take_if(is_outgrown) {
             tracing::info!(
                 bytes_sent,
@@ -62,9 +66,18 @@ impl Machine {
 
     /// The snapshot that is being sent, or whose transfer may be resumed.
     pub(super) fn pinned(&self) -> Option<Arc<SnapshotReader>> {
+        self.resumable().as_ref().map(|pin| pin.reader.clone())
+    }
+
+    /// The log after this entry is kept for that snapshot.
+    pub(super) fn pinned_index(&self) -> Option<u64> {
+        self.resumable().as_ref()?.index()
+    }
+
+    fn resumable(&self) -> MutexGuard<'_, Option<Pin>> {
         let mut pin = self.pin_slot();
         pin.take_if(|pin| pin.used.elapsed() > PIN_MAX);
-        pin.as_ref().map(|pin| pin.reader.clone())
+        pin
     }
 
     fn pin_slot(&self) -> MutexGuard<'_, Option<Pin>> {
