@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_cell_stays_whole_while_two_volumes_join_in_one_slot() {
-        Joining { volumes_max: 5, entries_max: 7, ..ONE_JOINS }.assert_safe(400_000);
+        Joining { volumes_max: 5, entries_max: 9, ..ONE_JOINS }.assert_safe(1_000_000);
     }
 
     #[test]
