@@ -72,13 +72,16 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
         .await?;
     let users: Vec<UserId> =
         (0..config.members).map(|index| name(index).parse().expect("names here are letters and digits")).collect();
-    let group = make(&mut writer, &users).await?;
+    let (first, others) = users.split_at(users.len().min(USERS_MAX));
+    let group = make(&mut writer, first).await?;
 
     let (stop, stopped) = watch::channel(false);
     let mut listening = JoinSet::new();
     for session in sessions {
         listening.spawn(listen(session, group, clock, stopped.clone()));
     }
+    // While all listen: else the first messages would wait behind what they have not read of its growing.
+    add(&mut writer, group, others).await?;
     let mut ticks = interval_at(Instant::now() + TAIL, Duration::from_secs_f64(1.0 / config.rate_per_s));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut sent, mut to_ack) = (Vec::new(), Histogram::default());
@@ -131,17 +134,19 @@ async fn open(config: &Config, user: String, index: u32) -> Result<Session, Erro
 }
 
 async fn make(writer: &mut Session, users: &[UserId]) -> Result<ConversationId, Error> {
-    let (first, others) = users.split_at(users.len().min(USERS_MAX));
-    let (name, users, history) = ("everybody".to_owned(), first.to_vec(), GroupHistory::default());
-    let conversation = match writer.ask(Command::MakeGroup { mid: mid(0), name, users, history }).await? {
-        Answer::Made { conversation } => conversation,
-        other => return Err(Error::OutOfPlace(format!("{other:?}"))),
-    };
+    let (name, users, history) = ("everybody".to_owned(), users.to_vec(), GroupHistory::default());
+    match writer.ask(Command::MakeGroup { mid: mid(0), name, users, history }).await? {
+        Answer::Made { conversation } => Ok(conversation),
+        other => Err(Error::OutOfPlace(format!("{other:?}"))),
+    }
+}
+
+async fn add(writer: &mut Session, conversation: ConversationId, others: &[UserId]) -> Result<(), Error> {
     for (part, users) in (1..).zip(others.chunks(USERS_MAX)) {
         let command = Command::AddMembers { mid: mid(part), conversation: Ok(conversation), users: users.to_vec() };
         writer.ask(command).await?;
     }
-    Ok(conversation)
+    Ok(())
 }
 
 /// Every run makes other ones.
