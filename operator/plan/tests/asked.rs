@@ -57,6 +57,7 @@ fn pieces_leave_a_cell_and_come_to_one_after_the_other() {
     ];
     assert_eq!(next(&wanted, &seen), expected);
     status(&mut seen, "c0").moves = vec![under_way("0-10", "c2", MovePhase::Copying, 500)];
+    assert_eq!(next(&wanted, &seen)[..2], [range("0-10"), range("10-20")].map(|range| format!("wait for {range}")));
     let whys: Vec<String> = wanted.next(&seen).into_iter().map(|action| action.why).collect();
     assert_eq!(
         whys,

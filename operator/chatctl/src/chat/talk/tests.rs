@@ -141,6 +141,7 @@ fn a_reset_shows_nothing_twice() {
     };
     let reset = |why| ClientEvent::Reset { why, snapshot: snapshot.clone() };
     assert_eq!(printed(talk.heard(reset(WhyFresh::New))), ["bob: one", "bob: two"]);
+    assert!(talk.heard(reset(WhyFresh::New)).is_empty());
     assert!(talk.heard(reset(WhyFresh::Trimmed)).is_empty());
 }
 
