@@ -177,7 +177,7 @@ impl WantedMove {
 
     /// Whether the cell that is to have the range can take it now.
     pub fn can_arrive(&self, observed: &Observed) -> bool {
-        serves(observed, &self.to)
+        observed.serves(&self.to)
     }
 
     fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, turns: &mut Turns) -> Vec<Action> {
@@ -191,7 +191,7 @@ impl WantedMove {
                 // A copy would be tried for a minute, again and again, and its cell could send nothing else.
                 let why = format!("it has no leader that serves, and {} is to go there", self.range);
                 return vec![Action { verb: Verb::Wait { object: self.to.to_string() }, why }];
-            } else if serves(observed, owned.cell) {
+            } else if observed.serves(owned.cell) {
                 actions.extend(self.next_of(owned, turns));
             } else {
                 // It takes no turn: the target could take nothing from others meanwhile.
@@ -292,10 +292,6 @@ fn stay(owned: &Owned<'_>) -> Option<Action> {
         MovePhase::HandingOver | MovePhase::TakingBack => moves::wait_for(cell, leaving),
         MovePhase::CleaningUp => return None,
     })
-}
-
-fn serves(observed: &Observed, cell: &CellName) -> bool {
-    observed.cells.get(cell).and_then(ObservedCell::serving_leader).is_some()
 }
 
 fn wait(range: &KeyRange, why: String) -> Action {

@@ -16,6 +16,13 @@ pub struct Observed {
     pub next_cell: u32,
 }
 
+impl Observed {
+    /// Whether this cell has a leader that can do what it is asked.
+    pub fn serves(&self, cell: &CellName) -> bool {
+        self.cells.get(cell).and_then(ObservedCell::serving_leader).is_some()
+    }
+}
+
 /// One cell, as seen.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedCell {

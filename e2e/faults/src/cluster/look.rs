@@ -118,8 +118,8 @@ impl LocalCluster {
 
     /// The Rust client, as a device of this user at this replica.
     pub async fn connect(&mut self, user: &UserId, at: &Replica) -> anyhow::Result<(Client, Events)> {
-        let (url, token) = (format!("ws://{}/v1/ws", at.client), self.target().await?.token(user.as_str()));
-        Ok(Client::builder("server".parse()?).url(&url).token(token).connect().await?)
+        let token = self.target().await?.token(user.as_str());
+        Ok(Client::builder("server".parse()?).url(url(at)?.to_string()).token(token).connect().await?)
     }
 
     /// For asking a cell's leader what no planner would; the cell was never recovered.

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use operator_plan::action::Gate;
 use operator_plan::recovery::Order;
-use operator_plan::{Action, ObservedCell, Verb};
+use operator_plan::{Action, Verb};
 
 use super::waiting::{State, converged, wait_despite};
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
@@ -31,7 +31,7 @@ async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         _ => false,
     };
     let judge = |view: &View, actions: &[Action]| {
-        let serves = view.observed.cells.get(&args.cell).and_then(ObservedCell::serving_leader).is_some();
+        let serves = view.observed.serves(&args.cell);
         match actions.iter().find(|action| is_of_another(action)) {
             Some(other) if serves => State::Done(format!("{} goes on; the cluster is still {other}", args.cell)),
             _ => converged(view, actions),

@@ -153,8 +153,7 @@ fn is_of_one_replica(verb: &Verb, observed: &Observed) -> bool {
         Verb::StartReplica { replica } => replica.cell(),
         _ => None,
     };
-    let seen = cell.and_then(|cell| observed.cells.get(&cell));
-    seen.and_then(ObservedCell::serving_leader).is_some()
+    cell.is_some_and(|cell| observed.serves(&cell))
 }
 
 /// `2 cells: c0 owns 1 range, c1 owns 3 ranges`
