@@ -4,7 +4,7 @@
 mod support;
 
 use cell_types::{KeyRange, Lifecycle, MovePhase, MoveStatus};
-use operator_plan::{Observed, Policy, Process, plan};
+use operator_plan::{Observed, Policy, Process, Verb, plan};
 use proptest::prelude::*;
 use support::cluster::{Cluster, name, wish};
 use support::example;
@@ -131,6 +131,24 @@ fn nothing_is_taken_from_a_cell_while_another_is_silent_that_may_have_ended() {
         "{:?}",
         cluster.planned()
     );
+}
+
+#[test]
+fn a_move_holds_the_next_one_up_only_while_its_source_is_heard() {
+    let mut cluster = idle(4);
+    cluster.desired.offline = [name(0), name(1)].into();
+    let source =
+        |cluster: &Cluster| cluster.cells.iter().find(|(_, cell)| !cell.moves.is_empty()).map(|(name, _)| name.clone());
+    let begins = |cluster: &mut Cluster| {
+        cluster.plan().iter().any(|action| matches!(action.verb, Verb::Move { .. } | Verb::Split { .. }))
+    };
+    while source(&cluster).is_none() {
+        assert!(!cluster.step().is_empty(), "nothing moves");
+    }
+    assert!(!begins(&mut cluster), "{:?}", cluster.planned());
+    // It may be down for an hour, and the other cell is to be emptied meanwhile.
+    cluster.silent = source(&cluster);
+    assert!(begins(&mut cluster), "{:?}", cluster.planned());
 }
 
 #[test]

@@ -130,7 +130,9 @@ impl Cluster {
             self.perform(&action.verb);
         }
         if actions.iter().any(|action| matches!(action.verb, Verb::Move { .. })) {
-            let under_way: usize = self.cells.values().map(|cell| cell.moves.len()).sum();
+            // What a silent cell sends cannot be known.
+            let heard = self.cells.iter().filter(|(name, _)| self.silent.as_ref() != Some(*name));
+            let under_way: usize = heard.map(|(_, cell)| cell.moves.len()).sum();
             assert!(under_way <= self.cells.len().div_ceil(4), "{under_way} moves among {} cells", self.cells.len());
         }
         self.pass_time();
