@@ -54,8 +54,11 @@ fn take_parcel(
         ParcelKind::Read { of, upto } => (of, Watermark::Read(*upto), upto),
         ParcelKind::Delivered { of, upto } => (of, Watermark::Delivered(*upto), upto),
     };
-    let is_known = deliver_watermark(tables, effects, (&parcel.to, key), parcel.conversation, (of, watermark))?;
-    // The conversation itself is still on its way: the mark comes again after it.
+    let member = tables.members.get(&MemberKey { user: key, conversation: parcel.conversation })?;
+    let is_behind = member.is_some_and(|member| member.incarnation < parcel.lineage.incarnation);
+    let is_known =
+        !is_behind && deliver_watermark(tables, effects, (&parcel.to, key), parcel.conversation, (of, watermark))?;
+    // The conversation itself, or the news of its recovery, is still on its way: the mark comes again after it.
     Ok(if is_known { upto.get() } else { 0 })
 }
 

@@ -12,8 +12,8 @@ use crate::command::{
 };
 use crate::record::Decided;
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupMember, OutboxKey, PersonalDueKey, ReadMarkKey,
-    WithdrawalKey,
+    Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupMember, HeadsDueKey, OutboxKey, PersonalDueKey,
+    ReadMarkKey, WithdrawalKey,
 };
 use crate::store::{Entity, RowKey};
 use crate::tables::expect_row;
@@ -212,13 +212,7 @@ impl State {
             return self.due_withdrawal(key, look);
         }
         if let Some(key) = ReadMarkKey::from_bytes(bytes) {
-            let mark = self.tables.read_marks.get(&key)?;
-            return Ok(mark.map(|mark| Due {
-                conversation: key.conversation,
-                lineage: Lineage::FIRST,
-                to: mark.to.clone(),
-                what: DueKind::Read { of: mark.of.clone(), upto: mark.upto },
-            }));
+            return self.due_read(key);
         }
         if let Some(key) = PersonalDueKey::from_bytes(bytes) {
             let decided =
@@ -237,6 +231,19 @@ impl State {
             to: mark.to.clone(),
             what: DueKind::Delivered { of: mark.of.clone(), upto: mark.upto },
         }))
+    }
+
+    /// A mark names the incarnation that events on their way will bring its user to: before that, it would be rewound with what was
+    /// lost. Without such events it would wait for ever.
+    fn due_read(&self, key: ReadMarkKey) -> Result<Option<Due>, Error> {
+        let Some(mark) = self.tables.read_marks.get(&key)? else { return Ok(None) };
+        let conversation = key.conversation;
+        let has_news = self.tables.outboxes.get(&OutboxKey { conversation, member: key.to })?.is_some()
+            || self.tables.heads_due.get(&HeadsDueKey(conversation))?.is_some();
+        let home = if has_news { self.tables.conversations.get(&conversation)? } else { None };
+        let lineage = home.map_or(Lineage::FIRST, |home| home.lineage);
+        let what = DueKind::Read { of: mark.of.clone(), upto: mark.upto };
+        Ok(Some(Due { conversation, lineage, to: mark.to.clone(), what }))
     }
 
     fn due_events(&self, key: OutboxKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {

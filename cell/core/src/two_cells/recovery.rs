@@ -101,3 +101,75 @@ fn a_second_recovery_tells_a_conversation_of_after_the_first_from_the_one_that_w
         assert_eq!(told, all[if has_heard { 2 } else { 0 }..]);
     }
 }
+
+/// Hands over the marks of reading alone, as if events took longer.
+fn deliver_marks(two: &mut Two, id: ConversationId, to: &str) {
+    let (keys, take) = pack(&two.home(id.home()).state);
+    let is_mark = |(_, parcel): &(DueKey, Parcel)| matches!(parcel.what, ParcelKind::Read { .. });
+    let (keys, parcels): (Vec<_>, Vec<_>) = keys.into_iter().zip(take.parcels).filter(is_mark).unzip();
+    let Reply::Taken(receipts) = two.home(user(to).placement()).apply(TakeParcels { parcels, ..take }) else {
+        panic!("not taken")
+    };
+    let ([key], [Receipt::Upto(upto)]) = (&keys[..], &receipts[..]) else { panic!("{receipts:?}") };
+    two.home(id.home()).apply(SettleParcels { taken: vec![(key.clone(), *upto)] });
+}
+
+/// Head and read, as a new device is shown them.
+fn shown(two: &mut Two, to: &str) -> (u64, u64) {
+    let Opening::Fresh { snapshot, .. } = two.home(user(to).placement()).open(to, None) else { panic!("resumed") };
+    (snapshot.conversations[0].head.get(), snapshot.conversations[0].read.get())
+}
+
+#[test]
+fn a_mark_that_overtakes_the_news_of_a_recovery_is_not_forgotten_with_what_was_lost() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    let id = direct(near, far);
+    two.send(near, far, "one");
+    let entries = two.home(id.home()).log.len();
+    two.send(near, far, "lost");
+    two.deliver(0);
+    recover(two.home(id.home()), entries);
+    two.send(near, far, "two");
+    two.home(id.home()).read(far, near, 2);
+    deliver_marks(&mut two, id, far);
+    two.deliver(0);
+    assert_eq!(shown(&mut two, far), (2, 2));
+}
+
+#[test]
+fn nor_is_the_mark_of_ones_own_message_in_a_big_group() {
+    let mut two = Two::new();
+    let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
+    let users: Vec<_> = (0..300).map(|number| user(&format!("m{number}"))).collect();
+    let far = users.iter().find(|user| !two.home(id.home()).state.owns(user.placement())).unwrap().to_string();
+    let (maker, mid) = (user("alice"), MessageId::from_u128(1));
+    two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
+    let say = |two: &mut Two, from: &str, text: &str| {
+        let home = two.home(id.home());
+        let message = home.message(from, from, text);
+        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+    };
+    two.deliver(0);
+    let entries = two.home(id.home()).log.len();
+    say(&mut two, "alice", "lost");
+    two.deliver(0);
+    recover(two.home(id.home()), entries);
+    say(&mut two, &far, "own");
+    deliver_marks(&mut two, id, &far);
+    two.deliver(0);
+    assert_eq!(shown(&mut two, &far), (1, 1));
+}
+
+#[test]
+fn a_mark_does_not_wait_for_news_that_nothing_brings() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    let home = direct(near, far).home();
+    two.send(near, far, "one");
+    two.deliver(0);
+    recover_as(two.home(home), 2);
+    two.home(home).read(far, near, 1);
+    two.deliver(0);
+    assert_eq!(shown(&mut two, far), (1, 1));
+}
