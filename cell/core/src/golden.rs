@@ -205,7 +205,7 @@ fn rows_of_many_cells(lines: &mut Lines) {
     lines.row(DeliveredMarkKey { user: alice.key(), conversation }, mark);
     let mut group = Group::new("trip".to_owned(), GroupHistory::All, 7);
     group.enter(&alice, MemberRole::Owner, (Eseq::new(1), Cseq::ZERO));
-    group.remember(MessageId::from_u128(8), 9);
+    group.remember(MessageId::from_u128(8), Remembered::Accepted(Timestamp::from_millis(9)));
     lines.row(GroupKey(conversation), group);
     let (change, role) = (MemberChange::Role, Some(MemberRole::Admin));
     let change = Change { user: bob, change, role, by: alice.clone(), ts: START };

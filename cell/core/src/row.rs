@@ -22,7 +22,7 @@ pub(crate) use bucket::{Bucket, BucketKey, Sent};
 pub(crate) use conversation::{Conversation, Floor};
 pub(crate) use end::{End, EndKey};
 pub(crate) use event::{Event, EventBlock, EventBlockKey};
-pub(crate) use group::{Change, ChangeKey, Group, GroupKey, GroupMember, GroupView, GroupViewKey};
+pub(crate) use group::{Change, ChangeKey, Group, GroupKey, GroupMember, GroupView, GroupViewKey, Remembered};
 pub(crate) use heads_due::{HeadsDue, HeadsDueKey};
 pub(crate) use long_body::{LongBody, LongBodyKey};
 pub(crate) use mailbox::{MailboxBlock, MailboxBlockKey};

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, MessageId, UserId, UserKey};
+use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, MessageId, Timestamp, UserId, UserKey};
 use sha2::{Digest, Sha256};
 
 use super::fan_out::{Happened, adds_to_backlog, give_group, is_big, lacks_room};
 use super::recall::recall_waiting;
 use crate::record::ChangeMembers;
-use crate::row::{Change, ChangeKey, Event, EventBlock, EventBlockKey, Group, GroupKey};
+use crate::row::{Change, ChangeKey, Event, EventBlock, EventBlockKey, Group, GroupKey, Remembered};
 use crate::tables::{Tables, expect_row};
 use crate::view::{MailboxEntry, MailboxKind};
 use crate::{Effect, Error, Rejection, Reply};
@@ -59,11 +59,9 @@ pub(super) fn change_members(
         return Ok(Reply::Done);
     }
     // The first part was accepted for all: who asked may have left since.
-    let now = tables.position.log_time.as_millis();
-    let is_recent = |at: u64| now.checked_sub(at).is_some_and(|age| age <= ACCEPTED_FOR_MS);
-    let is_accepted = change.part > 0 && group.change(asked.whole()).is_some_and(is_recent);
-    let under_way = group.remembered().filter(|at| is_recent(*at)).count();
-    if !is_accepted && let Err(rejection) = check(&group, change, under_way) {
+    let now = tables.position.log_time;
+    let is_accepted = change.part > 0 && group.change(asked.whole()).is_some_and(|whole| is_under_way(whole, now));
+    if !is_accepted && let Err(rejection) = check(&group, change, now) {
         return Ok(Reply::Rejected(rejection));
     }
     if !is_accepted && tables.due.is_full() && is_too_much(tables, &group, change)? {
@@ -77,7 +75,7 @@ pub(super) fn change_members(
             group.forget(asked.whole());
         }
         if !is_last && !is_accepted {
-            group.remember(asked.whole(), now);
+            group.remember(asked.whole(), Remembered::Accepted(now));
         }
         if change.part > 1 {
             group.forget(part_of(mid, change.part - 1));
@@ -89,6 +87,12 @@ pub(super) fn change_members(
         apply(tables, effects, id, change, user)?;
     }
     Ok(Reply::Done)
+}
+
+/// Whether later parts of a change may still come that go by what was allowed at its first.
+fn is_under_way(change: Remembered, now: Timestamp) -> bool {
+    let Remembered::Accepted(at) = change else { return false };
+    now.as_millis().checked_sub(at.as_millis()).is_some_and(|age| age <= ACCEPTED_FOR_MS)
 }
 
 /// Whether somebody is out of a group, and was not removed.
@@ -123,10 +127,9 @@ impl Asked {
         MessageId::from_u128(u128::from_be_bytes(*self.0.clone().finalize().first_chunk().expect("it has 32 bytes")))
     }
 
-    /// Later than any time: a client may take the name of a whole as its `mid`, too.
-    fn part(&self, part: u32) -> u64 {
+    fn part(&self, part: u32) -> Remembered {
         let hash = self.0.clone().chain_update(part.to_be_bytes()).finalize();
-        u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")) | 1 << 63
+        Remembered::done(u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
     }
 }
 
@@ -135,8 +138,8 @@ fn part_of(mid: MessageId, part: u32) -> MessageId {
     MessageId::from_u128(mid.as_u128().wrapping_add(u128::from(part) << 64))
 }
 
-/// Whether the one who asks may, for the users of all parts. `under_way`: so many other changes have parts to come.
-fn check(group: &Group, change: &ChangeMembers, under_way: usize) -> Result<(), Rejection> {
+/// Whether the one who asks may, for the users of all parts.
+fn check(group: &Group, change: &ChangeMembers, now: Timestamp) -> Result<(), Rejection> {
     let asker = group.member(change.by.key()).ok_or(Rejection::NoSuchConversation)?;
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
     let named: BTreeSet<&UserId> = change.users.iter().collect();
@@ -149,8 +152,10 @@ fn check(group: &Group, change: &ChangeMembers, under_way: usize) -> Result<(), 
             let coming = count(&|user| group.member(user.key()).is_none());
             let unknown = count(&|user| group.known(user.key()).is_none());
             let stays: usize = group.members.iter().map(|member| member.stays.len()).sum();
+            let present = group.present().count();
+            let under_way = group.remembered().filter(|other| is_under_way(*other, now)).count();
             let fits_beside = |others: usize| {
-                group.present().count() + coming + others <= MEMBERS_MAX
+                present + coming + others <= MEMBERS_MAX
                     && stays + coming + others <= STAYS_IN_ALL_MAX
                     && group.members.len() + unknown + others <= KNOWN_MAX
             };

@@ -24,10 +24,43 @@ pub(crate) struct Group {
     pub(crate) is_big: bool,
     /// Everybody who was ever in it, by key.
     pub(crate) members: Vec<GroupMember>,
-    /// The newest last: `mid`, and a hash of what it asked for; of a change that has parts to come also when it was accepted.
-    changes: Vec<(MessageId, u64)>,
+    /// The newest last.
+    changes: Vec<(MessageId, Remembered)>,
 }
 postcard_row!(Group, "group", items: members);
+
+/// What a group remembers of a change of its members. Stored as one number, whose highest bit tells which.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "u64", into = "u64")]
+pub(crate) enum Remembered {
+    /// A part was done that asked for what has this hash, of 63 bits.
+    Done(u64),
+    /// It was accepted then, and has parts to come.
+    Accepted(Timestamp),
+}
+
+impl Remembered {
+    const DONE: u64 = 1 << 63;
+
+    pub(crate) fn done(hash: u64) -> Self {
+        Self::Done(hash & !Self::DONE)
+    }
+}
+
+impl From<u64> for Remembered {
+    fn from(stored: u64) -> Self {
+        if stored & Self::DONE == 0 { Self::Accepted(Timestamp::from_millis(stored)) } else { Self::done(stored) }
+    }
+}
+
+impl From<Remembered> for u64 {
+    fn from(remembered: Remembered) -> Self {
+        match remembered {
+            Remembered::Done(hash) => hash | Remembered::DONE,
+            Remembered::Accepted(at) => at.as_millis(),
+        }
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupMember {
@@ -92,12 +125,11 @@ impl Group {
     }
 
     /// What was asked under this `mid` before.
-    pub(crate) fn change(&self, mid: MessageId) -> Option<u64> {
+    pub(crate) fn change(&self, mid: MessageId) -> Option<Remembered> {
         self.changes.iter().find(|(known, _)| *known == mid).map(|(_, asked)| *asked)
     }
 
-    /// All that is remembered of changes: hashes and times.
-    pub(crate) fn remembered(&self) -> impl Iterator<Item = u64> {
+    pub(crate) fn remembered(&self) -> impl Iterator<Item = Remembered> {
         self.changes.iter().map(|(_, asked)| *asked)
     }
 
@@ -105,7 +137,7 @@ impl Group {
         self.changes.retain(|(known, _)| *known != mid);
     }
 
-    pub(crate) fn remember(&mut self, mid: MessageId, asked: u64) {
+    pub(crate) fn remember(&mut self, mid: MessageId, asked: Remembered) {
         if self.changes.len() == CHANGES_KEPT {
             self.changes.remove(0);
         }
@@ -234,3 +266,18 @@ pub(crate) struct GroupViewKey {
 }
 
 member_key!(GroupViewKey, kind: 6, is_due: false);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hash_is_never_read_back_as_a_time() {
+        let accepted = Remembered::Accepted(Timestamp::from_millis(9));
+        for (remembered, stored) in
+            [(Remembered::done(9), 1 << 63 | 9), (Remembered::done(u64::MAX), u64::MAX), (accepted, 9)]
+        {
+            assert_eq!((u64::from(remembered), Remembered::from(stored)), (stored, remembered));
+        }
+    }
+}
