@@ -198,7 +198,12 @@ mod tests {
     #[test]
     fn actions_are_counted_by_kind_and_outcome_and_waiting_is_none() {
         let start = |replica: &str| Verb::StartReplica { replica: replica.parse().unwrap() };
-        let verbs = [start("c0-0"), start("c0-1"), start("c0-2"), Verb::Wait { object: "c0".into() }];
+        let verbs = [
+            start("c0-0"),
+            start("c0-1"),
+            start("c0-2"),
+            Verb::Wait { object: operator_plan::Object::Cell("c0".parse().unwrap()) },
+        ];
         let meters = Meters::default();
         meters.acted(&verbs.map(|verb| Action { verb, why: String::new() }), |verb| *verb == start("c0-1"));
         let text = meters.text().unwrap();

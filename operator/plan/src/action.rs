@@ -99,16 +99,45 @@ pub enum Verb {
     },
     /// Nothing to do but look again.
     Wait {
-        object: String,
+        object: Object,
     },
     /// Nothing can be done until a person acts.
     Blocked {
         /// The rule that forbids to go on.
         gate: Gate,
-        object: String,
+        object: Object,
         /// What clears it.
         clears: String,
     },
+}
+
+/// What is waited for, or blocked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Object {
+    Cell(CellName),
+    Replica(ReplicaName),
+    Range(KeyRange),
+}
+
+impl Object {
+    /// The cell that it is, or is a replica of.
+    pub fn cell(&self) -> Option<CellName> {
+        match self {
+            Self::Cell(cell) => Some(cell.clone()),
+            Self::Replica(replica) => replica.cell(),
+            Self::Range(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for Object {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cell(cell) => cell.fmt(f),
+            Self::Replica(replica) => replica.fmt(f),
+            Self::Range(range) => range.fmt(f),
+        }
+    }
 }
 
 /// When a replica is restarted.

@@ -10,7 +10,9 @@ use cell_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::turns::Turns;
-use crate::{Action, Desired, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, ownership, range_text, room};
+use crate::{
+    Action, Desired, Object, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, ownership, range_text, room,
+};
 
 /// All of it at once.
 const PERMILLE: u32 = 1000;
@@ -190,7 +192,7 @@ impl WantedMove {
             } else if !self.can_arrive(observed) {
                 // A copy would be tried for a minute, again and again, and its cell could send nothing else.
                 let why = format!("it has no leader that serves, and {} is to go there", self.range);
-                return vec![Action { verb: Verb::Wait { object: self.to.to_string() }, why }];
+                return vec![Action { verb: Verb::Wait { object: Object::Cell(self.to.clone()) }, why }];
             } else if observed.serves(owned.cell) {
                 actions.extend(self.next_of(owned, turns));
             } else {
@@ -295,5 +297,5 @@ fn stay(owned: &Owned<'_>) -> Option<Action> {
 }
 
 fn wait(range: &KeyRange, why: String) -> Action {
-    Action { verb: Verb::Wait { object: range.to_string() }, why }
+    Action { verb: Verb::Wait { object: Object::Range(*range) }, why }
 }

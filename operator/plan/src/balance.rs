@@ -7,7 +7,7 @@
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger, Piece};
 use crate::pieces::{self, TOLERANCE};
-use crate::{Action, Policy, Verb};
+use crate::{Action, Object, Policy, Verb};
 
 /// A cell with more than this many times the mean is relieved.
 const HEAVY: f64 = 1.2;
@@ -66,7 +66,7 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
 fn wait(giver: &Carrier<'_>, taker: &Carrier<'_>) -> Option<Action> {
     let unsure = [giver, taker].into_iter().find(|carrier| carrier.status.measuring).filter(|_| !taker.is_empty())?;
     let why = "it has a new leader, which is still measuring what it carries".to_owned();
-    Some(Action { verb: Verb::Wait { object: unsure.cell.name.to_string() }, why })
+    Some(Action { verb: Verb::Wait { object: Object::Cell(unsure.cell.name.clone()) }, why })
 }
 
 /// None if it is not worth a move.

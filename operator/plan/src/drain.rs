@@ -4,7 +4,7 @@ use crate::action::Gate;
 use crate::cell::Purpose;
 use crate::ledger::{Ledger, Piece};
 use crate::pieces::{self, TOLERANCE};
-use crate::{Action, Verb, room};
+use crate::{Action, Object, Verb, room};
 
 /// The least that a range may weigh to be cut on its way out, as a part of the mean: smaller ones are taken as they are, and
 /// the cluster evens out later.
@@ -60,7 +60,7 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize) -> Action {
 fn nobody_takes(ledger: &Ledger<'_>, giver: usize) -> Action {
     let cell = &ledger.carriers[giver].cell.name;
     let clears = "Take one cell out of `offline`, or ask for one more".to_owned();
-    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: cell.to_string(), clears };
+    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Cell(cell.clone()), clears };
     let offline = match ledger.cells.all.iter().find(|cell| cell.purpose == Purpose::Leaves) {
         Some(last) => {
             format!("{} is one too many (the last cells go first), every cell that stays is offline", last.name)

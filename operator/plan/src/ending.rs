@@ -5,7 +5,7 @@ use cell_types::ReplicaName;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Process, Slot, Verb};
+use crate::{Action, Object, Process, Slot, Verb};
 
 /// Cells that are too many and own nothing, send nothing and receive nothing.
 pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
@@ -64,7 +64,7 @@ pub(crate) fn stay(cell: &Cell<'_>, is_asked: bool) -> Vec<Action> {
         why: format!("{} has ended, and another cell waits to hear what became of a range that it sent", cell.name),
     };
     let why = format!("{} has ended, and stays until no other cell can have a question to it", cell.name);
-    let wait = Action { verb: Verb::Wait { object: cell.name.to_string() }, why };
+    let wait = Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why };
     cell.seen.slots.iter().filter(is_down).map(start).chain([wait]).collect()
 }
 
@@ -72,7 +72,7 @@ fn ask(replica: &ReplicaName, slot: &Slot) -> Action {
     let why = format!("{replica} is not wanted any more, and its volume is asked first what it holds");
     let verb = match slot.process {
         Process::Absent => Verb::StartReplica { replica: replica.clone() },
-        Process::Running | Process::BackingOff => Verb::Wait { object: replica.to_string() },
+        Process::Running | Process::BackingOff => Verb::Wait { object: Object::Replica(replica.clone()) },
     };
     Action { verb, why }
 }

@@ -6,7 +6,7 @@ use cell_types::{Epoch, KeyRange, Lifecycle, ReplicaName};
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::number;
-use crate::{Action, FIRST_INCARNATION, FoundingRecord, Restart, Verb};
+use crate::{Action, FIRST_INCARNATION, FoundingRecord, Object, Restart, Verb};
 
 /// The first cell, `c0`: it is born with the whole key space, every later one with nothing.
 const FIRST: u32 = 0;
@@ -57,7 +57,7 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
     let first = number(&cell.name) == FIRST && !cell.cluster_has_begun;
     if !first && !cell.cluster_has_begun {
         let why = format!("{} is recorded when the first cell is, which is born with all ranges", cell.name);
-        return vec![Action { verb: Verb::Wait { object: cell.name.to_string() }, why }];
+        return vec![Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why }];
     }
     let record = FoundingRecord {
         cluster: cell.desired.cluster.clone(),
@@ -112,15 +112,18 @@ fn tell(cell: &Cell<'_>, record: &FoundingRecord) -> Vec<Action> {
         .collect();
     if actions.is_empty() {
         let why = "all founders are told; the founding is not committed yet".to_owned();
-        return vec![Action { verb: Verb::Wait { object: cell.name.to_string() }, why }];
+        return vec![Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why }];
     }
     actions
 }
 
 fn wait_for(replica: &ReplicaName, why: &str) -> Action {
-    Action { verb: Verb::Wait { object: replica.to_string() }, why: format!("{replica} does not answer yet; {why}") }
+    Action {
+        verb: Verb::Wait { object: Object::Replica(replica.clone()) },
+        why: format!("{replica} does not answer yet; {why}"),
+    }
 }
 
 fn blocked(replica: &ReplicaName, why: String, clears: String) -> Action {
-    Action { verb: Verb::Blocked { gate: Gate::FoundingOnce, object: replica.to_string(), clears }, why }
+    Action { verb: Verb::Blocked { gate: Gate::FoundingOnce, object: Object::Replica(replica.clone()), clears }, why }
 }

@@ -29,7 +29,7 @@ mod turns;
 mod voters;
 mod weight;
 
-pub use action::{Action, Restart, Verb};
+pub use action::{Action, Object, Restart, Verb};
 pub use desired::{Desired, Error, Limits, Policy, Retention, Tokens};
 pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use observed::{FoundingRecord, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
@@ -61,7 +61,7 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
     let mut ledger = Ledger::of(&cells);
     let is_silent = |cell: &&Cell<'_>| cell.purpose == Purpose::Serves && cell.serving_leader().is_none();
     let wait = |cell: &Cell<'_>| Action {
-        verb: Verb::Wait { object: cell.name.to_string() },
+        verb: Verb::Wait { object: Object::Cell(cell.name.clone()) },
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
     let mut actions: Vec<Action> = cells.all.iter().filter(is_silent).map(wait).collect();

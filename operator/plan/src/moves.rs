@@ -6,7 +6,7 @@ use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey};
 
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Observed, Verb, pieces};
+use crate::{Action, Object, Observed, Verb, pieces};
 
 pub(crate) fn follow(ledger: &Ledger<'_>) -> Vec<Action> {
     let purposes: BTreeMap<&CellName, Purpose> =
@@ -32,7 +32,8 @@ fn forget(ledger: &Ledger<'_>, carrier: &Carrier<'_>) -> Option<Action> {
     let cell = carrier.cell;
     let range = carrier.status.receives.first().filter(|_| cell.purpose != Purpose::Serves)?;
     let why = format!("it is to be empty, and still has a part of a copy of {range}");
-    (!ledger.cells.is_target(&cell.name)).then(|| Action { verb: Verb::Wait { object: cell.name.to_string() }, why })
+    (!ledger.cells.is_target(&cell.name))
+        .then(|| Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why })
 }
 
 fn take_back(carrier: &Carrier<'_>, under_way: &MoveStatus) -> Action {
@@ -54,7 +55,7 @@ pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
         MovePhase::CleaningUp => format!("{to} has it, and {from} removes what it had of it"),
         MovePhase::TakingBack => format!("{from} keeps it, and {to} is told to forget it"),
     };
-    Action { verb: Verb::Wait { object: under_way.range.to_string() }, why }
+    Action { verb: Verb::Wait { object: Object::Range(under_way.range) }, why }
 }
 
 /// What could not be handed over in time goes in smaller parts: people waited for it in vain.

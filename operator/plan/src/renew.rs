@@ -5,7 +5,7 @@ use cell_types::ReplicaName;
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::{Action, Policy, Process, Restart, Verb};
+use crate::{Action, Object, Policy, Process, Restart, Verb};
 
 /// Of so many cells one may be in the middle of being renewed.
 const CELLS_PER_RENEWAL: usize = 10;
@@ -44,7 +44,7 @@ fn keyless<'a>(cell: &Cell<'a>, is_outdated: bool) -> Vec<&'a ReplicaName> {
 /// The others keep their keys only as long as they run.
 fn wait_for_keys(replica: &ReplicaName) -> Action {
     let why = format!("{replica} is to get the keys of the identity provider before others are renewed: see its log");
-    Action { verb: Verb::Wait { object: replica.to_string() }, why }
+    Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why }
 }
 
 /// Those that run with older settings, or from another image than is wished.

@@ -3,7 +3,7 @@
 use cell_types::ReplicaName;
 
 use crate::cell::Cell;
-use crate::{Action, Verb};
+use crate::{Action, Object, Verb};
 
 /// One at a time, and only when all others are well: then nothing is held by the lost one alone.
 pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
@@ -17,7 +17,7 @@ pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
     let replica = lost.clone();
     if wanted.len() == 1 || !others_run {
         let why = format!("{lost} is out of reach, and is replaced only when all other replicas of {} run", cell.name);
-        return vec![Action { verb: Verb::Wait { object: replica.to_string() }, why }];
+        return vec![Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why }];
     }
     let why = format!("{lost} has been out of reach for too long; another one takes its place on an empty volume");
     vec![Action { verb: Verb::ReplaceReplica { replica }, why }]

@@ -4,7 +4,7 @@ use cell_types::{Lifecycle, ReplicaName};
 
 use crate::action::Gate;
 use crate::cell::Cell;
-use crate::{Action, Desired, Process, Slot, Verb};
+use crate::{Action, Desired, Object, Process, Slot, Verb};
 
 pub(crate) fn start(cell: &Cell<'_>) -> Vec<Action> {
     let absent = |replica: &ReplicaName| cell.slot(replica).process == Process::Absent;
@@ -53,7 +53,7 @@ pub(crate) fn wait(cell: &Cell<'_>) -> Vec<Action> {
     let mut actions = Vec::new();
     for replica in cell.must_run() {
         let slot = cell.slot(&replica);
-        let wait = |why| Action { verb: Verb::Wait { object: replica.to_string() }, why };
+        let wait = |why| Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why };
         match (slot.process, &slot.status) {
             _ if let Some(why) = &slot.unplaced => actions.push(wait(format!("no node takes {replica}: {why}"))),
             (_, None) if let Some(why) = &slot.failure => actions.push(failed(&replica, why)),
@@ -77,6 +77,6 @@ pub(crate) fn wait(cell: &Cell<'_>) -> Vec<Action> {
 
 fn failed(replica: &ReplicaName, why: &str) -> Action {
     let clears = format!("Mend what it names, then restart {replica}");
-    let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: replica.to_string(), clears };
+    let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica.clone()), clears };
     Action { verb, why: format!("{replica} cannot go on: {why}") }
 }

@@ -7,7 +7,7 @@ use cell_types::ReplicaName;
 use crate::action::Gate;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Verb};
+use crate::{Action, Object, Verb};
 
 /// Whoever has asked for one more cell must hear why it gets nothing.
 pub(crate) fn stay_empty(ledger: &Ledger<'_>) -> Vec<Action> {
@@ -22,6 +22,6 @@ pub(crate) fn stay_empty(ledger: &Ledger<'_>) -> Vec<Action> {
 /// `waits`: what cannot be done for want of room there.
 pub(crate) fn blocked(full: &ReplicaName, waits: &str) -> Action {
     let clears = "Make room on that disk, or let the volume grow".to_owned();
-    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: full.to_string(), clears };
+    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Replica(full.clone()), clears };
     Action { verb, why: format!("the volume of {full} is nearly full, so {waits}") }
 }

@@ -9,7 +9,7 @@ use cell_types::{Lifecycle, ReplicaCount, ReplicaName};
 
 use crate::action::Gate;
 use crate::cell::Cell;
-use crate::{Action, ReplicaStatus, Verb};
+use crate::{Action, Object, ReplicaStatus, Verb};
 
 pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     if !cell.is_founded() {
@@ -18,7 +18,7 @@ pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     if let Some(lost) = quorum_lost(cell) {
         return vec![lost];
     }
-    let wait = |why| Some(Action { verb: Verb::Wait { object: cell.name.to_string() }, why });
+    let wait = |why| Some(Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why });
     let Some((leader, status)) = cell.leader() else {
         return Vec::from_iter(wait(format!("{} has no leader", cell.name)));
     };
@@ -47,7 +47,7 @@ fn make_room(cell: &Cell<'_>, leader: &ReplicaName, wanted: ReplicaCount) -> Opt
     let why = format!("the voters of {} are to be {}", cell.name, slots.join(", "));
     match next_step(wanted, ReplicaCount::Five) {
         Some(more) => Some(set_voters(cell, leader, more, why)),
-        None => Some(Action { verb: Verb::Wait { object: cell.name.to_string() }, why }),
+        None => Some(Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why }),
     }
 }
 
@@ -65,7 +65,7 @@ fn shrink(
     let votes = |replica: &&ReplicaName| cell.leader().is_some_and(|(_, status)| status.voters.contains(*replica));
     if let Some(replica) = target.iter().chain(stays.iter().filter(votes)).find(|replica| !runs(replica)) {
         let why = format!("{replica} must be well before others leave {name}");
-        return Some(Action { verb: Verb::Wait { object: replica.to_string() }, why });
+        return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
     }
     if let (false, Some(to)) = (target.contains(leader), target.first()) {
         let why = format!("{leader} leads and is to leave {name}, which is to have {replicas} replicas");
@@ -124,7 +124,10 @@ fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
         0 => "Put the files of these replicas back; or give up what they held: remove all files of this cluster and begin anew".to_owned(),
         _ => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` goes on without what only they had", cell.name),
     };
-    Some(Action { verb: Verb::Blocked { gate: Gate::QuorumLost, object: cell.name.to_string(), clears }, why })
+    Some(Action {
+        verb: Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), clears },
+        why,
+    })
 }
 
 fn list<'a>(replicas: impl IntoIterator<Item = &'a ReplicaName>) -> String {

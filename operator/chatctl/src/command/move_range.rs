@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use cell_types::ReplicaName;
 use operator_plan::asked::{WantedMove, owners};
 use operator_plan::{Action, Observed, Policy, Verb};
 use operator_show::amount::{bar, percent};
@@ -56,9 +55,7 @@ fn is_elsewhere(action: &Action, wanted: &WantedMove, observed: &Observed) -> bo
     let (Verb::Blocked { object, .. }, Some(owners)) = (&action.verb, owners(observed, wanted.range)) else {
         return false;
     };
-    let of_replica = object.parse().ok().and_then(|replica: ReplicaName| replica.cell());
-    let cell = observed.cells.keys().find(|cell| cell.as_str() == object || of_replica.as_ref() == Some(cell));
-    cell.is_some_and(|cell| *cell != wanted.to && owners.iter().all(|owner| owner.to != *cell))
+    object.cell().is_some_and(|cell| cell != wanted.to && owners.iter().all(|owner| owner.to != cell))
 }
 
 /// `moves` were read before the cells were asked.
@@ -93,7 +90,7 @@ fn judge(wanted: &WantedMove, moves: &MoveList, observed: &Observed) -> State {
 #[cfg(test)]
 mod tests {
     use cell_types::{Epoch, MovePhase};
-    use operator_plan::action::Gate;
+    use operator_plan::action::{Gate, Object};
 
     use super::*;
     use crate::local::example::{cell, observed, range, status, under_way};
@@ -122,11 +119,14 @@ mod tests {
     fn only_a_block_at_another_cell_is_none_of_the_move() {
         let wanted = WantedMove { range: range("0-10"), to: cell("c1") };
         let seen = observed(&[("c0", &[ALL]), ("c1", &[]), ("c2", &[])]);
-        let is_elsewhere = |object: &str| {
-            let verb = Verb::Blocked { gate: Gate::QuorumLost, object: object.into(), clears: String::new() };
+        let is_elsewhere = |object| {
+            let verb = Verb::Blocked { gate: Gate::QuorumLost, object, clears: String::new() };
             is_elsewhere(&Action { verb, why: String::new() }, &wanted, &seen)
         };
-        assert_eq!(["c0", "c1-0", "local", "c2", "c2-1"].map(is_elsewhere), [false, false, false, true, true]);
+        assert_eq!(["c0", "c1", "c2"].map(cell).map(Object::Cell).map(is_elsewhere), [false, false, true]);
+        let replicas = ["c1-0", "c2-1"].map(|name| Object::Replica(name.parse().unwrap()));
+        assert_eq!(replicas.map(is_elsewhere), [false, true]);
+        assert!(!is_elsewhere(Object::Range(range("20-30"))));
     }
 
     #[test]

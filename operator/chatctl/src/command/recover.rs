@@ -27,7 +27,7 @@ async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     }
     // Each of several cells is recovered by a command of its own.
     let is_of_another = |action: &Action| match &action.verb {
-        Verb::Blocked { object, gate: Gate::QuorumLost, .. } => object != args.cell.as_str(),
+        Verb::Blocked { object, gate: Gate::QuorumLost, .. } => object.cell().as_ref() != Some(&args.cell),
         _ => false,
     };
     let judge = |view: &View, actions: &[Action]| {

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::bail;
-use cell_types::{CellName, ReplicaName};
-use operator_plan::{Action, Observed, ObservedCell, Verb, plan};
+use cell_types::CellName;
+use operator_plan::{Action, Object, Observed, ObservedCell, Verb, plan};
 use operator_show::amount::counted;
 use operator_show::output::say;
 use operator_show::progress::Progress;
@@ -149,8 +149,7 @@ pub(super) fn converged(view: &View, actions: &[Action]) -> State {
 /// A replica that is down or catches up in a cell that serves: that may take as long as it likes.
 fn is_of_one_replica(verb: &Verb, observed: &Observed) -> bool {
     let cell = match verb {
-        Verb::Wait { object } => object.parse().ok().and_then(|replica: ReplicaName| replica.cell()),
-        Verb::StartReplica { replica } => replica.cell(),
+        Verb::Wait { object: Object::Replica(replica) } | Verb::StartReplica { replica } => replica.cell(),
         _ => None,
     };
     cell.is_some_and(|cell| observed.serves(&cell))
@@ -171,15 +170,21 @@ mod tests {
     use operator_plan::action::Gate;
 
     use super::*;
-    use crate::local::example::{observed, status};
+    use crate::local::example::{cell, observed, range, status};
+
+    fn replica(name: &str) -> Object {
+        Object::Replica(name.parse().unwrap())
+    }
 
     #[test]
     fn a_replica_that_is_down_holds_nobody_up_unless_its_cell_is_down_too() {
         let mut seen = observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
         status(&mut seen, "c1").serving = false;
-        let wait = |object: &str| is_of_one_replica(&Verb::Wait { object: object.into() }, &seen);
-        assert!(wait("c0-2") && is_of_one_replica(&Verb::StartReplica { replica: "c0-2".parse().unwrap() }, &seen));
-        assert!(!wait("c1-0") && !wait("c0") && !wait("0000000000000000-8000000000000000"));
+        let wait = |object| is_of_one_replica(&Verb::Wait { object }, &seen);
+        assert!(
+            wait(replica("c0-2")) && is_of_one_replica(&Verb::StartReplica { replica: "c0-2".parse().unwrap() }, &seen)
+        );
+        assert!(!wait(replica("c1-0")) && !wait(Object::Cell(cell("c0"))) && !wait(Object::Range(range("0-10"))));
         assert!(!is_of_one_replica(&Verb::ForgetCell { cell: "c0".parse().unwrap() }, &seen));
     }
 
@@ -187,12 +192,13 @@ mod tests {
     fn a_leader_without_a_majority_is_waited_for() {
         let mut seen = observed(&[("c0", &["0-10000000000000000"])]);
         status(&mut seen, "c0").voters.extend(["c0-1", "c0-2"].map(|name| name.parse().unwrap()));
-        assert!(!is_of_one_replica(&Verb::Wait { object: "c0-1".into() }, &seen));
+        assert!(!is_of_one_replica(&Verb::Wait { object: replica("c0-1") }, &seen));
     }
 
     #[test]
     fn a_block_is_shown_in_place_of_what_is_waited_for() {
-        let verb = Verb::Blocked { gate: Gate::QuorumLost, object: "c1".into(), clears: "Put it back".into() };
+        let verb =
+            Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell("c1")), clears: "Put it back".into() };
         let blocked = Action { verb, why: "its volume is gone".into() };
         let waits = || State::GoesOn { line: "wait for c1-0".into(), milestone: String::new() };
         let State::GoesOn { line, .. } = shown(waits(), Some(&blocked)) else { panic!("it goes on") };

@@ -186,7 +186,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_block_is_said_loudly_with_what_clears_it() {
         let mut report = Report::new(Vec::new());
-        let verb = Verb::Blocked { gate: Gate::QuorumLost, object: "c0".into(), clears: "Put it back".into() };
+        let verb = Verb::Blocked {
+            gate: Gate::QuorumLost,
+            object: operator_plan::Object::Cell("c0".parse().unwrap()),
+            clears: "Put it back".into(),
+        };
         for _ in 0..3 {
             report.health(&health(false), &[action(verb.clone())]);
             tokio::time::advance(PATIENCE).await;
