@@ -373,6 +373,7 @@ async fn a_dry_run_changes_nothing_and_a_rebalance_evens_out_once() {
     rests().await;
 
     folder.says(&["rebalance"]).await;
+    folder.status_until("it is even", |_, status| (6..10).contains(&share(status))).await;
     folder.says(&["scale", "2"]).await;
     let status = folder.status().await.1;
     assert!((6..10).contains(&share(&status)), "{status:#}");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use cell_admin::{CellIdentity, Fence, OperatorTerm};
-use cell_client::{Client, Events};
+use cell_client::{Client, ClientEvent, Events};
 use cell_types::{Incarnation, UserId};
 use e2e_load::net::{Target, Url};
 
@@ -116,10 +116,17 @@ impl LocalCluster {
         Ok(Target::new(urls, &key)?)
     }
 
-    /// The Rust client, as a device of this user at this replica.
+    /// The Rust client, as a device of this user at this replica. Its session is live: whatever is sent from now on comes as an event.
     pub async fn connect(&mut self, user: &UserId, at: &Replica) -> anyhow::Result<(Client, Events)> {
         let token = self.target().await?.token(user.as_str());
-        Ok(Client::builder("server".parse()?).url(url(at)?.to_string()).token(token).connect().await?)
+        let (client, mut events) =
+            Client::builder("server".parse()?).url(url(at)?.to_string()).token(token).connect().await?;
+        let live = async {
+            while !matches!(events.next().await.context("the client has stopped")?, ClientEvent::Live) {}
+            anyhow::Ok(())
+        };
+        tokio::time::timeout(HEAL_LIMIT, live).await.with_context(|| format!("{user} gets no session"))??;
+        Ok((client, events))
     }
 
     /// For asking a cell's leader what no planner would; the cell was never recovered.
