@@ -5,10 +5,10 @@ use std::fmt::Display;
 /// Parts of a thousand that are everything.
 pub const WHOLE: u32 = 1000;
 
-/// Signs between the ends of a bar: one for each twentieth.
-const BAR_LEN: u32 = 20;
+/// Signs between the ends of a bar: one for each tenth. With a whole range beside it, that fits in 80 columns.
+const BAR_LEN: u32 = 10;
 
-/// `[#####...............]`
+/// `[##........]`
 pub fn bar(permille: u32) -> String {
     let full = permille.min(WHOLE) * BAR_LEN / WHOLE;
     let signs = |sign: &str, count: u32| sign.repeat(usize::try_from(count).expect("a bar is short"));
@@ -57,10 +57,10 @@ mod tests {
 
     #[test]
     fn a_bar_is_full_only_when_everything_is_there() {
-        assert_eq!(bar(0), "[....................]");
-        assert_eq!(bar(400), "[########............]");
-        assert_eq!((bar(999), percent(999)), ("[###################.]".into(), "99 %".into()));
-        assert_eq!((bar(5000), percent(1000)), ("[####################]".into(), "100 %".into()));
+        assert_eq!(bar(0), "[..........]");
+        assert_eq!(bar(400), "[####......]");
+        assert_eq!((bar(999), percent(999)), ("[#########.]".into(), "99 %".into()));
+        assert_eq!((bar(5000), percent(1000)), ("[##########]".into(), "100 %".into()));
     }
 
     #[test]

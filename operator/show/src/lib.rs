@@ -3,5 +3,6 @@
 pub mod amount;
 pub mod output;
 pub mod progress;
+pub mod screen;
 pub mod table;
 pub mod terminal;

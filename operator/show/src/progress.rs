@@ -86,7 +86,7 @@ mod tests {
         progress.say("split", "split c0").unwrap();
         progress.say("split", "split c0 again").unwrap();
         progress.close().unwrap();
-        let (first, erase) = ("10 % of a long line", ERASE);
+        let (first, erase) = ("10 % of a long lin…", ERASE);
         assert_eq!(written(&progress), format!("{erase}{first}{erase}split c0\n{first}{erase}"));
     }
 

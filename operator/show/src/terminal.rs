@@ -1,4 +1,4 @@
-//! The terminal: how wide it is, what erases, and keys without the return key.
+//! The terminal: how large it is, what erases, and keys without the return key.
 
 use std::io::{self, IsTerminal};
 
@@ -8,17 +8,18 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwins
 pub const ERASE: &str = "\r\x1b[K";
 
 /// Clears the terminal and goes to its top.
-pub const CLEAR: &str = "\x1b[H\x1b[2J";
+pub(crate) const CLEAR: &str = "\x1b[H\x1b[2J";
 
 /// Goes to the top; what stands there is written over, so that nothing flickers.
-pub const HOME: &str = "\x1b[H";
+pub(crate) const HOME: &str = "\x1b[H";
 /// Erases what is left of the line.
-pub const ERASE_REST: &str = "\x1b[K";
+pub(crate) const ERASE_REST: &str = "\x1b[K";
 /// Erases what is below.
-pub const ERASE_BELOW: &str = "\x1b[J";
+pub(crate) const ERASE_BELOW: &str = "\x1b[J";
 
 /// When the terminal does not say.
 const WIDTH_DEFAULT: usize = 80;
+const HEIGHT_DEFAULT: usize = 24;
 
 /// Columns of the terminal.
 pub fn width() -> usize {
@@ -26,9 +27,18 @@ pub fn width() -> usize {
     if columns == 0 { WIDTH_DEFAULT } else { columns }
 }
 
-/// The beginning of a line that does not wrap: one that does could not be erased.
-pub fn fit(line: &str, columns: usize) -> String {
-    line.chars().take(columns.saturating_sub(1)).collect()
+/// Rows of the terminal.
+pub(crate) fn height() -> usize {
+    let rows = tcgetwinsize(io::stdout()).map_or(0, |size| usize::from(size.ws_row));
+    if rows == 0 { HEIGHT_DEFAULT } else { rows }
+}
+
+/// The beginning of a line that does not wrap: one that does could not be erased. It shows that it was cut.
+pub(crate) fn fit(line: &str, columns: usize) -> String {
+    if line.chars().count() < columns {
+        return line.to_owned();
+    }
+    line.chars().take(columns.saturating_sub(2)).chain(['…']).collect()
 }
 
 /// Gives keys as they are pressed, and shows none; the terminal is as before when this is dropped.

@@ -105,7 +105,7 @@ mod tests {
         let mut seen = observed(&[("c0", &[ALL]), ("c1", &[])]);
         status(&mut seen, "c0").moves = vec![under_way(ALL, "c1", MovePhase::Copying, 420)];
         let State::GoesOn { line, milestone } = judge(&wanted, &moves, &seen) else { panic!("it goes on") };
-        assert_eq!(line, format!("[########............] 42 % c0 to c1: copying {}", range(ALL)));
+        assert_eq!(line, format!("[####......] 42 % c0 to c1: copying {}", range(ALL)));
         assert!(milestone.starts_with("4 c0 to c1"));
         status(&mut seen, "c1").ranges = vec![(range(ALL), Epoch::new(2))];
         let done = State::Done(format!("{} is in c1", range(ALL)));

@@ -1,15 +1,16 @@
 //! `chatctl top`: the load of each cell, drawn anew every second; through a pipe, once.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use operator_plan::Observed;
 use operator_show::amount::{bar, bytes, counted, percent, share, thousandths};
-use operator_show::output::say;
+use operator_show::screen::Screen;
 use operator_show::table::align;
-use operator_show::terminal::{CLEAR, ERASE_BELOW, ERASE_REST, HOME, Keys, fit, width};
+use operator_show::terminal::Keys;
 use tokio::io::AsyncReadExt;
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::EXIT_NOTHING_RUNS;
 use crate::cli::Data;
@@ -27,68 +28,51 @@ const UNKNOWN: &str = "unknown";
 pub(crate) fn run(args: &Data) -> anyhow::Result<ExitCode> {
     let runtime = super::runtime()?;
     let ended =
-        runtime.block_on(async { if io::stdout().is_terminal() { live(args).await } else { once(args).await } });
+        runtime.block_on(async { if io::stdout().is_terminal() { live(args).await } else { draw(args, None).await } });
     // A read of the terminal cannot be taken back; it must not keep the process.
     runtime.shutdown_background();
     ended
 }
 
-async fn once(args: &Data) -> anyhow::Result<ExitCode> {
-    let Some(view) = super::look(args).await? else {
-        super::say_that_nothing_runs(args);
-        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
-    };
-    say(lines(&view).join("\n"))?;
-    Ok(ExitCode::SUCCESS)
+/// Once, or again after each period.
+async fn draw(args: &Data, period: Option<Duration>) -> anyhow::Result<ExitCode> {
+    let mut screen = Screen::default();
+    while let Some(view) = super::look(args).await? {
+        let (true, Some(period)) = (screen.draw(&parts(&view))?, period) else { return Ok(ExitCode::SUCCESS) };
+        tokio::time::sleep(period).await;
+    }
+    super::say_that_nothing_runs(args);
+    Ok(ExitCode::from(EXIT_NOTHING_RUNS))
 }
 
 async fn live(args: &Data) -> anyhow::Result<ExitCode> {
+    // First: a signal that ended the process would leave the terminal without its echo.
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let keys = Keys::open()?;
-    let mut leaves = std::pin::pin!(asked_to_leave(&keys));
-    // Only with the first picture: a refusal must stay on the screen.
-    let mut begin = CLEAR;
-    loop {
-        let Some(view) = super::look(args).await? else {
-            super::say_that_nothing_runs(args);
-            return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
-        };
-        let columns = width();
-        let text: String = lines(&view).iter().map(|line| format!("{}{ERASE_REST}\n", fit(line, columns))).collect();
-        let mut out = io::stdout();
-        write!(out, "{begin}{text}{ERASE_BELOW}")?;
-        begin = HOME;
-        out.flush()?;
-        tokio::select! {
-            left = &mut leaves => return left.map(|()| ExitCode::SUCCESS).map_err(Into::into),
-            () = tokio::time::sleep(PERIOD) => {}
-        }
-    }
-}
-
-/// `q` or Ctrl-C.
-async fn asked_to_leave(keys: &Keys) -> io::Result<()> {
-    let pressed = async {
-        let mut key = [0];
-        while keys.are_there() && tokio::io::stdin().read(&mut key).await? > 0 {
-            if key == *b"q" {
-                return Ok(());
-            }
-        }
-        std::future::pending().await
-    };
     tokio::select! {
-        left = pressed => left,
-        interrupted = tokio::signal::ctrl_c() => interrupted,
+        ended = draw(args, Some(PERIOD)) => return ended,
+        pressed = q_is_pressed(&keys) => pressed?,
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
     }
+    Ok(ExitCode::SUCCESS)
 }
 
-fn lines(view: &View) -> Vec<String> {
+async fn q_is_pressed(keys: &Keys) -> io::Result<()> {
+    let mut key = [0];
+    while keys.are_there() && tokio::io::stdin().read(&mut key).await? > 0 {
+        if key == *b"q" {
+            return Ok(());
+        }
+    }
+    std::future::pending().await
+}
+
+fn parts(view: &View) -> [Vec<String>; 3] {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let cells = counted(view.observed.cells.len(), "cell");
-    let mut lines = vec![format!("cluster {}: {ready}, {cells}", view.cluster.cluster), String::new()];
-    lines.extend(table(&view.observed));
-    lines.extend(moves::lines(view));
-    lines
+    let head = vec![format!("cluster {}: {ready}, {cells}", view.cluster.cluster), String::new()];
+    [head, table(&view.observed), moves::lines(view).collect()]
 }
 
 /// Shares are of the messages, and of the users while nobody sends any.
@@ -147,7 +131,7 @@ mod tests {
         let (low, high) = ("0-4000000000000000", "4000000000000000-10000000000000000");
         let mut seen = observed(&[("c0", &[low]), ("c1", &[high])]);
         let quiet = table(&seen);
-        assert!(quiet[1].ends_with("[#####...............] 25 %") && quiet[2].ends_with("75 %"), "{quiet:#?}");
+        assert!(quiet[1].ends_with("[##........] 25 %") && quiet[2].ends_with("75 %"), "{quiet:#?}");
         for (name, text, millimessages_per_s) in [("c0", low, 9_000), ("c1", high, 1_000)] {
             let load = RangeLoad {
                 range: range(text),
@@ -161,7 +145,7 @@ mod tests {
         }
         let busy: Vec<Vec<String>> =
             table(&seen).iter().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
-        assert_eq!(busy[1], ["c0", "c0-0", "1", "9.0", "1.5", "MB", "7", "[##################..]", "90", "%"]);
+        assert_eq!(busy[1], ["c0", "c0-0", "1", "9.0", "1.5", "MB", "7", "[#########.]", "90", "%"]);
     }
 
     #[test]

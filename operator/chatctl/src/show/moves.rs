@@ -39,7 +39,13 @@ mod tests {
     #[test]
     fn a_move_says_how_far_it_is_and_where_it_goes() {
         let copying = under_way("10-20", "c1", MovePhase::Copying, 400);
-        let expected = "[########............] 40 % c0 to c1: copying 0000000000000010-0000000000000020";
+        let expected = "[####......] 40 % c0 to c1: copying 0000000000000010-0000000000000020";
         assert_eq!(line(&cell("c0"), &copying), expected);
+    }
+
+    #[test]
+    fn the_longest_line_fits_in_80_columns() {
+        let longest = under_way("10-10000000000000000", "c10", MovePhase::HandingOver, 1_000);
+        assert!(line(&cell("c11"), &longest).len() < 80);
     }
 }

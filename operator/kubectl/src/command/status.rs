@@ -1,6 +1,5 @@
 //! `kubectl chat status`: how the cluster is, what is wrong, and the load of each cell.
 
-use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -10,8 +9,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use operator_show::amount::bytes;
 use operator_show::output::say;
+use operator_show::screen::Screen;
 use operator_show::table::align;
-use operator_show::terminal::CLEAR;
 
 use crate::cli::StatusArgs;
 use crate::place::Place;
@@ -25,11 +24,11 @@ const PERIOD: Duration = Duration::from_secs(1);
 const HEADS: [&str; 7] = ["CELL", "REPLICAS", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS"];
 
 pub(crate) async fn run(place: &Place, args: &StatusArgs) -> anyhow::Result<ExitCode> {
+    let mut screen = Screen::default();
     loop {
         let cluster = place.cluster().await?;
-        let lines = lines(&cluster, &place.cells().await?, &place.moves().await?);
-        let clear = if args.watch && io::stdout().is_terminal() { CLEAR } else { "" };
-        let is_read = say(format_args!("{clear}{}", lines.join("\n")))?;
+        let parts = parts(&cluster, &place.cells().await?, &place.moves().await?);
+        let is_read = if args.watch { screen.draw(&parts)? } else { say(parts.concat().join("\n"))? };
         if !args.watch || !is_read {
             let is_ready = holding(&cluster, "Ready").is_some();
             return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });
@@ -48,7 +47,7 @@ pub(super) fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<
 }
 
 /// First what is wrong.
-fn lines(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> Vec<String> {
+fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> [Vec<String>; 3] {
     let why = condition(cluster, "Ready").map_or(NOT_SEEN, |ready| &ready.message);
     let ready = if holding(cluster, "Ready").is_some() { "ready".to_owned() } else { format!("not ready: {why}") };
     let mut lines = vec![format!("cluster {}: {ready}", cluster.name_any())];
@@ -72,13 +71,12 @@ fn lines(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
         ]
     });
     lines.push(String::new());
-    lines.extend(align(&[HEADS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>()));
+    let table = align(&[HEADS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>());
     let under_way = moves.iter().filter_map(|wanted| {
         let status = wanted.status.as_ref().filter(|status| matches!(status.phase, Phase::Moving | Phase::Held))?;
         Some(format!("{} to {}: {}, {}", wanted.spec.range, wanted.spec.to, status.progress, status.message))
     });
-    lines.extend(under_way);
-    lines
+    [lines, table, under_way.collect()]
 }
 
 #[cfg(test)]
@@ -117,7 +115,7 @@ mod tests {
             ("Degraded", "True", "c0-1 is down"),
             ("Progressing", "True", "wait for c0-1"),
         ]);
-        let said = lines(&sick, &[], &[]);
+        let said = parts(&sick, &[], &[]).concat();
         assert_eq!(said[..2], ["cluster demo: not ready: c0-1 is down", "progressing: wait for c0-1"]);
     }
 
@@ -126,7 +124,7 @@ mod tests {
         let load = json!({ "messagesPerS": 12, "megabytes": 3400, "sessions": 7, "toldAt": "2026-01-01T00:00:00Z" });
         let seen = json!({ "replicas": "3/3", "leader": "c0-2", "ranges": 4, "load": load });
         let cells = [cell("c0", &Value::Null, &seen), cell("c1", &json!(true), &Value::Null)];
-        let said = lines(&cluster(&[("Ready", "True", "all is well")]), &cells, &[]);
+        let said = parts(&cluster(&[("Ready", "True", "all is well")]), &cells, &[]).concat();
         let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
         assert_eq!(said[0], "cluster demo: ready");
         assert_eq!(words(&said[3]), "c0 3/3 c0-2 4 12 3.4 GB 7");

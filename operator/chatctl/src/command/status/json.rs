@@ -77,8 +77,10 @@ impl Report {
     pub(super) fn of(view: &View) -> Self {
         let owned = view.owned();
         // A ready cluster's cell without a leader owns nothing, and is going.
-        let cells = view.observed.cells.iter().filter(|(_, cell)| !view.health.is_ready() || cell.leader().is_some());
-        let under_way = view.moves().map(|(from, under_way)| MoveForm::of(from, under_way));
+        let is_shown = |cell: &CellName| !view.health.is_ready() || view.observed.cells[cell].leader().is_some();
+        let cells = view.observed.cells.iter().filter(|(name, _)| is_shown(name));
+        let under_way =
+            view.moves().filter(|(from, _)| is_shown(from)).map(|(from, under_way)| MoveForm::of(from, under_way));
         let waiting = view.waiting_moves().into_iter().map(|(from, wanted)| MoveForm::waiting(from, wanted));
         Self {
             cluster: Some(view.cluster.cluster.to_string()),

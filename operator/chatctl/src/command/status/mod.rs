@@ -3,12 +3,11 @@
 mod json;
 mod table;
 
-use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use operator_show::output::say;
-use operator_show::terminal::CLEAR;
+use operator_show::screen::Screen;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::EXIT_NOTHING_RUNS;
@@ -25,12 +24,16 @@ pub(crate) fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let clear = if args.output == Output::Table && std::io::stdout().is_terminal() { CLEAR } else { "" };
+    let mut screen = Screen::default();
     // One for all rounds, so that Ctrl-C during a look is kept.
     let mut interrupt = signal(SignalKind::interrupt())?;
     loop {
-        let text = look(args).await?.0.unwrap_or_else(|| super::nothing_runs(&args.data));
-        if !say(format_args!("{clear}{text}"))? {
+        let parts = look(args).await?.0.unwrap_or_else(|| vec![vec![super::nothing_runs(&args.data)]]);
+        let is_read = match args.output {
+            Output::Json => print(&parts)?,
+            Output::Table => screen.draw(&parts)?,
+        };
+        if !is_read {
             return Ok(ExitCode::SUCCESS);
         }
         tokio::select! {
@@ -41,16 +44,20 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let (text, code) = look(args).await?;
-    match text {
-        Some(text) => drop(say(text)?),
+    let (parts, code) = look(args).await?;
+    match parts {
+        Some(parts) => drop(print(&parts)?),
         None => super::say_that_nothing_runs(&args.data),
     }
     Ok(code)
 }
 
-/// What is to be printed, and the exit code. There is no table if nothing runs.
-async fn look(args: &StatusArgs) -> anyhow::Result<(Option<String>, ExitCode)> {
+fn print(parts: &[Vec<String>]) -> std::io::Result<bool> {
+    say(parts.concat().join("\n"))
+}
+
+/// The parts of what is to be printed, and the exit code. There is no table if nothing runs.
+async fn look(args: &StatusArgs) -> anyhow::Result<(Option<Vec<Vec<String>>>, ExitCode)> {
     let existing = super::existing(&args.data)?;
     let name = existing.as_ref().map(|(_, cluster)| cluster.cluster.clone());
     let running = match existing {
@@ -59,13 +66,13 @@ async fn look(args: &StatusArgs) -> anyhow::Result<(Option<String>, ExitCode)> {
     };
     let Some(view) = running else {
         let text = match args.output {
-            Output::Json => Some(serde_json::to_string(&json::Report::of_nothing(name.as_ref()))?),
+            Output::Json => Some(vec![vec![serde_json::to_string(&json::Report::of_nothing(name.as_ref()))?]]),
             Output::Table => None,
         };
         return Ok((text, ExitCode::from(EXIT_NOTHING_RUNS)));
     };
     let text = match args.output {
-        Output::Json => serde_json::to_string(&json::Report::of(&view))?,
+        Output::Json => vec![vec![serde_json::to_string(&json::Report::of(&view))?]],
         Output::Table => table::of(&view),
     };
     Ok((Some(text), if view.health.is_ready() { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) }))

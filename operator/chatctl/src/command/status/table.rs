@@ -13,7 +13,8 @@ fn worth_a_line(condition: &operator_plan::Condition) -> bool {
     condition.kind == operator_plan::ConditionKind::Ready || condition.holds
 }
 
-pub(super) fn of(view: &View) -> String {
+/// In parts: how it is, replicas, ranges, moves, and what replicas have to say.
+pub(super) fn of(view: &View) -> Vec<Vec<String>> {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let mut lines = vec![format!("cluster {}: {ready}", view.cluster.cluster)];
     for condition in view.health.conditions.iter().filter(|condition| worth_a_line(condition)) {
@@ -24,15 +25,12 @@ pub(super) fn of(view: &View) -> String {
     rows.extend(
         view.cluster.replicas.iter().map(|(replica, addresses)| row(view, replica, addresses.client.to_string())),
     );
-    lines.extend(align(&rows));
-    if !view.observed.cells.is_empty() {
-        lines.extend(ranges(&view.owned()));
-    }
-    lines.extend(moves::lines(view));
-    for (replica, status) in &view.statuses {
-        lines.extend(status.messages.iter().map(|message| format!("{replica}: {message}")));
-    }
-    lines.join("\n")
+    let ranges = if view.observed.cells.is_empty() { Vec::new() } else { ranges(&view.owned()) };
+    let said = view
+        .statuses
+        .iter()
+        .flat_map(|(replica, status)| status.messages.iter().map(move |message| format!("{replica}: {message}")));
+    vec![lines, align(&rows), ranges, moves::lines(view).collect(), said.collect()]
 }
 
 fn row(view: &View, replica: &ReplicaName, client: String) -> [String; 8] {

@@ -1,0 +1,84 @@
+//! A picture that is drawn anew: on a terminal in its place and no higher than that, through a pipe one after the other.
+
+use std::io::{self, IsTerminal, Write};
+
+use crate::output::{is_read, say};
+use crate::terminal::{CLEAR, ERASE_BELOW, ERASE_REST, HOME, height, width};
+
+/// Standard output. A terminal is left alone until the first picture, so a refusal before that stays in sight.
+#[derive(Debug, Default)]
+pub struct Screen {
+    is_cleared: bool,
+}
+
+impl Screen {
+    /// Each part is a list of lines. Where a terminal is too low, the longest parts lose their ends, and say so. False if nobody
+    /// reads any more.
+    ///
+    /// # Errors
+    /// If it cannot be written for another reason.
+    pub fn draw(&mut self, parts: &[Vec<String>]) -> io::Result<bool> {
+        let mut out = io::stdout();
+        if !out.is_terminal() {
+            return say(parts.concat().join("\n"));
+        }
+        let begin = if std::mem::replace(&mut self.is_cleared, true) { HOME } else { CLEAR };
+        // The cursor needs the last row, and after the last column `ERASE_REST` would take a sign.
+        let rows = rows(parts, width() - 1, height() - 1);
+        let text: String = rows.iter().flat_map(|row| [row, ERASE_REST, "\n"]).collect();
+        is_read(write!(out, "{begin}{text}{ERASE_BELOW}").and_then(|()| out.flush()))
+    }
+}
+
+fn rows(parts: &[Vec<String>], columns: usize, rows_max: usize) -> Vec<String> {
+    let parts: Vec<Vec<String>> =
+        parts.iter().map(|lines| lines.iter().flat_map(|line| wrap(line, columns)).collect()).collect();
+    let fits = |most: &usize| parts.iter().map(|part| part.len().min(*most)).sum::<usize>() <= rows_max;
+    let most = (1..=rows_max).rev().find(fits).unwrap_or(1);
+    let cut = |mut part: Vec<String>| {
+        if part.len() > most {
+            let more = part.split_off(most - 1).len();
+            part.extend(wrap(&format!("… {more} more lines"), columns).into_iter().take(1));
+        }
+        part
+    };
+    parts.into_iter().flat_map(cut).take(rows_max).collect()
+}
+
+/// Nothing is cut off: a shortened key or number would be another one.
+fn wrap(line: &str, columns: usize) -> Vec<String> {
+    let signs: Vec<char> = line.chars().collect();
+    if signs.is_empty() { vec![String::new()] } else { signs.chunks(columns.max(1)).map(String::from_iter).collect() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn part(name: &str, count: usize) -> Vec<String> {
+        (0..count).map(|number| format!("{name}{number}")).collect()
+    }
+
+    #[test]
+    fn what_fits_is_shown_whole_and_long_lines_go_on_below() {
+        let parts = [vec!["0123456789".to_owned(), String::new()], part("a", 2)];
+        assert_eq!(rows(&parts, 8, 5), ["01234567", "89", "", "a0", "a1"]);
+    }
+
+    #[test]
+    fn the_longest_parts_give_way_so_that_the_first_line_and_the_last_stay() {
+        let parts = [part("ready", 1), part("replica", 30), part("range", 4), part("move", 1)];
+        let shown =
+            ["ready0", "replica0", "replica1", "… 28 more lines", "range0", "range1", "… 2 more lines", "move0"];
+        assert_eq!(rows(&parts, 79, 8), shown);
+    }
+
+    #[test]
+    fn no_terminal_is_too_small() {
+        let parts = [part("replica", 30), Vec::new(), part("range", 4), part("move", 1)];
+        for (columns, rows_max) in (0..12).flat_map(|columns| (0..40).map(move |rows| (columns, rows))) {
+            let shown = rows(&parts, columns, rows_max);
+            assert!(shown.len() <= rows_max && shown.iter().all(|row| row.chars().count() <= columns.max(1)));
+        }
+    }
+}
