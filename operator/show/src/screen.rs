@@ -31,18 +31,23 @@ impl Screen {
 }
 
 fn rows(parts: &[Vec<String>], columns: usize, rows_max: usize) -> Vec<String> {
-    let parts: Vec<Vec<String>> =
-        parts.iter().map(|lines| lines.iter().flat_map(|line| wrap(line, columns)).collect()).collect();
-    let fits = |most: &usize| parts.iter().map(|part| part.len().min(*most)).sum::<usize>() <= rows_max;
+    let parts: Vec<Vec<Vec<String>>> =
+        parts.iter().map(|lines| lines.iter().map(|line| wrap(line, columns)).collect()).collect();
+    let fits = |most: &usize| parts.iter().map(|lines| height_of(lines).min(*most)).sum::<usize>() <= rows_max;
     let most = (1..=rows_max).rev().find(fits).unwrap_or(1);
-    let cut = |mut part: Vec<String>| {
-        if part.len() > most {
-            let more = part.split_off(most - 1).len();
-            part.extend(wrap(&format!("… {more} more lines"), columns).into_iter().take(1));
+    let cut = |lines: &Vec<Vec<String>>| {
+        if height_of(lines) <= most {
+            return lines.concat();
         }
-        part
+        let kept = (1..).take_while(|count| height_of(&lines[..*count]) < most).count();
+        let more = wrap(&format!("… {} more", lines.len() - kept), columns).swap_remove(0);
+        [lines[..kept].concat(), vec![more]].concat()
     };
-    parts.into_iter().flat_map(cut).take(rows_max).collect()
+    parts.iter().flat_map(cut).take(rows_max).collect()
+}
+
+fn height_of(wrapped: &[Vec<String>]) -> usize {
+    wrapped.iter().map(Vec::len).sum()
 }
 
 /// Nothing is cut off: a shortened key or number would be another one.
@@ -68,9 +73,13 @@ mod tests {
     #[test]
     fn the_longest_parts_give_way_so_that_the_first_line_and_the_last_stay() {
         let parts = [part("ready", 1), part("replica", 30), part("range", 4), part("move", 1)];
-        let shown =
-            ["ready0", "replica0", "replica1", "… 28 more lines", "range0", "range1", "… 2 more lines", "move0"];
+        let shown = ["ready0", "replica0", "replica1", "… 28 more", "range0", "range1", "… 2 more", "move0"];
         assert_eq!(rows(&parts, 79, 8), shown);
+    }
+
+    #[test]
+    fn no_line_is_shown_in_part() {
+        assert_eq!(rows(&[part("long line ", 3)], 8, 4), ["long lin", "e 0", "… 2 more"]);
     }
 
     #[test]
