@@ -194,9 +194,9 @@ pub(super) fn give_head(
         tables.outboxes.touch(waiting);
         return Ok(());
     }
-    // Whoever has it already has it by a change that concerned them.
+    // Whoever has it already has it by a change that concerned them, unless a recovery has given its number again.
     let known = tables.members.get(&MemberKey { user: to.key, conversation })?;
-    if known.is_none_or(|known| known.eseq < eseq) {
+    if known.is_none_or(|known| known.eseq < eseq || known.incarnation < lineage.incarnation) {
         let delivery = Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry };
         deliver(tables, effects, &delivery)?;
     }

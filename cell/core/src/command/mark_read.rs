@@ -4,8 +4,9 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
 
 use super::deliver::{Watermark, deliver_watermark};
+use super::rewind::is_behind;
 use crate::record::MarkRead;
-use crate::row::{GroupKey, Mark, ReadMarkKey};
+use crate::row::{GroupKey, Mark, MemberKey, ReadMarkKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -46,7 +47,9 @@ pub(super) fn tell_read(
     to: &UserId,
 ) -> Result<(), Error> {
     let key = to.key();
+    let lineage = expect_row(tables.conversations.get(&id)?, "conversation")?.lineage;
     let is_told = tables.owns(key.placement)
+        && !is_behind(tables, MemberKey { user: key, conversation: id }, lineage)?
         && deliver_watermark(tables, effects, (to, key), id, (reader, Watermark::Read(upto)))?;
     if !is_told {
         let key = ReadMarkKey { conversation: id, to: key, own: reader == to };

@@ -239,7 +239,8 @@ impl State {
         let Some(mark) = self.tables.read_marks.get(&key)? else { return Ok(None) };
         let conversation = key.conversation;
         let has_news = self.tables.outboxes.get(&OutboxKey { conversation, member: key.to })?.is_some()
-            || self.tables.heads_due.get(&HeadsDueKey(conversation))?.is_some();
+            || (self.tables.heads_due.get(&HeadsDueKey(conversation))?.is_some()
+                && self.tables.group(conversation)?.is_some_and(|group| group.member(key.to).is_some()));
         let home = if has_news { self.tables.conversations.get(&conversation)? } else { None };
         let lineage = home.map_or(Lineage::FIRST, |home| home.lineage);
         let what = DueKind::Read { of: mark.of.clone(), upto: mark.upto };

@@ -103,15 +103,21 @@ fn a_second_recovery_tells_a_conversation_of_after_the_first_from_the_one_that_w
 }
 
 /// Hands over the marks of reading alone, as if events took longer.
-fn deliver_marks(two: &mut Two, id: ConversationId, to: &str) {
+fn deliver_marks(two: &mut Two, id: ConversationId, to: &str) -> u64 {
+    deliver_chosen(two, id, to, |parcel| matches!(parcel, ParcelKind::Read { .. }))
+}
+
+/// Hands over one parcel, and says up to where it was taken.
+fn deliver_chosen(two: &mut Two, id: ConversationId, to: &str, is_meant: impl Fn(&ParcelKind) -> bool) -> u64 {
     let (keys, take) = pack(&two.home(id.home()).state);
-    let is_mark = |(_, parcel): &(DueKey, Parcel)| matches!(parcel.what, ParcelKind::Read { .. });
-    let (keys, parcels): (Vec<_>, Vec<_>) = keys.into_iter().zip(take.parcels).filter(is_mark).unzip();
+    let is_chosen = |(_, parcel): &(DueKey, Parcel)| parcel.to == user(to) && is_meant(&parcel.what);
+    let (keys, parcels): (Vec<_>, Vec<_>) = keys.into_iter().zip(take.parcels).filter(is_chosen).unzip();
     let Reply::Taken(receipts) = two.home(user(to).placement()).apply(TakeParcels { parcels, ..take }) else {
         panic!("not taken")
     };
     let ([key], [Receipt::Upto(upto)]) = (&keys[..], &receipts[..]) else { panic!("{receipts:?}") };
     two.home(id.home()).apply(SettleParcels { taken: vec![(key.clone(), *upto)] });
+    *upto
 }
 
 /// Head and read, as a new device is shown them.
@@ -137,28 +143,59 @@ fn a_mark_that_overtakes_the_news_of_a_recovery_is_not_forgotten_with_what_was_l
     assert_eq!(shown(&mut two, far), (2, 2));
 }
 
-#[test]
-fn nor_is_the_mark_of_ones_own_message_in_a_big_group() {
-    let mut two = Two::new();
-    let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
+/// Alice's, and a member whose home is in the other cell. Everybody knows of it.
+fn big_group(two: &mut Two) -> (ConversationId, String) {
+    let (maker, mid) = (user("alice"), MessageId::from_u128(1));
+    let id = ConversationId::group(&maker, mid);
     let users: Vec<_> = (0..300).map(|number| user(&format!("m{number}"))).collect();
     let far = users.iter().find(|user| !two.home(id.home()).state.owns(user.placement())).unwrap().to_string();
-    let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
-    let say = |two: &mut Two, from: &str, text: &str| {
-        let home = two.home(id.home());
-        let message = home.message(from, from, text);
-        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
-    };
     two.deliver(0);
-    let entries = two.home(id.home()).log.len();
-    say(&mut two, "alice", "lost");
-    two.deliver(0);
-    recover(two.home(id.home()), entries);
-    say(&mut two, &far, "own");
-    deliver_marks(&mut two, id, &far);
-    two.deliver(0);
-    assert_eq!(shown(&mut two, &far), (1, 1));
+    (id, far)
+}
+
+fn say(two: &mut Two, id: ConversationId, from: &str, text: &str) {
+    let home = two.home(id.home());
+    let message = home.message(from, from, text);
+    home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+}
+
+#[test]
+fn nor_is_the_mark_of_ones_own_message_in_a_big_group_though_its_member_has_moved_there() {
+    for has_moved in [false, true] {
+        let mut two = Two::new();
+        let (id, far) = big_group(&mut two);
+        let entries = two.home(id.home()).log.len();
+        say(&mut two, id, "alice", "lost");
+        say(&mut two, id, "alice", "lost as well");
+        two.deliver(0);
+        recover(two.home(id.home()), entries);
+        if has_moved {
+            let from = usize::from(two.cells[0].state.owns(id.home()));
+            assert_eq!(two.hand_over(&halves()[from], from, |_| {}), Reply::Installed);
+        }
+        say(&mut two, id, &far, "own");
+        if !has_moved {
+            deliver_marks(&mut two, id, &far);
+        }
+        two.deliver(0);
+        assert_eq!(shown(&mut two, &far), (1, 1), "moved: {has_moved}");
+    }
+}
+
+#[test]
+fn the_mark_of_somebody_who_has_left_does_not_wait_for_heads() {
+    let mut two = Two::new();
+    let (id, far) = big_group(&mut two);
+    say(&mut two, id, &far, "bye");
+    two.home(id.home()).apply(members(&far, id, MemberChange::Leave, &[&far]));
+    // The mailbox first says how far it is, and then takes the leaving.
+    for eseq in [1, 3] {
+        assert_eq!(deliver_chosen(&mut two, id, &far, |parcel| matches!(parcel, ParcelKind::Events { .. })), eseq);
+    }
+    recover_as(two.home(id.home()), 2);
+    say(&mut two, id, "alice", "it goes on");
+    assert_eq!(deliver_marks(&mut two, id, &far), 1);
 }
 
 #[test]
