@@ -30,7 +30,7 @@ impl View {
     /// None if nothing runs there, or if the folder has no token yet: `up` has only just begun.
     pub(crate) async fn look(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
         match Self::look_once(dir, cluster).await? {
-            Some(view) if view.is_torn() => Self::look_once(dir, view.cluster).await,
+            Some(view) if view.is_torn() || view.may_be_late() => Self::look_once(dir, view.cluster).await,
             view => Ok(view),
         }
     }
@@ -38,6 +38,11 @@ impl View {
     /// The target of a move has answered before it had the range, and the source after it had let go.
     fn is_torn(&self) -> bool {
         self.health.is_ready() && !unowned(&self.owned()).is_empty()
+    }
+
+    /// A leader on busy cores can miss the time for one answer, and serve all the while.
+    fn may_be_late(&self) -> bool {
+        !self.health.is_ready() && self.pids.keys().any(|replica| !self.statuses.contains_key(replica))
     }
 
     async fn look_once(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
