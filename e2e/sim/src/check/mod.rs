@@ -249,7 +249,7 @@ impl Checks {
         inner.connections
     }
 
-    /// Somebody got something from a mailbox, or has everything.
+    /// Somebody got something from a mailbox or what a head told of, or has everything.
     pub fn note_event(&self) {
         self.inner().last_event = story::now();
     }

@@ -219,6 +219,10 @@ impl Device {
             if outputs.is_empty() {
                 // Not by what is saved: a device that keeps no cursor saves nothing of groups.
                 let owed = self.session.groups_behind();
+                if owed < self.state.borrow().owed {
+                    // Acks that waited for this group's page make receipts now.
+                    self.setup.checks.note_event();
+                }
                 return self.tell(|state| state.owed = owed);
             }
             outputs.into_iter().for_each(|output| self.perform(output));
