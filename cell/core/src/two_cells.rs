@@ -77,6 +77,13 @@ impl Two {
         self.home(direct(from, to).home()).send(from, to, text)
     }
 
+    /// To a group.
+    fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
+        let home = self.home(id.home());
+        let message = home.message(from, from, text);
+        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }))
+    }
+
     /// Hands over what is due until nothing is; `loses` answers are lost on the way.
     fn deliver(&mut self, mut loses: usize) {
         for _ in 0..1_000 {
@@ -351,9 +358,7 @@ fn a_group_over_two_cells_has_one_order_for_everybody() {
     let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
     assert_eq!(two.home(id.home()).apply(make), Reply::Made { conversation: id });
     for (n, from) in ["alice", "bob", "carol", "dave"].iter().enumerate() {
-        let home = two.home(id.home());
-        let message = home.message(from, from, &n.to_string());
-        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+        two.say(id, from, &n.to_string());
     }
     two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &["bob"]));
     two.deliver(2);
@@ -380,9 +385,7 @@ fn whoever_has_left_a_group_hears_of_that_and_of_nothing_later() {
         assert_eq!(two.home(id.home()).apply(make), Reply::Made { conversation: id });
         two.deliver(0);
         two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &gone));
-        let home = two.home(id.home());
-        let message = home.message("alice", "alice", "later");
-        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+        two.say(id, "alice", "later");
         two.deliver(2);
         for name in gone {
             let mailbox = two.home(user(name).placement()).mailbox(name);
@@ -402,15 +405,10 @@ fn whom_a_change_in_a_big_group_concerns_hears_of_it_wherever_they_are_at_home()
     let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
     assert_eq!(two.home(id.home()).apply(make), Reply::Made { conversation: id });
     two.deliver(0);
-    let say = |two: &mut Two, text: &str| {
-        let home = two.home(id.home());
-        let message = home.message("alice", "alice", text);
-        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
-    };
     for name in ["bob", "carol", "dave"] {
-        say(&mut two, "before");
+        two.say(id, "alice", "before");
         two.home(id.home()).apply(members("alice", id, MemberChange::Role, &[name]));
-        say(&mut two, "after");
+        two.say(id, "alice", "after");
     }
     two.deliver(2);
     for name in ["bob", "carol", "dave"] {

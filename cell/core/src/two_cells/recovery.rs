@@ -154,27 +154,21 @@ fn big_group(two: &mut Two) -> (ConversationId, String) {
     (id, far)
 }
 
-fn say(two: &mut Two, id: ConversationId, from: &str, text: &str) {
-    let home = two.home(id.home());
-    let message = home.message(from, from, text);
-    home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
-}
-
 #[test]
 fn nor_is_the_mark_of_ones_own_message_in_a_big_group_though_its_member_has_moved_there() {
     for has_moved in [false, true] {
         let mut two = Two::new();
         let (id, far) = big_group(&mut two);
         let entries = two.home(id.home()).log.len();
-        say(&mut two, id, "alice", "lost");
-        say(&mut two, id, "alice", "lost as well");
+        two.say(id, "alice", "lost");
+        two.say(id, "alice", "lost as well");
         two.deliver(0);
         recover(two.home(id.home()), entries);
         if has_moved {
             let from = usize::from(two.cells[0].state.owns(id.home()));
             assert_eq!(two.hand_over(&halves()[from], from, |_| {}), Reply::Installed);
         }
-        say(&mut two, id, &far, "own");
+        two.say(id, &far, "own");
         if !has_moved {
             deliver_marks(&mut two, id, &far);
         }
@@ -187,14 +181,14 @@ fn nor_is_the_mark_of_ones_own_message_in_a_big_group_though_its_member_has_move
 fn the_mark_of_somebody_who_has_left_does_not_wait_for_heads() {
     let mut two = Two::new();
     let (id, far) = big_group(&mut two);
-    say(&mut two, id, &far, "bye");
+    two.say(id, &far, "bye");
     two.home(id.home()).apply(members(&far, id, MemberChange::Leave, &[&far]));
     // The mailbox first says how far it is, and then takes the leaving.
     for eseq in [1, 3] {
         assert_eq!(deliver_chosen(&mut two, id, &far, |parcel| matches!(parcel, ParcelKind::Events { .. })), eseq);
     }
     recover_as(two.home(id.home()), 2);
-    say(&mut two, id, "alice", "it goes on");
+    two.say(id, "alice", "it goes on");
     assert_eq!(deliver_marks(&mut two, id, &far), 1);
 }
 
