@@ -11,6 +11,14 @@ pub fn say(text: impl Display) -> io::Result<bool> {
     is_read(writeln!(io::stdout(), "{text}"))
 }
 
+/// [`say`] for the parts of a view, each a list of lines.
+///
+/// # Errors
+/// As [`say`].
+pub fn say_parts(parts: &[Vec<String>]) -> io::Result<bool> {
+    say(parts.concat().join("\n"))
+}
+
 pub(crate) fn is_read(written: io::Result<()>) -> io::Result<bool> {
     match written {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use crate::output::{is_read, say};
+use crate::output::{is_read, say_parts};
 use crate::terminal::{CLEAR, ERASE_BELOW, ERASE_REST, HOME, height, width};
 
 /// Standard output. A terminal is left alone until the first picture, so a refusal before that stays in sight.
@@ -20,7 +20,7 @@ impl Screen {
     pub fn draw(&mut self, parts: &[Vec<String>]) -> io::Result<bool> {
         let mut out = io::stdout();
         if !out.is_terminal() {
-            return say(parts.concat().join("\n"));
+            return say_parts(parts);
         }
         let begin = if std::mem::replace(&mut self.is_cleared, true) { HOME } else { CLEAR };
         // The cursor needs the last row, and after the last column `ERASE_REST` would take a sign.

@@ -8,7 +8,7 @@ use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use operator_show::amount::bytes;
-use operator_show::output::say;
+use operator_show::output::say_parts;
 use operator_show::screen::Screen;
 use operator_show::table::align;
 
@@ -28,7 +28,7 @@ pub(crate) async fn run(place: &Place, args: &StatusArgs) -> anyhow::Result<Exit
     loop {
         let cluster = place.cluster().await?;
         let parts = parts(&cluster, &place.cells().await?, &place.moves().await?);
-        let is_read = if args.watch { screen.draw(&parts)? } else { say(parts.concat().join("\n"))? };
+        let is_read = if args.watch { screen.draw(&parts)? } else { say_parts(&parts)? };
         if !args.watch || !is_read {
             let is_ready = holding(&cluster, "Ready").is_some();
             return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });

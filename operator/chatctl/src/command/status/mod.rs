@@ -6,7 +6,7 @@ mod table;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use operator_show::output::say;
+use operator_show::output::say_parts;
 use operator_show::screen::Screen;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -30,7 +30,7 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     loop {
         let parts = look(args).await?.0.unwrap_or_else(|| vec![vec![super::nothing_runs(&args.data)]]);
         let is_read = match args.output {
-            Output::Json => print(&parts)?,
+            Output::Json => say_parts(&parts)?,
             Output::Table => screen.draw(&parts)?,
         };
         if !is_read {
@@ -46,14 +46,10 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let (parts, code) = look(args).await?;
     match parts {
-        Some(parts) => drop(print(&parts)?),
+        Some(parts) => drop(say_parts(&parts)?),
         None => super::say_that_nothing_runs(&args.data),
     }
     Ok(code)
-}
-
-fn print(parts: &[Vec<String>]) -> std::io::Result<bool> {
-    say(parts.concat().join("\n"))
 }
 
 /// The parts of what is to be printed, and the exit code. There is no table if nothing runs.
