@@ -146,6 +146,22 @@ mod tests {
         due.devices.iter().map(news).collect()
     }
 
+    #[test]
+    fn a_user_is_away_since_the_oldest_entry_that_nobody_has() {
+        let mut cell = TestCell::new();
+        register(&mut cell, "phone", Some("token"));
+        let since = |cell: &TestCell| cell.state.pushes_due(user("bob").key()).unwrap().unwrap().since;
+        cell.send("alice", "bob", "one");
+        let first = since(&cell).unwrap();
+        cell.wait(Duration::from_secs(3));
+        cell.send("alice", "bob", "two");
+        assert_eq!(since(&cell), Some(first));
+        cell.ack("bob", "laptop", 2);
+        assert!(since(&cell).unwrap().since(first) >= Duration::from_secs(3));
+        cell.send_many("alice", "bob", 300);
+        assert_eq!(since(&cell), None);
+    }
+
     fn is_registered(cell: &TestCell) -> bool {
         let users = cell.state.push_users(None, 9);
         assert!(users.is_empty() || users == [user("bob").key()]);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cell_types::{ConversationId, Useq, UserId, UserKey};
 
-use crate::row::{ActivityKey, GroupViewKey, MemberKey, PushKey};
+use crate::row::{ActivityKey, GroupViewKey, MailboxBlockKey, MemberKey, PushKey};
 use crate::tables::expect_row;
 use crate::view::{DeadPush, MailboxKind, MailboxPage, PushNews, PushesDue, With};
 use crate::{Error, Rejection, State};
@@ -34,13 +34,17 @@ impl State {
         let Some(told) = told.map(|told| told.max(known.acked)).filter(|told| *told < known.head) else {
             return Ok(None);
         };
-        let oldest = Useq::new(known.head.get().saturating_sub(ENTRIES_MAX));
-        let news = self.news(user, told.max(oldest).max(known.floor))?;
+        let oldest = Useq::new(known.head.get().saturating_sub(ENTRIES_MAX)).max(known.floor);
+        let news = self.news(user, told.max(oldest))?;
         if news.is_empty() {
             return Ok(None);
         }
+        // Not that of the oldest news: a big group's head takes the place of those before it.
+        let block =
+            if told < oldest { None } else { self.tables.mailboxes.get(&MailboxBlockKey::of(user, told.next()))? };
+        let since = block.and_then(|block| Some(block.get(told.next())?.at));
         let (id, unread) = (known.id.clone(), self.unread(user)?);
-        Ok(Some(PushesDue { user: id, devices: row.devices.clone(), head: known.head, unread, news }))
+        Ok(Some(PushesDue { user: id, devices: row.devices.clone(), head: known.head, since, unread, news }))
     }
 
     /// Pushes to this user that were given up, oldest first.

@@ -9,6 +9,9 @@ use cell_types::Timestamp;
 use cell_types::push::DAY_MINUTES;
 use serde_json::value::RawValue;
 
+/// From a message to the look whether a device has it. Connected ones ack within a second.
+pub(super) const GRACE: Duration = Duration::from_secs(4);
+
 /// Conversations that a device is told of at one time; the newest count.
 const CONVERSATIONS_MAX: usize = 5;
 
@@ -25,6 +28,13 @@ pub(super) enum Plan<'a> {
     Tell(Vec<(&'a PushNews, Notification)>),
     /// It wants to hear nothing for so long.
     Quiet(Duration),
+}
+
+/// How long an ack may still take, if the user had everything until lately: a look that an earlier message caused may meet a new one.
+/// What is dated far in the future waits no further.
+pub(super) fn grace_left(due: &PushesDue, now: Timestamp) -> Option<Duration> {
+    let since = due.since.filter(|since| *since <= now.plus(GRACE))?;
+    Some(since.plus(GRACE).since(now)).filter(|left| !left.is_zero())
 }
 
 pub(super) fn plan<'a>(due: &'a PushesDue, device: &PushDevice, now: Timestamp) -> Plan<'a> {
@@ -111,7 +121,14 @@ mod tests {
     }
 
     fn due(news: Vec<PushNews>) -> PushesDue {
-        PushesDue { user: "bob".parse().unwrap(), devices: Vec::new(), head: Useq::new(99), unread: 7, news }
+        PushesDue {
+            user: "bob".parse().unwrap(),
+            devices: Vec::new(),
+            head: Useq::new(99),
+            since: None,
+            unread: 7,
+            news,
+        }
     }
 
     fn told_texts(plan: Plan<'_>) -> Vec<Option<Text>> {
@@ -129,6 +146,13 @@ mod tests {
             [text("hello"), text("hi"), text(NO_TEXT)]
         );
         assert_eq!(told_texts(plan(&due, &device(3, false, None), MIDNIGHT)), [None, None, None]);
+    }
+
+    #[test]
+    fn every_message_has_its_time_for_an_ack_but_not_by_a_wrong_clock() {
+        let left = |since| grace_left(&PushesDue { since, ..due(Vec::new()) }, MIDNIGHT.plus(GRACE));
+        assert_eq!(left(Some(MIDNIGHT.plus(GRACE / 4))), Some(GRACE / 4));
+        assert_eq!([None, Some(MIDNIGHT), Some(MIDNIGHT.plus(HOUR))].map(left), [None; 3]);
     }
 
     #[test]

@@ -14,13 +14,10 @@ use cell_types::{DeviceId, KeyRange, PushRegistration, UserKey};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::carrier::Carrier;
-use super::plan::{Plan, plan};
+use super::plan::{GRACE, Plan, grace_left, plan};
 use super::scans::Scans;
 use super::waiting::Waiting;
 use crate::ops::Meters;
-
-/// From a message to the look whether a device has it. Connected ones ack within a second.
-const GRACE: Duration = Duration::from_secs(4);
 
 const ROUND: Duration = Duration::from_millis(250);
 
@@ -177,6 +174,9 @@ impl Pushes {
             // Acked meanwhile, or moved: what has failed does not count against the next push.
             return self.lock().forget(user, |_, trying| !trying.is_under_way);
         };
+        if let Some(left) = grace_left(&due, self.replica.time()) {
+            return self.lock().waiting.note(user, Instant::now() + left);
+        }
         for device in &due.devices {
             if let Some(job) = self.take_on(user, &due, device) {
                 spawn(self.clone().tell(job));

@@ -14,7 +14,7 @@ use e2e_conformance::{Session, World};
 use e2e_faults::{LocalCluster, Options, await_condition};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// A look after four seconds, a failover, and a pause between tries.
 const TOLD_WITHIN: Duration = Duration::from_secs(40);
@@ -128,6 +128,26 @@ async fn who_is_still_to_be_told_is_told_by_their_next_home() -> anyhow::Result<
     for user in &users {
         hook.tells(&format!("{user}'s phone"), 1).await?;
     }
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_reads_along_in_a_lively_chat_is_not_told_until_they_stop() -> anyhow::Result<()> {
+    let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..hook.options(folder.path()).await? }).await?;
+    let world = World::of(&mut cluster).await?;
+    registered(&world, "bob", true).await?;
+    let (mut alice, mut laptop) = (world.open("alice", "phone", 0).await?, world.open("bob", "laptop", 0).await?);
+    let (began, mut before) = (Instant::now(), 0);
+    while began.elapsed() < NOT_TOLD_FOR {
+        // At every moment one message has no ack yet.
+        alice.say("bob", "and then").await?;
+        let newest = laptop.event_of("msg").await?["u"].as_u64().context("a number")?;
+        laptop.ack(std::mem::replace(&mut before, newest)).await?;
+        sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(hook.told("bob's phone"), Vec::<Value>::new());
+    hook.tells("bob's phone", 1).await?;
     cluster.finish().await
 }
 
