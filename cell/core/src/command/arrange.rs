@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, ConversationKind, Timestamp, UserId, UserKey};
 
-use super::deliver::append;
+use super::append::append;
 use super::personal::keep;
 use crate::record::Arrange;
 use crate::row::{GroupViewKey, MemberKey, PersonalView, PersonalViewKey};

@@ -1,36 +1,17 @@
-//! The one way into a mailbox: events of a conversation in its order, each once, and watermarks that only rise.
+//! Into a mailbox: events of a conversation in its order, each once.
 
 use std::sync::Arc;
 
-use cell_types::planted::{Planted, is_planted};
-use cell_types::{Audience, ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId, UserKey};
+use cell_types::{Audience, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId};
 
-use super::fan_out::{Addressee, introduced_after};
-use super::remove_ended::note_end;
+use super::append::append;
+use super::delivery::{Addressee, Delivery, introduced_after};
 use super::rewind::rewind;
-use super::withdrawn::{self, end_body};
-use super::{arrange, personal};
-use crate::row::{
-    ActivityKey, GroupView, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, PersonalViewKey,
-};
-use crate::store::Entity;
+use super::{arrange, personal, withdrawn};
+use crate::row::{ActivityKey, GroupView, GroupViewKey, Member, MemberKey, PersonalViewKey};
 use crate::tables::{Tables, expect_row};
-use crate::view::{Lineage, MailboxEntry, MailboxKind};
+use crate::view::{MailboxEntry, MailboxKind};
 use crate::{Effect, Error};
-
-/// An event of a conversation for one member's mailbox.
-pub(super) struct Delivery<'a> {
-    pub(super) conversation: ConversationId,
-    pub(super) lineage: Lineage,
-    pub(super) to: Addressee<'a>,
-    /// What the mailbox gets first if it does not know the conversation.
-    pub(super) introduction: &'a MailboxKind,
-    /// The event before this one; none where only the newest one counts.
-    pub(super) prev: Option<Eseq>,
-    pub(super) eseq: Eseq,
-    /// What the mailbox gets.
-    pub(super) entry: &'a Arc<MailboxEntry>,
-}
 
 /// Whether a delivery was taken.
 #[derive(Debug, PartialEq, Eq)]
@@ -230,87 +211,11 @@ fn new_member(incarnation: u32, eseq: Eseq, with: &UserId) -> Member {
     }
 }
 
-/// How far somebody has got in a conversation.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Watermark {
-    Read(Cseq),
-    /// Delivered to at least one device.
-    Delivered(Cseq),
-}
-
-/// Tells a member how far `of` has got, if that is further than the member knows. Has no place in the event order. False:
-/// the mailbox does not know the conversation yet.
-pub(super) fn deliver_watermark(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    (member, key): (&UserId, UserKey),
-    conversation: ConversationId,
-    (of, watermark): (&UserId, Watermark),
-) -> Result<bool, Error> {
-    let Some(row) = tables.members.get_mut(&MemberKey { user: key, conversation })? else { return Ok(false) };
-    let is_erased = row.is_erased();
-    let (known, upto) = match watermark {
-        Watermark::Read(upto) if of == member => (&mut row.read, upto),
-        Watermark::Read(upto) => (&mut row.peer_read, upto),
-        // What was read was delivered, and that was said already.
-        Watermark::Delivered(upto) if upto <= row.peer_read => return Ok(true),
-        Watermark::Delivered(upto) => (&mut row.peer_delivered, upto),
-    };
-    if upto <= *known && !(is_planted(Planted::WatermarkOverwritten) && upto < *known) {
-        return Ok(true);
-    }
-    if is_erased {
-        // Of a message that is still on its way.
-        return Ok(false);
-    }
-    *known = upto;
-    let user = of.clone();
-    let kind = match watermark {
-        Watermark::Read(_) => MailboxKind::Read { conversation, user, upto },
-        Watermark::Delivered(_) => MailboxKind::Delivered { conversation, user, upto },
-    };
-    append(tables, effects, key, member, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
-    Ok(true)
-}
-
-/// Gives the entry the next number of the mailbox.
-pub(super) fn append(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    key: UserKey,
-    id: &UserId,
-    mut entry: Arc<MailboxEntry>,
-) -> Result<Useq, Error> {
-    if entry.kind.has_ended(tables.position.log_time) {
-        // On its way for longer than it was to stay.
-        end_body(&mut Arc::make_mut(&mut entry).kind);
-    }
-    let in_memory = tables.mailboxes.rows_in_memory().0;
-    let user = tables.user_mut(key, id)?;
-    let mut useq = user.head.next();
-    if is_planted(Planted::UseqOutsideLog) && in_memory == 0 {
-        useq = useq.next();
-    }
-    user.head = useq;
-    let at = MailboxBlockKey::of(key, useq);
-    let stored = tables.set_apart(key, useq, &entry);
-    let mut next_end = None;
-    if MailboxBlockKey::begins_with(useq) {
-        tables.mailboxes.insert_new(at, MailboxBlock { entries: vec![stored] });
-    } else {
-        let block = expect_row(tables.mailboxes.get_mut(&at)?, "mailbox")?;
-        next_end = entry.kind.end().and_then(|_| block.next_end());
-        block.entries.push(stored);
-    }
-    note_end(tables, (Entity::user(key), at.block), entry.kind.end(), next_end)?;
-    effects.push(Effect::Appended { user: key, useq, entry });
-    Ok(useq)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::test_cell::*;
+    use crate::view::Lineage;
 
     /// Bob's mailbox has everything up to event 2.
     fn delivered() -> TestCell {

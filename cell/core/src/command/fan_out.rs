@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use cell_types::small_world::Limit;
-use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Ttl, UserId, UserKey};
+use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Ttl, UserKey};
 
-use super::deliver::{Delivery, Taken, deliver};
+use super::deliver::{Taken, deliver};
+use super::delivery::{Addressee, Delivery};
 use crate::row::{Group, GroupMember, HeadsDue, HeadsDueKey, MemberKey, MessageBlockKey, Outbox, OutboxKey};
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, Lineage, MailboxEntry, MailboxKind};
@@ -26,21 +27,6 @@ pub(super) struct Happened<'a> {
     pub(super) lineage: Lineage,
     pub(super) eseq: Eseq,
     pub(super) entry: &'a Arc<MailboxEntry>,
-}
-
-/// Whom an event is for.
-#[derive(Clone, Copy)]
-pub(super) struct Addressee<'a> {
-    pub(super) user: &'a UserId,
-    pub(super) key: UserKey,
-    /// The last message from before they came into a group.
-    pub(super) since: Cseq,
-}
-
-impl<'a> From<&'a GroupMember> for Addressee<'a> {
-    fn from(member: &'a GroupMember) -> Self {
-        Self { user: &member.user, key: member.key, since: member.since }
-    }
 }
 
 /// Gives every member of a conversation its newest event, which follows `prev`.
@@ -194,7 +180,7 @@ pub(super) fn give_head(
         tables.outboxes.touch(waiting);
         return Ok(());
     }
-    // Whoever has it already has it by a change that concerned them, unless a recovery has given its number again.
+    // `deliver` would refuse it too, but only after marking the row as changed: a round that is repeated would write every member's.
     let known = tables.members.get(&MemberKey { user: to.key, conversation })?;
     if known.is_none_or(|known| known.eseq < eseq || known.incarnation < lineage.incarnation) {
         let delivery = Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry };
@@ -213,14 +199,6 @@ pub(crate) fn introduction(conversation: ConversationId, group: &Group, eseq: Es
 pub(crate) fn introduction_now(conversation: ConversationId, group: &Group, ttl: Option<Ttl>) -> MailboxKind {
     let (name, members) = (group.name.clone(), u32::try_from(group.present().count()).unwrap_or(u32::MAX));
     MailboxKind::Group { conversation, name, members, head: Cseq::ZERO, ttl }
-}
-
-/// An introduction for somebody who came after this message.
-pub(crate) fn introduced_after(mut introduction: MailboxKind, since: Cseq) -> MailboxKind {
-    if let MailboxKind::Group { head, .. } = &mut introduction {
-        *head = since.max(*head);
-    }
-    introduction
 }
 
 /// The first event that a mailbox does not get at once leaves a row; the ones after it find it there.

@@ -3,11 +3,11 @@
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
 
-use super::deliver::{Watermark, deliver_watermark};
-use super::rewind::is_behind;
+use super::watermark::{Watermark, deliver_watermark};
 use crate::record::MarkRead;
-use crate::row::{GroupKey, Mark, MemberKey, ReadMarkKey};
+use crate::row::{GroupKey, Mark, ReadMarkKey};
 use crate::tables::{Tables, expect_row};
+use crate::view::Lineage;
 use crate::{Effect, Error, Rejection, Reply};
 
 /// Read implies delivered. A mark that is not above the last one changes nothing.
@@ -32,8 +32,9 @@ pub(super) fn mark_read(tables: &mut Tables, effects: &mut Vec<Effect>, mark: &M
         ConversationKind::Direct => conversation.participants.iter().map(|one| one.user.clone()).collect(),
         ConversationKind::Group => vec![reader.clone()],
     };
+    let lineage = conversation.lineage;
     for to in &hear {
-        tell_read(tables, effects, *id, (reader, upto), to)?;
+        tell_read(tables, effects, (*id, lineage), (reader, upto), to)?;
     }
     Ok(Reply::Done)
 }
@@ -42,15 +43,13 @@ pub(super) fn mark_read(tables: &mut Tables, effects: &mut Vec<Effect>, mark: &M
 pub(super) fn tell_read(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    id: ConversationId,
+    (id, lineage): (ConversationId, Lineage),
     (reader, upto): (&UserId, Cseq),
     to: &UserId,
 ) -> Result<(), Error> {
     let key = to.key();
-    let lineage = expect_row(tables.conversations.get(&id)?, "conversation")?.lineage;
     let is_told = tables.owns(key.placement)
-        && !is_behind(tables, MemberKey { user: key, conversation: id }, lineage)?
-        && deliver_watermark(tables, effects, (to, key), id, (reader, Watermark::Read(upto)))?;
+        && deliver_watermark(tables, effects, (to, key), (id, lineage), (reader, Watermark::Read(upto)))?;
     if !is_told {
         let key = ReadMarkKey { conversation: id, to: key, own: reader == to };
         let mark = || Mark { of: reader.clone(), to: to.clone(), upto };

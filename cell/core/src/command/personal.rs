@@ -6,8 +6,8 @@ use std::sync::Arc;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Timestamp, UserId, UserKey};
 
-use super::deliver::{Delivery, append};
-use super::fan_out::Addressee;
+use super::append::append;
+use super::delivery::{Addressee, Delivery};
 use super::withdrawn;
 use crate::record::Decided;
 use crate::row::{MemberKey, Personal, PersonalDue, PersonalKey, PersonalView, PersonalViewKey};

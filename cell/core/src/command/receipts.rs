@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use cell_types::{ConversationId, ConversationKind, Cseq, Useq, UserId, UserKey};
 
 use super::budget::Budget;
-use super::deliver::{Watermark, deliver_watermark};
+use super::watermark::{Watermark, deliver_watermark};
 use crate::row::{DeliveredMarkKey, MailboxBlockKey, Mark};
 use crate::tables::{Tables, expect_row};
-use crate::view::MailboxKind;
+use crate::view::{Lineage, MailboxKind};
 use crate::{Effect, Error};
 
 /// Two windows of a device. A longer span (the ack that comes with a snapshot, or many within a moment) is settled by several entries.
@@ -43,7 +43,7 @@ pub(super) fn settle(
         let sender_key = sender.key();
         let watermark = (&user.id, Watermark::Delivered(upto));
         let is_told = tables.owns(sender_key.placement)
-            && deliver_watermark(tables, effects, (&sender, sender_key), conversation, watermark)?;
+            && deliver_watermark(tables, effects, (&sender, sender_key), (conversation, Lineage::FIRST), watermark)?;
         if !is_told {
             let mark = || Mark { of: user.id.clone(), to: sender, upto };
             tables.delivered_marks.get_mut_or(&DeliveredMarkKey { user: key, conversation }, mark)?.upto = upto;

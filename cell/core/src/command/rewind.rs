@@ -7,12 +7,6 @@ use crate::tables::{Tables, expect_row};
 use crate::view::{Lineage, MailboxKind};
 use crate::{Effect, Error};
 
-/// Whether a mailbox knows an earlier incarnation of a conversation: the next event rewinds it.
-pub(super) fn is_behind(tables: &Tables, at: MemberKey, lineage: Lineage) -> Result<bool, Error> {
-    Ok(lineage != Lineage::FIRST
-        && tables.members.get(&at)?.is_some_and(|member| member.incarnation < lineage.incarnation))
-}
-
 /// Brings a member to a conversation's later incarnation, back to the last event that both have. Whoever was told of more starts
 /// over: the user's `ep` says that history was rewritten.
 pub(super) fn rewind(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberKey, to: Lineage) -> Result<(), Error> {

@@ -156,7 +156,7 @@ fn fan_out(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, s
     give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)?;
     if tables.group(id)?.is_some_and(|group| group.is_big) {
         // Nobody's mailbox gets the message, by which the sender's would know that it is read.
-        tell_read(tables, effects, id, (&sender, cseq), &sender)?;
+        tell_read(tables, effects, (id, lineage), (&sender, cseq), &sender)?;
     }
     Ok(())
 }

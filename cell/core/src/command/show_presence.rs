@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::deliver::append;
+use super::append::append;
 use crate::record::ShowPresence;
 use crate::tables::Tables;
 use crate::view::{MailboxEntry, MailboxKind};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use cell_types::{Cseq, Eseq, UserKey};
 
-use super::deliver::{Delivery, Taken, Watermark, deliver, deliver_watermark};
-use super::fan_out::Addressee;
-use super::rewind::is_behind;
+use super::deliver::{Taken, deliver};
+use super::delivery::{Addressee, Delivery};
+use super::watermark::{Watermark, deliver_watermark};
 use super::{personal, recall};
 use crate::record::{Parcel, ParcelKind, Receipt, TakeParcels};
 use crate::row::MemberKey;
@@ -55,8 +55,8 @@ fn take_parcel(
         ParcelKind::Read { of, upto } => (of, Watermark::Read(*upto), upto),
         ParcelKind::Delivered { of, upto } => (of, Watermark::Delivered(*upto), upto),
     };
-    let is_known = !is_behind(tables, MemberKey { user: key, conversation: parcel.conversation }, parcel.lineage)?
-        && deliver_watermark(tables, effects, (&parcel.to, key), parcel.conversation, (of, watermark))?;
+    let is_known =
+        deliver_watermark(tables, effects, (&parcel.to, key), (parcel.conversation, parcel.lineage), (of, watermark))?;
     // The conversation itself, or the news of its recovery, is still on its way: the mark comes again after it.
     Ok(if is_known { upto.get() } else { 0 })
 }
