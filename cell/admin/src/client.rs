@@ -11,7 +11,7 @@ use tonic::{Code, Request};
 use crate::model::{Fence, Found, HandOver, MoveRange, SetVoters, Status};
 use crate::wire::admin_client::AdminClient;
 use crate::wire::users_client::UsersClient;
-use crate::{Refusal, Token, convert, wire};
+use crate::{Refusal, Token, convert, field, wire};
 
 /// A dial within one machine or data centre takes milliseconds; a planner that waits longer looks stuck.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -68,7 +68,7 @@ impl Client {
     pub async fn status(&self) -> Result<Status, Error> {
         let request = self.request(wire::StatusRequest { fence: Some((&self.fence).into()) }, STATUS_TIMEOUT);
         let answer = self.inner.clone().status(request).await.map_err(|rpc| Error::from(&rpc))?;
-        answer.into_inner().try_into().map_err(|error: convert::Error| Error::Malformed(error.to_string()))
+        answer.into_inner().try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
     }
 
     pub async fn found(&self, found: &Found) -> Result<(), Error> {

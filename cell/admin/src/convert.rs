@@ -1,25 +1,12 @@
 //! Wire values to typed ones and back. Whatever a peer sent wrong is named here and goes no further.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::str::FromStr;
 
 use cell_types::{Incarnation, KeyRange, Lifecycle, NodeId, ReplicaCount, Role, Space};
 
+use crate::field::{Error, parse};
 use crate::model::{CellIdentity, Fence, Found, HandOver, OperatorTerm, SetVoters, Status};
 use crate::{ranges, wire};
-
-/// A value on the wire that is not one of its type.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Error {
-    #[error("field {0} is missing")]
-    Missing(&'static str),
-    #[error("field {field} is invalid: {why}")]
-    Invalid { field: &'static str, why: String },
-}
-
-pub(crate) fn parse<T: FromStr<Err: ToString>>(field: &'static str, text: &str) -> Result<T, Error> {
-    text.parse().map_err(|error: T::Err| Error::Invalid { field, why: error.to_string() })
-}
 
 fn count(field: &'static str, count: u32) -> Result<ReplicaCount, Error> {
     ReplicaCount::try_from(count).map_err(|error| Error::Invalid { field, why: error.to_string() })

@@ -4,6 +4,7 @@
 
 pub mod client;
 mod convert;
+mod field;
 pub mod model;
 mod ranges;
 pub mod refusal;

@@ -2,7 +2,7 @@
 
 use cell_types::{ArrivedMove, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
 
-use crate::convert::{self, Error};
+use crate::field::{self, Error};
 use crate::model::{MoveRange, OwnedRange};
 use crate::wire;
 
@@ -84,7 +84,7 @@ impl TryFrom<wire::Move> for MoveStatus {
         Ok(Self {
             phase: status.phase().try_into()?,
             range: parse(status.range)?,
-            to: convert::parse("to", &status.to)?,
+            to: field::parse("to", &status.to)?,
             permille: status.permille,
         })
     }
@@ -135,7 +135,7 @@ impl TryFrom<wire::MoveRangeRequest> for MoveRange {
     type Error = Error;
 
     fn try_from(request: wire::MoveRangeRequest) -> Result<Self, Error> {
-        Ok(Self { range: parse(request.range)?, to: convert::parse("to", &request.to)? })
+        Ok(Self { range: parse(request.range)?, to: field::parse("to", &request.to)? })
     }
 }
 

@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status as Rpc};
 
 use crate::model::{CellIdentity, Fence, Found, HandOver, MoveRange, OperatorTerm, SetVoters, Status};
 use crate::wire::admin_server::{Admin as WireAdmin, AdminServer};
-use crate::{Refusal, Token, convert, ranges, wire};
+use crate::{Refusal, Token, field, ranges, wire};
 
 /// What a replica answers. Token, identity and term have been checked before any of these is called.
 pub trait Admin: Send + Sync + 'static {
@@ -82,7 +82,7 @@ impl<A: Admin> Checked<A> {
         check_identity(fence, &self.admin.identity())
     }
 
-    fn check(&self, fence: Result<Fence, convert::Error>) -> Result<(), Rpc> {
+    fn check(&self, fence: Result<Fence, field::Error>) -> Result<(), Rpc> {
         let fence = fence.map_err(|error| malformed(&error))?;
         self.check_identity(&fence).map_err(Refusal::into_rpc)?;
         let term = fence.term.get();
@@ -163,7 +163,7 @@ pub(crate) fn check_identity(fence: &Fence, own: &CellIdentity) -> Result<(), Re
     }
 }
 
-pub(crate) fn malformed(error: &convert::Error) -> Rpc {
+pub(crate) fn malformed(error: &field::Error) -> Rpc {
     Rpc::invalid_argument(error.to_string())
 }
 

@@ -10,7 +10,7 @@ use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status as Rpc};
 
-use crate::convert::{Error, parse};
+use crate::field::{Error, parse};
 use crate::model::{CellIdentity, Fence};
 use crate::service::{TokenCheck, check_identity, malformed};
 use crate::wire::users_server::{Users as WireUsers, UsersServer};

@@ -15,10 +15,10 @@ use uuid::Uuid;
 
 use crate::endpoint::{self, Endpoint};
 use crate::fit::fit;
-use crate::http_client::{Answer, HttpClient};
+use crate::http_client::HttpClient;
 use crate::jwt::{JwtKey, elliptic_key};
 use crate::notification::{Notification, SOMETHING_NEW};
-use crate::outcome::Outcome;
+use crate::outcome::{Answer, Outcome};
 use crate::settings::{self, name, valid};
 
 /// Bytes of JSON that Apple takes.

@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use http::header::RETRY_AFTER;
-use http::{HeaderMap, Request, StatusCode};
+use http::{HeaderMap, Request};
 use http_body_util::{BodyExt, Full};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
@@ -13,7 +13,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::{ClientConfig, RootCertStore};
 
-use crate::outcome::Outcome;
+use crate::outcome::{Answer, Outcome};
 
 /// Half of what a push may take, so that another address of the same name still gets its chance.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
@@ -42,14 +42,6 @@ pub(crate) struct HttpClient {
     any_version: Connections,
     /// APNs speaks nothing else, and without TLS nobody could agree on it.
     http2: Connections,
-}
-
-/// What a provider said, in short.
-pub(crate) struct Answer {
-    pub(crate) status: StatusCode,
-    pub(crate) retry_after: Option<Duration>,
-    /// The start of it.
-    pub(crate) body: Vec<u8>,
 }
 
 impl HttpClient {
@@ -304,7 +296,7 @@ mod tests {
 
     #[test]
     fn an_excerpt_is_one_short_line() {
-        let answer = Answer { status: StatusCode::OK, retry_after: None, body: "no\r\nway\n".repeat(100).into() };
+        let answer = Answer { status: http::StatusCode::OK, retry_after: None, body: "no\r\nway\n".repeat(100).into() };
         assert!(answer.excerpt().starts_with("no  way no"));
         assert!(answer.excerpt().len() <= EXCERPT_CHARS_MAX);
     }

@@ -4,7 +4,13 @@ use std::time::Duration;
 
 use http::StatusCode;
 
-use crate::http_client::Answer;
+/// What a provider said, in short.
+pub(crate) struct Answer {
+    pub(crate) status: StatusCode,
+    pub(crate) retry_after: Option<Duration>,
+    /// The start of it.
+    pub(crate) body: Vec<u8>,
+}
 
 /// What came of one push, and so what its caller does next.
 #[derive(Debug, Clone, PartialEq, Eq)]

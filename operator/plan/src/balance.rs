@@ -5,8 +5,8 @@
 //! even, and moves end, however the load swings. The one exception is a cell that is surely heavier than the mean of all.
 
 use crate::cell::Purpose;
-use crate::ledger::{Carrier, Ledger, Piece};
-use crate::pieces::{self, TOLERANCE};
+use crate::ledger::{Carrier, Ledger};
+use crate::pieces::{self, Piece, TOLERANCE};
 use crate::{Action, Object, Policy, Verb};
 
 /// A cell with more than this many times the mean is relieved.

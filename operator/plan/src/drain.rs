@@ -2,8 +2,8 @@
 
 use crate::action::Gate;
 use crate::cell::Purpose;
-use crate::ledger::{Ledger, Piece};
-use crate::pieces::{self, TOLERANCE};
+use crate::ledger::Ledger;
+use crate::pieces::{self, Piece, TOLERANCE};
 use crate::{Action, Object, Verb, room};
 
 /// The least that a range may weigh to be cut on its way out, as a part of the mean: smaller ones are taken as they are, and

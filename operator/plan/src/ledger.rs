@@ -7,21 +7,12 @@ use cell_types::{CellName, KeyRange, MovePhase, PlacementKey, RangeLoad, Replica
 use crate::ReplicaStatus;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::pieces::share_bytes;
+use crate::pieces::{Piece, share_bytes};
 use crate::weight::Weight;
 
 /// Of this many cells, one may send a range at one time: a move costs both ends disk and network, and most of a cluster is to
 /// serve undisturbed.
 const CELLS_PER_MOVE: usize = 4;
-
-/// A range that rests: nobody is moving it.
-#[derive(Debug, Clone)]
-pub(crate) struct Piece {
-    pub(crate) range: KeyRange,
-    pub(crate) weight: Weight,
-    /// Half of its messages are for keys before this one.
-    pub(crate) middle: Option<PlacementKey>,
-}
 
 /// A cell that serves, and so may give and take.
 pub(crate) struct Carrier<'a> {

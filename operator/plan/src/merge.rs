@@ -4,7 +4,8 @@ use cell_types::PlacementKey;
 
 use crate::balance::WORTH;
 use crate::cell::Purpose;
-use crate::ledger::{Carrier, Ledger, Piece};
+use crate::ledger::{Carrier, Ledger};
+use crate::pieces::Piece;
 use crate::{Action, Verb};
 
 /// With this many ranges, a cell can give away any part of its load to within an eighth.

@@ -4,11 +4,20 @@ use std::ops::RangeInclusive;
 
 use cell_types::{KeyRange, PlacementKey};
 
-use crate::ledger::Piece;
+use crate::weight::Weight;
 
 /// A range may be this much heavier than what is to go: cuts are made by estimate, and a second one for the last tenth costs
 /// more than it evens out.
 pub(crate) const TOLERANCE: f64 = 1.15;
+
+/// A range that rests: nobody is moving it.
+#[derive(Debug, Clone)]
+pub(crate) struct Piece {
+    pub(crate) range: KeyRange,
+    pub(crate) weight: Weight,
+    /// Half of its messages are for keys before this one.
+    pub(crate) middle: Option<PlacementKey>,
+}
 
 /// More ranges than a cell ever needs to give its load away. What so many cuts did not divide within a slice belongs to one user.
 const NARROW_PIECES_MAX: usize = 64;

@@ -5,7 +5,7 @@ use tonic::{Response, Status};
 
 use super::model::{DeadPush, ErasedConversation, ErasedPart, Page, Person, Undelivered};
 use crate::client::{CHANGE_TIMEOUT, Client, Error};
-use crate::convert;
+use crate::field;
 use crate::wire;
 
 fn page(answer: Result<Response<wire::PageResponse>, Status>) -> Result<Page, Error> {
@@ -13,7 +13,7 @@ fn page(answer: Result<Response<wire::PageResponse>, Status>) -> Result<Page, Er
     Ok(Page { frame, next })
 }
 
-fn malformed(error: convert::Error) -> Error {
+fn malformed(error: field::Error) -> Error {
     Error::Malformed(error.to_string())
 }
 

@@ -2,7 +2,7 @@
 
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, PlacementKey, Timestamp, UserId};
 
-use crate::convert::{Error, parse};
+use crate::field::{Error, parse};
 use crate::wire;
 
 /// What a user's home knows: the devices, and a page of the conversations.

@@ -9,7 +9,7 @@ use redb::{
 };
 
 use super::codec::{self, Row};
-use super::guarded::{self, Found};
+use super::guarded::{self, Found, storage};
 use super::key::{RowKey, hex};
 use super::sizes::{Growth, Sizes};
 use crate::Error;
@@ -308,13 +308,6 @@ fn check_format(cell: &impl ReadableTable<Bytes, Bytes>) -> Result<(), Error> {
         .map(u32::from_be_bytes)
         .map_err(|_| Error::Corrupt("its format is not readable".to_owned()))?;
     if found > FILE_FORMAT { Err(Error::NewerFormat { found, known: FILE_FORMAT }) } else { Ok(()) }
-}
-
-pub(super) fn storage(error: impl Into<redb::Error>) -> Error {
-    match error.into() {
-        redb::Error::Corrupted(why) => Error::Corrupt(why),
-        error => Error::Storage(Arc::new(error)),
-    }
 }
 
 #[cfg(test)]

@@ -4,10 +4,10 @@
 
 use std::ops::RangeBounds;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use redb::{AccessGuard, ReadOnlyTable, StorageError};
 
-use super::disk::storage;
 use crate::Error;
 
 type Bytes = &'static [u8];
@@ -46,6 +46,13 @@ fn looked_at(found: Found) -> Found {
 fn guarded<T>(read: impl FnOnce() -> Result<T, StorageError>) -> Result<T, Error> {
     let read = catch_unwind(AssertUnwindSafe(read)).map_err(|_| Error::Corrupt("a page cannot be read".to_owned()))?;
     read.map_err(storage)
+}
+
+pub(super) fn storage(error: impl Into<redb::Error>) -> Error {
+    match error.into() {
+        redb::Error::Corrupted(why) => Error::Corrupt(why),
+        error => Error::Storage(Arc::new(error)),
+    }
 }
 
 #[cfg(test)]

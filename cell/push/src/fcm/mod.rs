@@ -9,9 +9,9 @@ use http_body_util::Full;
 use serde::Deserialize;
 
 use crate::endpoint::{self, Endpoint};
-use crate::http_client::{Answer, HttpClient};
+use crate::http_client::HttpClient;
 use crate::notification::Notification;
-use crate::outcome::Outcome;
+use crate::outcome::{Answer, Outcome};
 use crate::settings::{self, name, valid};
 use access::Access;
 

@@ -10,7 +10,7 @@ use operator_plan::asked::{self as wishes, ByHand, WantedMove, keeps_ranges, own
 use operator_plan::{Action, Desired, Observed};
 use serde_json::json;
 
-use super::dereference::list_known;
+use super::listing::list_known;
 
 /// How long after its end a move can be taken back: later the ranges may be anywhere.
 const BACK_WITHIN: SignedDuration = SignedDuration::from_hours(24);

@@ -9,6 +9,7 @@ mod dereference;
 mod drift;
 mod events;
 mod growth;
+mod listing;
 mod memory;
 mod names;
 mod objects;

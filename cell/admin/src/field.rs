@@ -1,0 +1,16 @@
+//! One field of the wire, and what can be wrong with it.
+
+use std::str::FromStr;
+
+/// A value on the wire that is not one of its type.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    #[error("field {0} is missing")]
+    Missing(&'static str),
+    #[error("field {field} is invalid: {why}")]
+    Invalid { field: &'static str, why: String },
+}
+
+pub(crate) fn parse<T: FromStr<Err: ToString>>(field: &'static str, text: &str) -> Result<T, Error> {
+    text.parse().map_err(|error: T::Err| Error::Invalid { field, why: error.to_string() })
+}
