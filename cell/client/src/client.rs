@@ -11,8 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::body::to_body;
 use crate::builder::Builder;
-use crate::error::Error;
-use crate::event::StopReason;
+use crate::error::{Error, StopReason};
 use crate::session::Sent;
 use crate::shell::Request;
 use crate::target::SendTarget;

@@ -1,8 +1,8 @@
 //! What the client's operations can fail with.
 
 use cell_protocol::{ErrorCode, ErrorFrame};
+use cell_types::UserId;
 
-use crate::event::StopReason;
 use crate::store;
 
 /// Why an operation failed.
@@ -67,4 +67,24 @@ pub enum SendFailure {
     /// Larger than the frames that this server takes.
     #[error("the message is too large for this server")]
     TooLarge,
+}
+
+/// Why a client stopped for good.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum StopReason {
+    #[error("another connection of the same device took this one's place")]
+    Replaced,
+    #[error("the server refused the token: {message}")]
+    TokenRefused { message: String },
+    /// A close code of the class 44xx.
+    #[error("the server closed the connection for good with code {code}")]
+    Refused { code: u16 },
+    /// The token or the stored outbox belongs to somebody else.
+    #[error("the session is for user {got}, not for {expected}")]
+    WrongUser { expected: UserId, got: UserId },
+    /// Without a durable outbox nothing may be sent.
+    #[error("the outbox failed: {message}")]
+    Store { message: String },
+    #[error("the application closed the client")]
+    Closed,
 }

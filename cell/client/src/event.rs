@@ -7,7 +7,7 @@ use cell_types::{
     Audience, Body, ConversationId, Cseq, MemberChange, MemberRole, MessageId, Reaction, Timestamp, Ttl, UserId,
 };
 
-use crate::error::SendFailure;
+use crate::error::{SendFailure, StopReason};
 use crate::target::SendTarget;
 
 /// One thing that happened. What comes from the mailbox comes in its order, each entry once, without gaps.
@@ -71,24 +71,4 @@ pub enum ClientEvent {
     Timer { conversation: ConversationId, ttl: Option<Ttl>, by: UserId, ts: Timestamp },
     /// These may see from now on when this user is online ([`crate::Client::show_presence`]).
     Shown { to: Audience },
-}
-
-/// Why a client stopped for good.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum StopReason {
-    #[error("another connection of the same device took this one's place")]
-    Replaced,
-    #[error("the server refused the token: {message}")]
-    TokenRefused { message: String },
-    /// A close code of the class 44xx.
-    #[error("the server closed the connection for good with code {code}")]
-    Refused { code: u16 },
-    /// The token or the stored outbox belongs to somebody else.
-    #[error("the session is for user {got}, not for {expected}")]
-    WrongUser { expected: UserId, got: UserId },
-    /// Without a durable outbox nothing may be sent.
-    #[error("the outbox failed: {message}")]
-    Store { message: String },
-    #[error("the application closed the client")]
-    Closed,
 }

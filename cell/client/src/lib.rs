@@ -41,8 +41,8 @@ pub use cell_types::{
     Reaction, Timestamp, Ttl, Useq, UserId,
 };
 pub use client::{Client, ConversationsPage, HistoryPage, SendHandle};
-pub use error::{Error, SendFailure};
-pub use event::{ClientEvent, StopReason};
+pub use error::{Error, SendFailure, StopReason};
+pub use event::ClientEvent;
 pub use events::Events;
 pub use groups::{MembersPage, ReceiptsPage};
 pub use session::Sent;

@@ -7,11 +7,13 @@ use std::collections::VecDeque;
 use cell_protocol::limits::{HISTORY_LIMIT_MAX, WINDOW_EVENTS_MAX};
 use cell_types::Useq;
 
-use super::pulls::UNANSWERED_MAX;
 use crate::event::ClientEvent;
 
 /// No page of a large group is asked for while so many events wait for the application.
 const PULLED_MAX: usize = 256;
+
+/// Such pages under way in all. Beyond four for a cell that is down, gateways refuse at once.
+pub(super) const UNANSWERED_MAX: usize = 8;
 
 /// Events that wait for the application: room for those pages and twice the window that servers keep to, so only a server that keeps
 /// to none is not read any more.

@@ -13,8 +13,8 @@ use super::places::Until;
 use super::position::Arrival;
 use super::sends::Entry;
 use super::{Session, State};
-use crate::error::{Error, SendFailure};
-use crate::event::{ClientEvent, StopReason};
+use crate::error::{Error, SendFailure, StopReason};
+use crate::event::ClientEvent;
 use crate::store::Record;
 
 /// A snapshot was read before the welcome was written, and cells' clocks differ a little.
@@ -132,6 +132,8 @@ impl Session {
                 if is_shown && message.conversation.kind() == ConversationKind::Group {
                     let place = self.pulls.shown(message.conversation);
                     self.places.comes(message.conversation, place, Until::Mail(mark));
+                } else if !is_shown {
+                    self.owe(message.conversation);
                 }
                 is_shown.then_some(ClientEvent::Message(message))
             }
@@ -149,6 +151,7 @@ impl Session {
             EventKind::Head { conversation, cseq, eseq } => {
                 if !self.feed.is_unheard() {
                     self.pulls.head(conversation, (cseq, eseq), mark);
+                    self.owe(conversation);
                 }
                 Some(ClientEvent::Head { conversation, cseq })
             }
@@ -245,6 +248,12 @@ impl Session {
         let owed = self.pulls.refused(conversation, error, now.elapsed, &mut self.rng);
         self.note_groups(owed);
         self.note_taken();
+    }
+
+    /// No ack waits for a group's back-off.
+    fn owe(&mut self, group: ConversationId) {
+        let owed = self.pulls.owe(group);
+        self.note_groups(owed);
     }
 
     /// Without a cursor the next start begins with a snapshot, and nobody owes anything.

@@ -47,8 +47,8 @@ use self::pulls::Pulls;
 use self::queries::Queries;
 use self::sends::Sends;
 use self::tokens::Tokens;
-use crate::error::Error;
-use crate::event::{ClientEvent, StopReason};
+use crate::error::{Error, StopReason};
+use crate::event::ClientEvent;
 use crate::mid::new_mid;
 use crate::store::{Record, Saved, SavedSend};
 

@@ -13,7 +13,7 @@ use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, Timestamp, Useq};
 use rand::Rng;
 
 use super::backoff::Backoff;
-use super::feed::Mark;
+use super::feed::{Mark, UNANSWERED_MAX};
 use super::places::Until;
 use crate::event::ClientEvent;
 use crate::store::{GroupPlace, Record};
@@ -26,9 +26,6 @@ const PULLS_MAX: usize = 2;
 
 /// A page that takes longer does not count among those: its cell may be down, and then a gateway answers after 10 s.
 const OVERDUE_AFTER: Duration = Duration::from_millis(250);
-
-/// Pages under way in all. Beyond four for a cell that is down, gateways refuse at once.
-pub(super) const UNANSWERED_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Pulls {
@@ -51,6 +48,8 @@ struct Behind {
     /// Not asked before; or, while it is asked, overdue from then on.
     due: Duration,
     is_asked: bool,
+    /// It gave nothing, and was not asked again yet.
+    is_refused: bool,
     /// From which event on it was asked last.
     since: Eseq,
     /// Up to where it has messages.
@@ -183,7 +182,7 @@ impl Pulls {
         let mut behind = self.behind.remove(place)?;
         let (conversation, since) = (behind.conversation, self.since(behind.conversation));
         (behind.is_asked, behind.since, behind.covered) = (true, since, behind.heads.len());
-        behind.due = now + OVERDUE_AFTER;
+        (behind.is_refused, behind.due) = (false, now + OVERDUE_AFTER);
         self.behind.push_back(behind);
         Some((conversation, since))
     }
@@ -252,13 +251,20 @@ impl Pulls {
             // The user has left it, most likely.
             return self.behind.remove(place)?.void();
         }
-        // A change is owed like the next message: the store knows no events, and asking once too often costs little.
-        let next = self.shown(from).cseq.next();
         let behind = &mut self.behind[place];
-        behind.head = behind.head.max(next);
         let at_least = Duration::from_millis(error.and_then(|error| error.retry_ms).unwrap_or(0));
         behind.due = now.saturating_add(behind.backoff.next(rng).max(at_least));
-        (behind.is_asked, behind.covered) = (false, 0);
+        (behind.is_asked, behind.is_refused, behind.covered) = (false, true, 0);
+        self.owe(from)
+    }
+
+    /// Heads of a group that waits to be asked again count as taken. What the store has to know before.
+    #[must_use]
+    pub(super) fn owe(&mut self, from: ConversationId) -> Option<Record> {
+        // A change is owed like the next message: the store knows no events, and asking once too often costs little.
+        let next = self.shown(from).cseq.next();
+        let behind = self.behind.iter_mut().find(|behind| behind.conversation == from && behind.is_refused)?;
+        behind.head = behind.head.max(next);
         behind.heads.clear();
         let known = std::mem::replace(&mut behind.owed, behind.head);
         (known < behind.head).then_some(Record::Owed(from, behind.head))
@@ -312,6 +318,7 @@ impl Behind {
             conversation,
             due: Duration::ZERO,
             is_asked: false,
+            is_refused: false,
             since: Eseq::ZERO,
             head,
             owed: Cseq::ZERO,

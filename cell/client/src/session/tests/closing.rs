@@ -1,7 +1,7 @@
 //! The end of connections: close codes, back-off, goaway.
 
 use super::*;
-use crate::event::StopReason;
+use crate::error::StopReason;
 use crate::session::{BACKOFF_FIRST, BACKOFF_MAX};
 
 /// How long the session waits after this close.

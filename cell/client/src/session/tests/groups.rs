@@ -167,6 +167,28 @@ fn a_group_that_could_not_answer_is_asked_by_the_next_start() {
 }
 
 #[test]
+fn what_comes_during_a_back_off_holds_no_ack_up_and_is_owed() {
+    for news in [head(12, group(1), 7, 9), event_of(12, 1, EventKind::Message(said(group(1), 7)))] {
+        let mut rig = refused(ErrorCode::Unavailable, Some(20_000));
+        rig.server([news]);
+        assert_eq!(messages(&rig.take_all()), Vec::<u64>::new());
+        rig.pass(Duration::from_secs(1));
+        assert_eq!(rig.acks(), [12]);
+        assert_eq!(saved(&rig, Saved::default()).owed, [(group(1), Cseq::new(7))].into());
+    }
+}
+
+#[test]
+fn a_head_that_comes_while_a_group_is_asked_again_gets_a_page_of_its_own() {
+    let mut rig = refused(ErrorCode::Unavailable, Some(500));
+    pulls(&mut rig);
+    rig.pass(Duration::from_secs(1));
+    assert_eq!(pulls(&mut rig), [(3, group(1), 6)]);
+    rig.server([head(12, group(1), 7, 9), page(3, group(1), 5..=6, false, 8)]);
+    assert_eq!(pulls(&mut rig), [(4, group(1), 8)]);
+}
+
+#[test]
 fn a_change_that_a_group_could_not_give_is_asked_for_by_the_next_start() {
     let mut rig = reader();
     rig.server([head(11, group(1), 4, 7)]);

@@ -1,7 +1,7 @@
 //! Connecting and the first frames.
 
 use super::*;
-use crate::event::StopReason;
+use crate::error::StopReason;
 
 #[test]
 fn the_first_hello_carries_the_providers_token_and_no_cursor() {
