@@ -113,7 +113,6 @@ impl Gateway {
                 entropy,
                 outage: Arc::new(move |key| asked.outage(key)),
                 counters: Counters::default(),
-                last_hello: AtomicU64::new(0),
                 admitted: Admitted::default(),
                 vapid: options.vapid.clone(),
                 user_rates: options.user_rate.map(Rates::new),

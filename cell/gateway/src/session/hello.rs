@@ -64,7 +64,7 @@ impl Session {
                     key: bearer.user.placement(),
                     bearer,
                     device,
-                    hello_at: turn.environment.hello_at(turn.now.wall),
+                    hello_at: turn.now.wall,
                     hello_nonce: turn.random(),
                 });
             }

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use cell_protocol::{CloseCode, ServerFrame, write_server};
 use cell_types::{PlacementKey, Timestamp, UserId};
@@ -21,22 +20,11 @@ pub struct Environment {
     /// See [`crate::home::Homes::outage`].
     pub outage: Arc<dyn Fn(PlacementKey) -> Option<Outage> + Send + Sync>,
     pub counters: Counters,
-    /// The time of the last `hello`, in milliseconds.
-    pub last_hello: AtomicU64,
     pub admitted: Admitted,
     /// See [`crate::Options::vapid`].
     pub vapid: Option<String>,
     /// See [`crate::Options::user_rate`].
     pub user_rates: Option<Rates<UserId>>,
-}
-
-impl Environment {
-    /// The time of a `hello`: later than that of every one before on this gateway, whatever the clock does.
-    pub(super) fn hello_at(&self, now: Timestamp) -> Timestamp {
-        let next = |last: u64| Some(now.as_millis().max(last + 1));
-        let before = self.last_hello.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).unwrap_or_default();
-        Timestamp::from_millis(now.as_millis().max(before + 1))
-    }
 }
 
 impl fmt::Debug for Environment {

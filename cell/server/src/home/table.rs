@@ -51,9 +51,10 @@ struct Rival {
 }
 
 impl Rival {
-    fn is_later_than(&self, other: &Subscription) -> bool {
+    /// One link brings hellos in their order, whatever its gateway's clock does.
+    fn is_later_than(&self, link: LinkId, other: &Subscription) -> bool {
         let ((at, _), (other_at, _)) = (self.order, other.order);
-        let comes_next = other.attempt == FIRST_ATTEMPT && at <= other_at.plus(SAME_TIME);
+        let comes_next = other.attempt == FIRST_ATTEMPT && (self.place.0 == link || at <= other_at.plus(SAME_TIME));
         !comes_next && self.order > other.order
     }
 }
@@ -68,7 +69,7 @@ impl Table {
         // The same session asks again: its gateway lost our answer, or chose to start over.
         self.remove(place);
         let rivals = self.rivals(&subscription);
-        if rivals.iter().any(|rival| rival.is_later_than(&subscription)) {
+        if rivals.iter().any(|rival| rival.is_later_than(place.0, &subscription)) {
             return Entered::TooLate;
         }
         if rivals.iter().any(|rival| rival.order == subscription.order && rival.attempt > subscription.attempt) {
@@ -219,6 +220,16 @@ mod tests {
         again.attempt = FIRST_ATTEMPT + 1;
         assert!(matches!(table.enter(place(3, 2), again), Entered::TooLate), "it re-subscribes: it was there before");
         assert_eq!(table.len(), 1);
+    }
+
+    #[test]
+    fn a_later_hello_at_the_same_gateway_wins_though_its_clock_has_jumped_back() {
+        let mut table = Table::default();
+        table.enter(place(1, 1), subscription("phone", 60_000));
+        assert!(matches!(table.enter(place(1, 2), subscription("phone", 1_000)), Entered::In { .. }));
+        let mut earlier = subscription("phone", 500);
+        earlier.attempt = FIRST_ATTEMPT + 1;
+        assert!(matches!(table.enter(place(1, 3), earlier), Entered::TooLate), "it only re-subscribes");
     }
 
     #[test]

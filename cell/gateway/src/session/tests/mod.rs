@@ -52,7 +52,6 @@ fn environment(keyring: Keyring) -> Environment {
         entropy: Arc::new(|| 7),
         outage: Arc::new(|_| None),
         counters: Counters::default(),
-        last_hello: Default::default(),
         admitted: Default::default(),
         vapid: None,
         user_rates: None,

@@ -32,13 +32,14 @@ fn a_hello_asks_the_home_of_the_tokens_user() {
 }
 
 #[test]
-fn a_later_hello_is_later_though_the_clock_has_jumped_back() {
-    let mut first = Rig { now_ms: 5_000, ..Rig::connected() };
-    first.text(&hello(&good_token(), None));
-    let earlier = open_of(&mut first).hello_at;
-    let mut second = Rig { environment: first.environment, ..Rig::connected() };
-    second.text(&hello(&good_token(), None));
-    assert!(open_of(&mut second).hello_at > earlier);
+fn a_hello_has_the_time_of_the_clock_whatever_came_before() {
+    let mut environment = Rig::connected().environment;
+    for now_ms in [0, 0, 5_000, 0] {
+        let mut rig = Rig { environment, now_ms, ..Rig::connected() };
+        rig.text(&hello(&good_token(), None));
+        assert_eq!(open_of(&mut rig).hello_at.as_millis(), START.as_millis() + now_ms, "other gateways compare it");
+        environment = rig.environment;
+    }
 }
 
 #[test]
