@@ -108,7 +108,7 @@ async fn live(plan: &Plan, telling: &Telling) -> Outcome {
     };
     story::begin(_logs.is_some());
     drop(reached::take());
-    let checks = Checks::default();
+    let checks = Checks::new(plan.skew_between_cells());
     let mut outcome = Outcome::default();
     let mut world = World::new(plan, &checks);
     let longest = Duration::from_millis(plan.sizes.chaos_ms) + ENDS_WITHIN;
@@ -198,6 +198,7 @@ impl<'a> World<'a> {
             host: Host::Device(number),
             user: user.clone(),
             device: format!("device{device}").parse().expect("a name is a device id"),
+            has_twin: sizes.twins && *user == self.users[0] && device == 0,
             friends: self.users.clone(),
             gateways: self.cluster.gateways(),
             habits: Habits {

@@ -135,8 +135,9 @@ struct Inner {
     shown: BTreeMap<u32, (UserId, BTreeMap<ConversationId, Cseq>)>,
 }
 
-impl Default for Checks {
-    fn default() -> Self {
+impl Checks {
+    /// Of a world in which the times of two cells differ by `skew` at most.
+    pub fn new(skew: Duration) -> Self {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<acked_is_durable::AckedIsDurable>::default(),
             Box::<exactly_once::ExactlyOnce>::default(),
@@ -152,7 +153,7 @@ impl Default for Checks {
             Box::<receipts_arrive::ReceiptsArrive>::default(),
             Box::<mailbox_goes_on::MailboxGoesOn>::default(),
             Box::<never_trimmed_unacked::NeverTrimmedUnacked>::default(),
-            Box::<replaced_by_later::ReplacedByLater>::default(),
+            Box::new(replaced_by_later::ReplacedByLater::new(skew)),
             Box::<one_history::OneHistory>::default(),
             Box::<one_owner::OneOwner>::default(),
             Box::<listed_once::ListedOnce>::default(),
@@ -176,9 +177,7 @@ impl Default for Checks {
             shown: BTreeMap::new(),
         })))
     }
-}
 
-impl Checks {
     pub fn client(&self, who: &Who, seen: Seen<'_>) {
         let now = story::now();
         if let Seen::Asked { command: Command::MakeGroup { mid, users, .. } } = seen {

@@ -19,9 +19,17 @@ struct Latest {
     before: Option<Duration>,
 }
 
-#[derive(Default)]
 pub(super) struct ReplacedByLater {
+    /// Hellos that are further apart count in their order.
+    apart: Duration,
     latest: BTreeMap<(UserId, DeviceId), Latest>,
+}
+
+impl ReplacedByLater {
+    /// Hellos in two cells are ordered by those cells' times, which differ by `skew` at most.
+    pub(super) fn new(skew: Duration) -> Self {
+        Self { apart: SAME_TIME + skew, latest: BTreeMap::new() }
+    }
 }
 
 impl Check for ReplacedByLater {
@@ -38,7 +46,7 @@ impl Check for ReplacedByLater {
             }
             Seen::Closed { code } if code == Some(CloseCode::Replaced.code()) => {
                 let latest = self.latest.get(&device).filter(|latest| latest.connection == who.connection);
-                if latest.is_some_and(|latest| latest.before.is_none_or(|before| latest.at - before > SAME_TIME)) {
+                if latest.is_some_and(|latest| latest.before.is_none_or(|before| latest.at - before > self.apart)) {
                     return Err(format!("{}'s {} was told so, and is the latest", name(&who.user), who.device));
                 }
             }

@@ -35,6 +35,8 @@ pub struct Setup {
     pub host: Host,
     pub user: UserId,
     pub device: DeviceId,
+    /// Another one goes by the same name.
+    pub has_twin: bool,
     pub friends: Vec<UserId>,
     /// Whose gateways it knows.
     pub gateways: Vec<Slot>,
@@ -112,7 +114,7 @@ impl Device {
             self.leave();
             let now = *mood.borrow_and_update();
             let is_calm = now != Mood::Lively;
-            if (is_calm && is_replaced) || now == Mood::Farewell {
+            if (is_calm && is_replaced && self.setup.has_twin) || now == Mood::Farewell {
                 // The other one of the two goes on, or nobody does.
                 self.tell(|state| state.is_gone = true);
                 self.heads.clear();

@@ -8,6 +8,8 @@ mod rates;
 mod scale;
 mod sizes;
 
+use std::time::Duration;
+
 use cell_types::planted::Planted;
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -201,6 +203,16 @@ impl Plan {
         let Some(name) = &self.bug else { return Ok(None) };
         let known = Planted::ALL.iter().copied().find(|bug| bug.name() == name);
         known.map(Some).ok_or_else(|| format!("there is no planted bug called {name}"))
+    }
+
+    /// By how much the times of two cells differ at most: a cell of one replica has no clock but its own.
+    pub fn skew_between_cells(&self) -> Duration {
+        let can_differ = self.sizes.replicas == 1 && (self.sizes.cells > 1 || self.sizes.moves.is_some());
+        let jump_ms = |fault: &Fault| match fault.what {
+            What::ClockJumps(_, ms) if can_differ => ms.unsigned_abs(),
+            _ => 0,
+        };
+        Duration::from_millis(self.faults.iter().map(jump_ms).sum())
     }
 
     /// The same people and machines, and nothing goes wrong.
