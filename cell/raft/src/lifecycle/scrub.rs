@@ -39,12 +39,12 @@ fn can_be_spared(running: &Running) -> bool {
     heard.filter(|heard| heard.at.elapsed() <= SILENCE_MAX).count() > voters.len() / 2
 }
 
-/// Every row of the last checkpoint is read; the core checks their sums.
+/// Every row is read, and the core checks their sums. Each chunk is of the newest checkpoint: a round takes hours in a large cell,
+/// and while one is held, the file uses no page again that later ones have freed.
 async fn round(running: &Running) -> std::io::Result<()> {
-    let reader = Arc::new(running.machine.read(cell_core::State::snapshot).map_err(core_error)?);
     let mut after = None;
     loop {
-        let reader = reader.clone();
+        let reader = running.machine.read(cell_core::State::snapshot).map_err(core_error)?;
         let read = move || guarded(|| reader.chunk(after.as_deref(), CHUNK_BYTES).map_err(core_error));
         let Some(next) = run_blocking(read).await?.next else { return Ok(()) };
         after = Some(next);

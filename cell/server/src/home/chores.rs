@@ -33,8 +33,10 @@ const LONG_ACKS_MAX: usize = 8;
 /// How often the keyring is looked at.
 const KEYRING_PERIOD: Duration = Duration::from_secs(1);
 
-/// A connected device is marked as seen this often; devices are forgotten after days.
-const SEEN_PERIOD: Duration = Duration::from_secs(3600);
+/// A connected device is marked as seen once an hour; devices are forgotten after days. Users take turns, one part of them in each
+/// period: the marks wait among the acks, which all at once would hold up for seconds.
+const SEEN_PERIOD: Duration = Duration::from_secs(60);
+const SEEN_PARTS: u64 = 60;
 
 /// How often it is looked who has been away for long enough to be called offline.
 const PRESENCE_PERIOD: Duration = Duration::from_secs(1);
@@ -62,12 +64,12 @@ impl Home {
     }
 
     async fn flush_acks(self: Arc<Self>) {
-        let (mut next_at, mut seen) = (Instant::now(), Instant::now());
+        let (mut next_at, mut seen, mut part) = (Instant::now(), Instant::now(), 0);
         loop {
             sleep_until(next_at).await;
             if seen.elapsed() >= SEEN_PERIOD {
-                seen = Instant::now();
-                self.note_connected();
+                (seen, part) = (Instant::now(), (part + 1) % SEEN_PARTS);
+                self.note_connected(|key| key.get() % SEEN_PARTS == part);
             }
             let devices;
             (devices, next_at) = self.lock().acks.take(Instant::now());
@@ -125,10 +127,10 @@ impl Home {
         }
     }
 
-    fn note_connected(&self) {
+    fn note_connected(&self, is_meant: impl Fn(PlacementKey) -> bool) {
         let mut inner = self.lock();
         let super::service::Inner { table, acks, .. } = &mut *inner;
-        for subscription in table.iter() {
+        for subscription in table.iter().filter(|subscription| is_meant(subscription.key.placement)) {
             acks.note(&subscription.user, &subscription.device, subscription.acked());
         }
     }
@@ -241,7 +243,7 @@ impl Home {
         if let Some(pushes) = self.pushes() {
             pushes.scan(range);
         }
-        self.note_connected();
+        self.note_connected(|key| range.contains(key));
         let behind = self.lock().table.places_where(Subscription::wants_more);
         behind.into_iter().for_each(|place| self.catch_up(place));
     }
