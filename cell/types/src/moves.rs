@@ -58,6 +58,14 @@ pub struct MoveStatus {
     pub permille: u32,
 }
 
+impl MoveStatus {
+    /// Every row was copied once, and what changes meanwhile follows: under load for many seconds.
+    #[must_use]
+    pub fn is_catching_up(&self) -> bool {
+        self.phase == MovePhase::Copying && self.permille >= 1_000
+    }
+}
+
 /// A move that arrived, as the leader that handed the range over measured it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArrivedMove {

@@ -50,6 +50,9 @@ fn wait(carrier: &Carrier<'_>, under_way: &MoveStatus) -> Action {
 pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
     let to = &under_way.to;
     let why = match under_way.phase {
+        MovePhase::Copying if under_way.is_catching_up() => {
+            format!("{from} sends {to} what has changed since the copy")
+        }
         MovePhase::Copying => format!("{from} copies it to {to}, {} % so far", under_way.permille / 10),
         MovePhase::HandingOver => format!("{from} hands it over to {to}"),
         MovePhase::CleaningUp => format!("{to} has it, and {from} removes what it had of it"),

@@ -23,6 +23,7 @@ pub(crate) fn line(from: &CellName, under_way: &MoveStatus) -> String {
 pub(crate) fn in_words(from: &CellName, under_way: &MoveStatus) -> String {
     let MoveStatus { range, to, phase, .. } = under_way;
     let what = match phase {
+        MovePhase::Copying if under_way.is_catching_up() => "catching up",
         MovePhase::Copying => "copying",
         MovePhase::HandingOver => "handing over",
         MovePhase::CleaningUp => "cleaning up",
@@ -41,6 +42,12 @@ mod tests {
         let copying = under_way("10-20", "c1", MovePhase::Copying, 400);
         let expected = "[####......] 40 % c0 to c1: copying 0000000000000010-0000000000000020";
         assert_eq!(line(&cell("c0"), &copying), expected);
+    }
+
+    #[test]
+    fn a_full_bar_says_why_the_move_goes_on() {
+        let swept = under_way("10-20", "c1", MovePhase::Copying, 1_000);
+        assert!(in_words(&cell("c0"), &swept).starts_with("c0 to c1: catching up "));
     }
 
     #[test]
