@@ -30,6 +30,10 @@ pub(super) async fn list(client: Client) -> Answered {
     Answered::List(conversations(&client).await)
 }
 
+pub(super) async fn names(client: Client) -> Answered {
+    Answered::Names(conversations(&client).await)
+}
+
 pub(super) async fn look_for(client: Client, name: String) -> Answered {
     Answered::LookedFor(name, conversations(&client).await)
 }

@@ -36,6 +36,8 @@ enum Answered {
     List(Result<Vec<ConversationView>, Error>),
     /// The same, for a group of this name.
     LookedFor(String, Result<Vec<ConversationView>, Error>),
+    /// The same, for the names of groups alone.
+    Names(Result<Vec<ConversationView>, Error>),
     Read(Result<(), Error>),
     /// A group of this name.
     Made(String, Result<ConversationId, Error>),
@@ -54,7 +56,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
     let mut screen = Screen::open()?;
     let is_person = screen.is_terminal();
     let mut input = Input::open(is_person);
-    let mut shell = Shell::new(client, Talk::new(me, to));
+    let mut shell = Shell::new(client, Talk::new(me, to), is_person);
     let mut lines = VecDeque::<String>::new();
     let greeting = shell.talk.greeting();
     shell.perform(greeting, &mut screen).await;
@@ -120,6 +122,7 @@ enum Next {
 struct Shell {
     client: Client,
     talk: Talk,
+    is_person: bool,
     asked: FuturesUnordered<Asked>,
     reads: Reads,
     /// Piped or pasted, the next lines come before a group is made, found or changed, and are meant for afterwards.
@@ -139,9 +142,19 @@ struct Reads {
 }
 
 impl Shell {
-    fn new(client: Client, talk: Talk) -> Self {
+    fn new(client: Client, talk: Talk, is_person: bool) -> Self {
         let (asked, reads) = (FuturesUnordered::new(), Reads::default());
-        Self { client, talk, asked, reads, holds_lines: false, change: None, finish: None, has_failed: false }
+        Self {
+            client,
+            talk,
+            is_person,
+            asked,
+            reads,
+            holds_lines: false,
+            change: None,
+            finish: None,
+            has_failed: false,
+        }
     }
 
     async fn perform(&mut self, wants: Vec<Do>, screen: &mut Screen) -> Next {
@@ -163,8 +176,9 @@ impl Shell {
                     self.reads.due.insert(conversation, upto);
                     self.ask_next_read();
                 }
-                Do::ShowHistory { conversation } => self.ask(|client| asks::history(client, conversation)),
-                Do::ShowList => self.ask(asks::list),
+                Do::ShowHistory { conversation } => self.show(|client| asks::history(client, conversation)),
+                Do::ShowList => self.show(asks::list),
+                Do::LearnNames => self.ask(asks::names),
                 Do::LookForGroup { name } => {
                     self.holds_lines = true;
                     self.ask(|client| asks::look_for(client, name));
@@ -176,7 +190,7 @@ impl Shell {
                 Do::AddMembers { group, users } => self.change(|client| asks::add(client, group, users)),
                 Do::RemoveMembers { group, users } => self.change(|client| asks::remove(client, group, users)),
                 Do::LeaveGroup { group } => self.change(|client| asks::leave(client, group)),
-                Do::ShowMembers { group } => self.ask(|client| asks::members(client, group)),
+                Do::ShowMembers { group } => self.show(|client| asks::members(client, group)),
                 Do::Block { user, on } => self.change(|client| asks::block(client, user, on)),
                 Do::Hide { conversation, cseq } => self.change(|client| asks::hide(client, conversation, cseq)),
                 Do::Quit if screen.is_terminal() => return Next::Leave,
@@ -199,6 +213,11 @@ impl Shell {
         self.change = Some((Instant::now() + FINISH_MAX, Box::pin(ask(self.client.clone()))));
     }
 
+    /// A script sees things as they are at this line. A person goes on typing meanwhile.
+    fn show<Asking: Future<Output = Answered> + 'static>(&mut self, ask: impl FnOnce(Client) -> Asking) {
+        if self.is_person { self.ask(ask) } else { self.change(ask) }
+    }
+
     /// Puts it into the outbox, or says why not.
     async fn send(&mut self, to: SendTarget, text: String) -> Option<Do> {
         match self.client.send(to, text.as_str()).await {
@@ -213,13 +232,20 @@ impl Shell {
     }
 
     fn take(&mut self, answered: Answered) -> Vec<Do> {
-        self.holds_lines &=
-            matches!(answered, Answered::Sent(..) | Answered::Lines(_) | Answered::List(_) | Answered::Read(_));
+        self.holds_lines &= match answered {
+            Answered::Sent(..) | Answered::Names(_) | Answered::Read(_) => true,
+            Answered::Lines(_) | Answered::List(_) => self.is_person,
+            _ => false,
+        };
         match answered {
             Answered::Sent(mid, Ok(sent)) => self.talk.sent(mid, sent),
             Answered::Sent(mid, Err(error)) => self.talk.not_sent(mid, &error.to_string()),
             Answered::Lines(Ok(lines)) => lines.into_iter().map(Do::Print).collect(),
             Answered::List(Ok(conversations)) => self.talk.listed(&conversations),
+            Answered::Names(Ok(conversations)) => self.talk.named(&conversations),
+            Answered::Names(Err(error)) => {
+                vec![Do::Print(format!("! older groups have no names until /list: {error}"))]
+            }
             Answered::Made(name, Ok(group)) => self.talk.made(group, name),
             Answered::LookedFor(name, Ok(conversations)) => self.talk.looked_for(&name, &conversations),
             Answered::Made(_, Err(error)) | Answered::LookedFor(_, Err(error)) | Answered::Removed(Err(error)) => {

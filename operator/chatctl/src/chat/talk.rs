@@ -38,6 +38,7 @@ pub(super) enum Do {
     MarkRead { conversation: ConversationId, upto: Cseq },
     ShowHistory { conversation: ConversationId },
     ShowList,
+    LearnNames,
     LookForGroup { name: String },
     MakeGroup { name: String, users: Vec<UserId> },
     AddMembers { group: ConversationId, users: Vec<UserId> },
@@ -228,7 +229,7 @@ impl Talk {
             self.followed.clear();
         }
         self.groups.are_some_unheard = snapshot.next.is_some();
-        let mut wants = Vec::new();
+        let mut wants = Vec::from_iter(self.groups.are_some_unheard.then_some(Do::LearnNames));
         for conversation in &snapshot.conversations {
             self.groups.note(conversation);
             if self.here() == Some(conversation.id) {

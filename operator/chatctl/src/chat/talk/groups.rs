@@ -71,6 +71,12 @@ impl Talk {
         list_lines(conversations).into_iter().map(print).collect()
     }
 
+    /// The answer to [`Do::LearnNames`].
+    pub(in crate::chat) fn named(&mut self, conversations: &[ConversationView]) -> Vec<Do> {
+        self.groups.note_all(conversations);
+        Vec::new()
+    }
+
     /// The answer to [`Do::LookForGroup`].
     pub(in crate::chat) fn looked_for(&mut self, name: &str, conversations: &[ConversationView]) -> Vec<Do> {
         self.groups.note_all(conversations);

@@ -175,6 +175,17 @@ fn a_strangers_group_takes_neither_the_number_nor_the_name_of_another() {
 }
 
 #[test]
+fn a_group_that_the_snapshot_leaves_out_has_its_name() {
+    let mut talk = Talk::new(user("alice"), None);
+    let (conversations, next) = (Vec::new(), Some("more".to_owned()));
+    let snapshot = Snapshot { at: Default::default(), conversations, next, shown_to: Default::default() };
+    assert_eq!(talk.heard(ClientEvent::Reset { why: WhyFresh::New, snapshot }), [Do::LearnNames]);
+    assert_eq!(talk.named(&[view(team(), "team", 0)]), []);
+    let said = MessageView { conversation: team(), ..message("bob", 1, "hi") };
+    assert_eq!(printed(talk.heard(ClientEvent::Message(said))), ["[team] bob: hi"]);
+}
+
+#[test]
 fn a_lost_connection_is_said_once_and_so_is_its_return() {
     let mut talk = alice_with_bob();
     let lost = || ClientEvent::Reconnecting { after: Duration::ZERO, why: "refused".into() };
