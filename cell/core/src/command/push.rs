@@ -108,8 +108,10 @@ fn is_same_address(one: &PushRegistration, other: &PushRegistration) -> bool {
 mod tests {
     use std::time::Duration;
 
+    use cell_types::MemberChange;
+
     use super::*;
-    use crate::record::{Arrange, SettledPush};
+    use crate::record::{Arrange, Recipient, SendMessage, SettledPush, TellHead};
     use crate::test_cell::*;
 
     fn registration(token: &str) -> PushRegistration {
@@ -158,8 +160,47 @@ mod tests {
         assert_eq!(since(&cell), Some(first));
         cell.ack("bob", "laptop", 2);
         assert!(since(&cell).unwrap().since(first) >= Duration::from_secs(3));
-        cell.send_many("alice", "bob", 300);
-        assert_eq!(since(&cell), None);
+    }
+
+    #[test]
+    fn what_a_muted_conversation_says_hides_no_earlier_message() {
+        let mut cell = TestCell::new();
+        register(&mut cell, "phone", Some("token"));
+        cell.send("alice", "bob", "at night");
+        cell.send_many("carol", "bob", 300);
+        let (conversation, mute_until) = (direct("carol", "bob"), Some(START.plus(Duration::from_secs(3600))));
+        cell.apply(Arrange { user: user("bob"), conversation, mute_until, archived: None });
+        assert_eq!(due(&cell), ["phone 1"]);
+    }
+
+    #[test]
+    fn the_newest_five_conversations_are_told_of() {
+        let mut cell = TestCell::new();
+        register(&mut cell, "phone", Some("token"));
+        (1..=7).for_each(|count| cell.send_many(&format!("u{count}"), "bob", count));
+        assert_eq!(due(&cell), ["phone 3,4,5,6,7"]);
+    }
+
+    #[test]
+    fn a_big_groups_head_without_a_new_message_is_no_news() {
+        let mut cell = TestCell::new();
+        let conversation = cell.group_of(300);
+        let add = |cell: &mut TestCell, id: &str| {
+            assert_eq!(cell.apply(members("alice", conversation, MemberChange::Add, &[id])), Reply::Done);
+            cell.apply(TellHead { conversation });
+        };
+        register(&mut cell, "phone", Some("token"));
+        add(&mut cell, "bob");
+        let message =
+            SendMessage { to: Recipient::Conversation(conversation), ..cell.message("alice", "bob", "hello") };
+        cell.apply(crate::Command::Send(message));
+        add(&mut cell, "carol");
+        assert_eq!(due(&cell), ["phone 1"]);
+        let head = cell.state.mailbox_bounds(&user("bob")).unwrap().head;
+        settle(&mut cell, settled(head.get()));
+        add(&mut cell, "dave");
+        assert!(cell.state.mailbox_bounds(&user("bob")).unwrap().head > head);
+        assert_eq!(due(&cell), [""; 0]);
     }
 
     fn is_registered(cell: &TestCell) -> bool {

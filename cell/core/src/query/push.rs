@@ -1,7 +1,5 @@
 //! What a user's devices are to be told by push.
 
-use std::collections::BTreeMap;
-
 use cell_types::{ConversationId, Useq, UserId, UserKey};
 
 use crate::row::{ActivityKey, GroupViewKey, MailboxBlockKey, MemberKey, PushKey};
@@ -9,8 +7,11 @@ use crate::tables::expect_row;
 use crate::view::{DeadPush, MailboxKind, MailboxPage, PushNews, PushesDue, With};
 use crate::{Error, Rejection, State};
 
-/// Older entries than these are no news any more to a device that has been told of none of them.
-const ENTRIES_MAX: u64 = 256;
+/// Conversations that a device is told of at one time; the newest count.
+const NEWS_MAX: usize = 5;
+
+/// Conversations among which those are looked for: muted ones count.
+const LOOKED_AT_MAX: usize = 256;
 
 /// Conversations whose unread messages are counted: the number on an icon is no exact science.
 const COUNTED_MAX: usize = 50;
@@ -34,14 +35,15 @@ impl State {
         let Some(told) = told.map(|told| told.max(known.acked)).filter(|told| *told < known.head) else {
             return Ok(None);
         };
-        let oldest = Useq::new(known.head.get().saturating_sub(ENTRIES_MAX)).max(known.floor);
-        let news = self.news(user, told.max(oldest))?;
+        let news = self.news(user, told.max(known.floor))?;
         if news.is_empty() {
             return Ok(None);
         }
-        // Not that of the oldest news: a big group's head takes the place of those before it.
-        let block =
-            if told < oldest { None } else { self.tables.mailboxes.get(&MailboxBlockKey::of(user, told.next()))? };
+        let block = if told < known.floor {
+            None
+        } else {
+            self.tables.mailboxes.get(&MailboxBlockKey::of(user, told.next()))?
+        };
         let since = block.and_then(|block| Some(block.get(told.next())?.at));
         let (id, unread) = (known.id.clone(), self.unread(user)?);
         Ok(Some(PushesDue { user: id, devices: row.devices.clone(), head: known.head, since, unread, news }))
@@ -53,32 +55,45 @@ impl State {
         Ok(self.tables.check_owner(user.placement()).map(|()| row.map_or_else(Vec::new, |row| row.dead.clone())))
     }
 
-    /// The newest message of each conversation that has one after this entry, oldest first.
+    /// The newest message of the conversations that had one last after this entry, oldest first. By the list of conversations:
+    /// the mailbox also has receipts, all that a muted group says, and a big group's head for every reaction.
     fn news(&self, user: UserKey, after: Useq) -> Result<Vec<PushNews>, Error> {
-        let mut news: BTreeMap<ConversationId, PushNews> = BTreeMap::new();
-        let MailboxPage::Entries(entries) = self.mailbox_of(user, after, ENTRIES_MAX as usize, usize::MAX)? else {
-            return Ok(Vec::new());
-        };
-        for (useq, entry) in entries {
-            let (conversation, cseq, message) = match &entry.kind {
-                MailboxKind::Message { conversation, message } if message.sender.key() != user => {
-                    (*conversation, message.cseq, Some(message.clone()))
-                }
-                MailboxKind::Head { conversation, cseq, .. } => (*conversation, *cseq, None),
-                _ => continue,
-            };
-            let member = self.tables.members.get(&MemberKey { user, conversation })?;
-            let is_read = member.is_none_or(|member| member.read >= cseq);
-            let is_muted = self.is_muted(user, conversation, self.tables.position.log_time)?;
-            if is_read || is_muted || message.as_ref().is_some_and(|message| message.body.is_none()) {
-                continue;
+        let (first, last) = (ActivityKey::new(user, Useq::new(u64::MAX)), ActivityKey::new(user, after.next()));
+        let mut news = Vec::new();
+        for row in self.tables.activity.range(first, last)?.take(LOOKED_AT_MAX) {
+            news.extend(self.news_in(MemberKey { user, conversation: *row?.1 }, after)?);
+            if news.len() == NEWS_MAX {
+                break;
             }
-            let with = self.with(user, conversation)?;
-            news.insert(conversation, PushNews { conversation, with, useq, cseq, at: entry.at, message });
         }
-        let mut news: Vec<PushNews> = news.into_values().collect();
         news.sort_by_key(|news| news.useq);
         Ok(news)
+    }
+
+    /// The newest message after this entry that is unread and has its body.
+    fn news_in(&self, at: MemberKey, after: Useq) -> Result<Option<PushNews>, Error> {
+        let MemberKey { user, conversation } = at;
+        let member = expect_row(self.tables.members.get(&at)?, "member")?;
+        if member.read >= member.head || self.is_muted(user, conversation, self.tables.position.log_time)? {
+            return Ok(None);
+        }
+        for &useq in member.recents.iter().rev().take_while(|useq| **useq > after) {
+            let page = self.mailbox_of(user, Useq::new(useq.get() - 1), 1, usize::MAX)?;
+            let MailboxPage::Entries(entries) = page else { break };
+            let Some((_, entry)) = entries.first() else { break };
+            let (cseq, message) = match &entry.kind {
+                MailboxKind::Message { message, .. } if message.body.is_some() => (message.cseq, Some(message.clone())),
+                MailboxKind::Head { cseq, .. } => (*cseq, None),
+                _ => continue,
+            };
+            // One's own message is read.
+            if cseq <= member.read {
+                break;
+            }
+            let with = self.with(user, conversation)?;
+            return Ok(Some(PushNews { conversation, with, useq, cseq, at: entry.at, message }));
+        }
+        Ok(None)
     }
 
     fn with(&self, user: UserKey, conversation: ConversationId) -> Result<With, Error> {

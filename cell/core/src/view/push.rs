@@ -32,7 +32,7 @@ pub struct PushesDue {
     pub devices: Vec<PushDevice>,
     /// The mailbox's newest entry: whoever was told all this knows of everything up to here.
     pub head: Useq,
-    /// When the oldest entry came that was neither acked nor told; `None` if it is trimmed, or far behind the newest.
+    /// When the oldest entry came that was neither acked nor told; `None` if it is trimmed.
     pub since: Option<Timestamp>,
     /// Messages in all conversations that the user has not read.
     pub unread: u64,

@@ -12,9 +12,6 @@ use serde_json::value::RawValue;
 /// From a message to the look whether a device has it. Connected ones ack within a second.
 pub(super) const GRACE: Duration = Duration::from_secs(4);
 
-/// Conversations that a device is told of at one time; the newest count.
-const CONVERSATIONS_MAX: usize = 5;
-
 /// Nobody wants to be woken for yesterday's messages.
 const NEWS_FOR: Duration = Duration::from_secs(24 * 3600);
 
@@ -44,9 +41,7 @@ pub(super) fn plan<'a>(due: &'a PushesDue, device: &PushDevice, now: Timestamp) 
         return Plan::Quiet(Duration::from_secs(60 * u64::from(left)));
     }
     let is_news = |news: &&PushNews| news.useq > device.told && now.since(news.at) < NEWS_FOR;
-    let news: Vec<&PushNews> = due.news.iter().filter(is_news).collect();
-    let newest = &news[news.len().saturating_sub(CONVERSATIONS_MAX)..];
-    Plan::Tell(newest.iter().map(|news| (*news, notification(due, device, news, now))).collect())
+    Plan::Tell(due.news.iter().filter(is_news).map(|news| (news, notification(due, device, news, now))).collect())
 }
 
 fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Timestamp) -> Notification {
