@@ -1,6 +1,6 @@
 //! Who of the watched is online. The leader holds this in memory; gateways ask again when there is another one. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,9 +26,10 @@ pub(super) struct Presence {
 
 struct Watched {
     user: UserId,
-    watchers: Vec<(Place, Arc<dyn Outlet>)>,
+    /// By place: everybody may watch one user, and all come again after a failover.
+    watchers: HashMap<Place, Arc<dyn Outlet>>,
     /// They ask as well, and may not know.
-    strangers: Vec<(Place, Arc<dyn Outlet>)>,
+    strangers: HashMap<Place, Arc<dyn Outlet>>,
     /// What watchers were told; `None`: nothing yet, because it is not known.
     is_online: Option<bool>,
     /// When the user was last connected.
@@ -47,12 +48,12 @@ pub(super) struct Moment {
 impl Watched {
     fn new(user: UserId) -> Self {
         let is_online = is_planted(Planted::OfflineAfterFailover).then_some(false);
-        Self { user, watchers: Vec::new(), strangers: Vec::new(), is_online, seen: None, offline_at: None }
+        Self { user, watchers: HashMap::new(), strangers: HashMap::new(), is_online, seen: None, offline_at: None }
     }
 
-    fn forget(&mut self, is_gone: impl Fn(Place) -> bool) {
-        self.watchers.retain(|(place, _)| !is_gone(*place));
-        self.strangers.retain(|(place, _)| !is_gone(*place));
+    fn forget(&mut self, place: Place) {
+        self.watchers.remove(&place);
+        self.strangers.remove(&place);
     }
 
     fn tell(&self, outlet: &Arc<dyn Outlet>, place: Place) {
@@ -98,18 +99,18 @@ impl Presence {
             // Perhaps a session of theirs is on its way here from a former leader.
             watched.offline_at.get_or_insert(now.instant + delay(&key));
         }
-        watched.forget(|known| known == place);
+        watched.forget(place);
         watched.tell(&outlet, place);
-        watched.watchers.push((place, outlet));
+        watched.watchers.insert(place, outlet);
     }
 
     /// Somebody wants to know of a user and may not: it looks as if the user were away, and had never been there.
     pub(super) fn turn_away(&mut self, (place, outlet): (Place, Arc<dyn Outlet>), user: UserId) {
         let watched = self.watched.entry(user.key()).or_insert_with(|| Watched::new(user));
-        watched.forget(|known| known == place);
+        watched.forget(place);
         let view = PresenceView { user: watched.user.clone(), online: false, seen: None };
         outlet.push(FromHome::Presence { session: place.1, view });
-        watched.strangers.push((place, outlet));
+        watched.strangers.insert(place, outlet);
     }
 
     /// Whoever watches this user asks again, and may get another answer.
@@ -121,12 +122,14 @@ impl Presence {
 
     pub(super) fn forget(&mut self, place: Place, user: &UserKey) {
         if let Some(watched) = self.watched.get_mut(user) {
-            watched.forget(|known| known == place);
+            watched.forget(place);
         }
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
-        self.watched.values_mut().for_each(|watched| watched.forget(|place| place.0 == link));
+        for places in self.watched.values_mut().flat_map(|watched| [&mut watched.watchers, &mut watched.strangers]) {
+            places.retain(|place, _| place.0 != link);
+        }
     }
 
     /// A session of this user begins here.
