@@ -48,8 +48,9 @@ export class Errands {
   #pull(conv: Kept, behind: NonNullable<Kept["behind"]>): void {
     const isNear = conv.eseq > 0 && behind.eseq - conv.eseq <= CATCH_UP_MAX;
     const since = isNear ? conv.eseq : undefined;
-    const page = since === undefined ? { limit: PAGE_LEN } : { since, limit: 2 * PAGE_LEN };
-    this.#start(conv.id, { t: "hist", conv: conv.id, ...page }, (answer) => {
+    this.#start(conv.id, { t: "hist", conv: conv.id, since, limit: isNear ? 2 * PAGE_LEN : PAGE_LEN }, (answer) => {
+      // If it is still due, it is put last: it has had its turn.
+      this.#archive.due.delete(conv.id);
       if (answer) return this.#mailbox.pulled(conv.id, answer as Page, behind, since);
       // Not a member any more, most likely.
       const now = this.#archive.get(conv.id);

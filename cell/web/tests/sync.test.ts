@@ -118,6 +118,20 @@ test("groups of a cell that is down do not keep another one's messages from bein
   assert.deepEqual(news("c").map((frame) => frame.conv), ["c"]);
 });
 
+test("groups that are always behind take turns with others", () => {
+  const bench = new Bench();
+  bench.live();
+  let u = 10;
+  const head = (conv: string, eseq: number) => bench.say({ t: "ev", u: ++u, k: "head", conv, cseq: 2, eseq });
+  const [first] = ["a", "b", "c"].flatMap((conv) => {
+    bench.say({ t: "ev", u: ++u, k: "conv", conv, kind: "group", name: conv, members: 300, head: 0, read: 0, last: [] });
+    return head(conv, 4).filter((frame) => frame.t === "hist");
+  });
+  head("a", 5);
+  const next = bench.say({ t: "page", id: first!.id, conv: "a", msgs: [], more: false });
+  assert.deepEqual(next.filter((frame) => frame.t === "hist").map((frame) => frame.conv), ["c"]);
+});
+
 test("who comes into a group is counted once", () => {
   const bench = new Bench();
   bench.live();
