@@ -294,10 +294,10 @@ async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_member
     let mut alice = Person::joins(&folder, "alice", "carol").await;
     let mut bob = Person::joins(&folder, "bob", "alice").await;
     let names = |count| (0..count).map(|n| format!("u{n}")).collect::<Vec<_>>().join(" ");
-    alice.types(&format!("/make team bob {}\nsecret\n/members\n/invite late", names(210))).await;
+    alice.types(&format!("/make team bob {}\nsecret\n/members\n/help", names(210))).await;
     bob.hears("[team] alice: secret").await;
     // They take two pages, and the next line waits for both.
-    assert!(!alice.hears("— 212 members —").await.join("\n").contains("late"));
+    assert!(!alice.hears("— 212 members —").await.join("\n").contains("/help shows this"));
     alice.types(&format!("/invite {}", names(300))).await;
     alice.hears("! the server refused with too_large: `users` must name at most 256").await;
     alice.types(&format!("/invite {}", names(30_000))).await;
