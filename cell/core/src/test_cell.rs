@@ -139,6 +139,12 @@ impl TestCell {
         self.apply(Command::Send(send))
     }
 
+    /// To a group.
+    pub(crate) fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
+        let send = SendMessage { to: Recipient::Conversation(id), ..self.message(from, from, text) };
+        self.apply(Command::Send(send))
+    }
+
     pub(crate) fn send_many(&mut self, from: &str, to: &str, count: u64) {
         let commands = (0..count).map(|n| Command::Send(self.message(from, to, &n.to_string()))).collect();
         self.try_apply(commands).unwrap();

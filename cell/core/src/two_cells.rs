@@ -79,9 +79,7 @@ impl Two {
 
     /// To a group.
     fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
-        let home = self.home(id.home());
-        let message = home.message(from, from, text);
-        home.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }))
+        self.home(id.home()).say(id, from, text)
     }
 
     /// Hands over what is due until nothing is; `loses` answers are lost on the way.

@@ -111,7 +111,7 @@ mod tests {
     use cell_types::MemberChange;
 
     use super::*;
-    use crate::record::{Arrange, Recipient, SendMessage, SettledPush, TellHead};
+    use crate::record::{Arrange, SettledPush, TellHead};
     use crate::test_cell::*;
 
     fn registration(token: &str) -> PushRegistration {
@@ -191,9 +191,7 @@ mod tests {
         };
         register(&mut cell, "phone", Some("token"));
         add(&mut cell, "bob");
-        let message =
-            SendMessage { to: Recipient::Conversation(conversation), ..cell.message("alice", "bob", "hello") };
-        cell.apply(crate::Command::Send(message));
+        cell.say(conversation, "alice", "hello");
         add(&mut cell, "carol");
         assert_eq!(due(&cell), ["phone 1"]);
         let head = cell.state.mailbox_bounds(&user("bob")).unwrap().head;

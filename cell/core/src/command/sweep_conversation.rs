@@ -133,7 +133,7 @@ fn forget(
 mod tests {
     use cell_types::Cseq;
 
-    use crate::record::{Recipient, SendMessage};
+    use crate::record::SendMessage;
     use crate::test_cell::*;
     use crate::view::Setting;
     use crate::{Command, Reply};
@@ -182,8 +182,7 @@ mod tests {
         let remembered = |cell: &TestCell| cell.state.tables.conversations.get(&id).unwrap().unwrap().entries;
         for _ in 0..2 {
             for n in 1..1_200 {
-                let message = cell.message(&format!("u{n}"), "alice", "here");
-                cell.apply(Command::Send(SendMessage { to: Recipient::Conversation(id), ..message }));
+                cell.say(id, &format!("u{n}"), "here");
             }
             cell.wait(DAY * 20);
             cell.sweep();

@@ -65,7 +65,7 @@ mod tests {
     use cell_types::{Cseq, GroupHistory, MessageId};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, MakeGroup, Recipient, SendMessage, Sweep};
+    use crate::record::{Amend, AmendKind, MakeGroup, SendMessage, Sweep};
     use crate::test_cell::*;
     use crate::view::{HistoryPage, Setting};
     use crate::{Command, Rejection, Reply};
@@ -142,8 +142,7 @@ mod tests {
         let make = MakeGroup { maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
         let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
         cell.send("alice", "bob", "to you");
-        let to_all = SendMessage { to: Recipient::Conversation(id), ..cell.message("alice", "alice", "to all") };
-        cell.apply(Command::Send(to_all));
+        cell.say(id, "alice", "to all");
         assert_eq!(cell.set(Setting::GroupKeepMillis(u64::try_from((DAY * 40).as_millis()).unwrap())), Reply::Done);
         cell.wait(DAY * 50);
         cell.sweep();

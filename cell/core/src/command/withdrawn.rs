@@ -157,8 +157,8 @@ impl User {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Command;
-    use crate::record::{Amend, AmendKind, Recipient, SendMessage};
+
+    use crate::record::{Amend, AmendKind};
     use crate::test_cell::*;
 
     #[test]
@@ -167,8 +167,7 @@ mod tests {
         let conversation = cell.group_of(50);
         let mut searched = Vec::new();
         for cseq in (1..=200).map(Cseq::new) {
-            let message = cell.message("alice", "alice", "spam");
-            cell.apply(Command::Send(SendMessage { to: Recipient::Conversation(conversation), ..message }));
+            cell.say(conversation, "alice", "spam");
             cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
             let row = |n| cell.state.tables.users.get(&user(&format!("u{n}")).key()).unwrap().unwrap();
             searched.push((1..50).filter(|n| row(*n).withdrawn.is_empty()).count());

@@ -161,8 +161,7 @@ fn groups_are_left_and_what_was_said_there_goes_also_where_one_has_left_before()
         let home = two.home(conversation.home());
         home.apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
         for from in ["bob", "alice"] {
-            let message = SendMessage { to: Recipient::Conversation(conversation), ..home.message(from, from, "hi") };
-            home.apply(crate::Command::Send(message));
+            home.say(conversation, from, "hi");
         }
         if has_left {
             home.apply(members("bob", conversation, MemberChange::Leave, &["bob"]));

@@ -77,9 +77,7 @@ fn changes_of_members_are_told_however_old_they_are() {
     two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users });
     two.deliver(0);
     let say = |two: &mut Two, text: &str| {
-        let home = two.home(id.home());
-        let said = SendMessage { to: Recipient::Conversation(id), ..home.message("alice", "alice", text) };
-        home.apply(crate::Command::Send(said));
+        two.say(id, "alice", text);
     };
     say(&mut two, "old");
     for gone in ["carol", "dave", "bob"] {

@@ -3,7 +3,7 @@
 use cell_types::{Cseq, GroupHistory};
 
 use super::*;
-use crate::record::{MakeGroup, Recipient, SendMessage};
+use crate::record::MakeGroup;
 use crate::test_cell::*;
 use crate::view::{HistoryPage, With};
 
@@ -20,11 +20,6 @@ fn change(cell: &mut TestCell, id: ConversationId, by: &str, change: MemberChang
     cell.apply(members(by, id, change, &[of]))
 }
 
-fn say(cell: &mut TestCell, id: ConversationId, from: &str, text: &str) -> Reply {
-    let message = SendMessage { to: Recipient::Conversation(id), ..cell.message(from, from, text) };
-    cell.apply(crate::Command::Send(message))
-}
-
 fn heard(cell: &mut TestCell) -> Vec<String> {
     let mut heard = cell.take_effects();
     heard.sort();
@@ -35,7 +30,7 @@ fn heard(cell: &mut TestCell) -> Vec<String> {
 fn whoever_comes_is_introduced_and_sees_what_is_said_from_then_on() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
-    assert_eq!(sent(1), say(&mut cell, id, "alice", "before"));
+    assert_eq!(sent(1), cell.say(id, "alice", "before"));
     cell.take_effects();
     assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, "carol"), Reply::Done);
     let news = ["alice 3: Add carol by alice", "bob 3: Add carol by alice"];
@@ -43,7 +38,7 @@ fn whoever_comes_is_introduced_and_sees_what_is_said_from_then_on() {
         heard(&mut cell),
         [&news[..], &["carol 1: group trip of 3 after 1", "carol 2: Add carol by alice"]].concat()
     );
-    assert_eq!(sent(2), say(&mut cell, id, "bob", "after"));
+    assert_eq!(sent(2), cell.say(id, "bob", "after"));
     assert_eq!(heard(&mut cell), ["alice 4: message 2 after", "bob 4: message 2 after", "carol 3: message 2 after"]);
     let page = cell.state.history(&user("carol"), id, HistoryPage::Newest, 9, 9_999).unwrap().unwrap();
     assert_eq!(page.messages.iter().map(|message| message.cseq.get()).collect::<Vec<_>>(), [2]);
@@ -61,7 +56,7 @@ fn whoever_comes_into_silence_sees_nothing_whatever_is_asked_for() {
         pages.iter().map(|asked| page(*asked)).collect::<Vec<_>>()
     };
     assert_eq!(shown(&cell, "bob"), [0; 5], "nobody has said anything");
-    say(&mut cell, id, "alice", "before");
+    cell.say(id, "alice", "before");
     change(&mut cell, id, "alice", MemberChange::Add, "carol");
     assert_eq!(shown(&cell, "carol"), [0; 5]);
 }
@@ -72,11 +67,11 @@ fn whoever_goes_hears_it_last_and_may_come_back() {
     let id = group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
     assert_eq!(heard(&mut cell), ["alice 2: Remove bob by alice", "bob 2: Remove bob by alice"]);
-    assert_eq!(say(&mut cell, id, "bob", "let me in"), rejected(Rejection::NoSuchConversation));
-    say(&mut cell, id, "alice", "quiet here");
+    assert_eq!(cell.say(id, "bob", "let me in"), rejected(Rejection::NoSuchConversation));
+    cell.say(id, "alice", "quiet here");
     assert_eq!(heard(&mut cell), ["alice 3: message 1 quiet here"]);
     change(&mut cell, id, "alice", MemberChange::Add, "bob");
-    say(&mut cell, id, "bob", "back");
+    cell.say(id, "bob", "back");
     let bob: Vec<_> = heard(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
     assert_eq!(bob, ["bob 3: group trip of 2 after 1", "bob 4: Add bob by alice", "bob 5: message 2 back"]);
 }
@@ -169,7 +164,7 @@ fn a_message_itself_goes_to_256_members_and_not_to_257() {
     let get_it = |members| {
         let mut cell = TestCell::new();
         let id = cell.group_of(members);
-        say(&mut cell, id, "alice", "hello");
+        cell.say(id, "alice", "hello");
         heard(&mut cell).iter().filter(|line| line.ends_with("hello")).count()
     };
     assert_eq!([256, 257].map(get_it), [256, 0]);
@@ -341,8 +336,8 @@ fn pages_name_who_stays_once_whoever_comes_between_them() {
 fn members_of_a_big_group_are_told_how_far_it_is() {
     let mut cell = TestCell::new();
     let id = town(&mut cell);
-    say(&mut cell, id, "alice", "one");
-    say(&mut cell, id, "bob", "two");
+    cell.say(id, "alice", "one");
+    cell.say(id, "bob", "two");
     assert_eq!(heard(&mut cell), ["a big group grew", "alice 3: alice read 1", "bob 3: bob read 2"]);
     tell(&mut cell, id);
     cell.apply(crate::record::TellHead { conversation: id });
@@ -351,7 +346,7 @@ fn members_of_a_big_group_are_told_how_far_it_is() {
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
     tell(&mut cell, id);
     cell.take_effects();
-    say(&mut cell, id, "alice", "three");
+    cell.say(id, "alice", "three");
     change(&mut cell, id, "alice", MemberChange::Leave, "alice");
     assert_eq!(heard_by(&mut cell, "bob"), ["bob 6: head 3", "bob 7: Role bob by alice"], "whom it concerns");
     let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
