@@ -125,7 +125,10 @@ impl Session {
 
     /// A cell that is down must not use up the limits of those who write to others as well (ADR 0001).
     pub(super) fn refuse_stranded(&mut self, turn: &mut Turn<'_>) {
-        for pending in self.pending.take_stranded(turn.ms(), &*turn.environment.outage) {
+        for pending in self.pending.take_stranded(turn.ms(), self.manner.stranded_max(), &*turn.environment.outage) {
+            if matches!(pending.command, HomeCommand::Admit { .. }) {
+                return self.unavailable(turn);
+            }
             if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer) {
                 rates.give_back(peer.user(), 1);
             }

@@ -8,7 +8,7 @@ use cell_protocol::{
 };
 use cell_types::{HistoryEpoch, Useq};
 
-use super::limits::{UNAVAILABLE_RETRY_MS, VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
+use super::limits::{STRANDED_MAX, UNAVAILABLE_RETRY_MS, VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
 
 #[derive(Debug)]
 pub(super) enum Manner {
@@ -18,6 +18,13 @@ pub(super) enum Manner {
     Listens,
     /// One HTTP request: everything for it goes into one answer.
     Visits(Box<Visit>),
+}
+
+impl Manner {
+    /// Commands that may wait for a cell that is down. One of an HTTP request would hold up all answers and events that go with its own.
+    pub(super) fn stranded_max(&self) -> usize {
+        if matches!(self, Self::Visits(_)) { 0 } else { STRANDED_MAX }
+    }
 }
 
 /// The whole answer to an HTTP request.

@@ -15,7 +15,6 @@ use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 use super::homeless::Homeless;
 use super::limits::{
     ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_LOOK_MS,
-    STRANDED_MAX,
 };
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
@@ -362,16 +361,18 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// Those for cells that are down, but for the oldest [`STRANDED_MAX`] of each; keys that nobody serves count as one more cell. They
+    /// Those for cells that are down, but for the oldest `kept` of each; keys that nobody serves count as one more cell. They
     /// are looked for now and then, and at once when the newest is one of them.
     pub(super) fn take_stranded(
         &mut self,
         now_ms: u64,
+        kept: usize,
         outage: &dyn Fn(PlacementKey) -> Option<Outage>,
     ) -> Vec<Pending> {
-        let outage = |key| outage(key).or_else(|| self.homeless.contains(key, now_ms).then_some(Outage(None)));
+        // A source that only turns commands away looks down, too: its other ranges need places of their own to show that it is not.
+        let outage = |key| if self.homeless.contains(key, now_ms) { Some(Outage(None)) } else { outage(key) };
         let is_stranded = |pending: &Pending| outage(pending.home()).is_some();
-        if self.len() <= STRANDED_MAX || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
+        if self.len() <= kept || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
             return Vec::new();
         }
         self.look_at_ms = now_ms + STRANDED_LOOK_MS;
@@ -381,14 +382,14 @@ impl PendingCommands {
         }
         // It may be back: only an answer shows that.
         by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
-        let too_many = by_cell.values().flat_map(|all| all.iter().skip(STRANDED_MAX));
+        let too_many = by_cell.values().flat_map(|all| all.iter().skip(kept));
         let too_many: Vec<_> = too_many.map(|pending| pending.request).collect();
         too_many.into_iter().filter_map(|request| self.take(request)).collect()
     }
 
     /// When [`Self::expired`], [`Self::take_stranded`] or [`Self::dispatch`] has something to do next.
-    pub(super) fn next_wake_ms(&self) -> Option<u64> {
-        let look_at_ms = if self.len() > STRANDED_MAX { self.look_at_ms } else { u64::MAX };
+    pub(super) fn next_wake_ms(&self, kept: usize) -> Option<u64> {
+        let look_at_ms = if self.len() > kept { self.look_at_ms } else { u64::MAX };
         let deadline = self.commands.front()?.deadline_ms.min(look_at_ms);
         if self.unsent == 0 {
             return Some(deadline);

@@ -79,7 +79,7 @@ impl Session {
             self.heartbeat_at_ms(),
             self.open_at_ms,
             self.goaway_at_ms,
-            self.pending.next_wake_ms(),
+            self.pending.next_wake_ms(self.manner.stranded_max()),
             self.watch_deadline_ms(),
             self.visit_deadline_ms(),
         ];

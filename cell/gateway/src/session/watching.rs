@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cell_protocol::{Answer, ConversationRef, PresenceView, ServerFrame};
 use cell_types::{ConversationId, PlacementKey, Timestamp, UserId};
 
-use super::limits::{FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS};
+use super::limits::{
+    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, STRANDED_LOOK_MS, TYPING_MS, WATCH_ANSWER_MS,
+};
 use super::{Phase, Session, Turn};
 use crate::home::{HomeCommand, ToHome};
 
@@ -159,12 +161,12 @@ impl Session {
     }
 
     fn answer_watch_if_known(&mut self, turn: &mut Turn<'_>) {
-        if self
-            .watching
-            .as_ref()
-            .is_some_and(|watching| watching.users.values().all(|watched| watched.online.is_some()))
-        {
+        let Some(Watching { users, asked: Some((_, deadline_ms)), .. }) = self.watching.as_deref_mut() else { return };
+        let mut unknown = users.iter().filter(|(_, watched)| watched.online.is_none()).peekable();
+        if unknown.peek().is_none() {
             self.answer_watch(turn);
+        } else if unknown.all(|(user, _)| (turn.environment.outage)(user.placement()).is_some()) {
+            *deadline_ms = (turn.ms() + STRANDED_LOOK_MS).min(*deadline_ms);
         }
     }
 

@@ -2,8 +2,10 @@
 
 use cell_protocol::{Hello, Poll, parse_commands, parse_poll};
 
+use super::stranded::lose_bobs_conversation;
 use super::*;
-use crate::session::limits::{ANSWER_MS, UNREAD_MAX, VISIT_EVENTS_MAX};
+use crate::home::Outage;
+use crate::session::limits::{ANSWER_MS, STRANDED_LOOK_MS, UNREAD_MAX, VISIT_EVENTS_MAX};
 
 impl Rig {
     /// A session that begins with this request.
@@ -338,4 +340,32 @@ fn a_poll_and_a_stream_hear_that_their_token_was_revoked() {
     stream.home(FromHome::Revoked { session: ID });
     let text = String::from_utf8(std::mem::take(&mut stream.outputs.frames)).unwrap();
     assert!(text.ends_with("event: close\ndata: {\"code\":4403,\"reason\":\"token refused\"}\n\n"), "{text}");
+}
+
+#[test]
+fn a_command_for_a_cell_that_is_down_holds_no_request_up() {
+    let commands = format!("[{}]", send(9, "bob"));
+    let mut rig = Rig::admitted(&commands);
+    rig.pass(3_000);
+    assert_eq!(rig.reply(), None, "slow is not down");
+    lose_bobs_conversation(&mut rig);
+    rig.pass(STRANDED_LOOK_MS);
+    assert_eq!(rig.reply(), frames(&["err 9 unavailable"]));
+
+    let mut rig = Rig::polling(Some(5), &commands, 0);
+    lose_bobs_conversation(&mut rig);
+    rig.home(resumed(1, 6));
+    rig.home(events([6]));
+    rig.pass(STRANDED_LOOK_MS - 1);
+    assert_eq!((rig.requests(), rig.reply()), (vec![1], None), "it may be back");
+    rig.pass(1);
+    assert_eq!(rig.reply(), frames(&["err 9 unavailable", "ev 6", "live 6"]));
+}
+
+#[test]
+fn whose_own_home_is_down_is_refused_as_a_whole() {
+    let mut rig = Rig::visiting(&format!("[{}]", send(9, "bob")));
+    rig.environment.outage = Arc::new(|_| Some(Outage(None)));
+    rig.pass(STRANDED_LOOK_MS);
+    assert_eq!(rig.reply().map(|(status, _)| status), Some(503));
 }

@@ -8,7 +8,7 @@ use crate::session::limits::{ANSWER_MS, HOME_RETRY_MS, STRANDED_LOOK_MS, STRANDE
 
 const KEPT: u32 = STRANDED_MAX as u32;
 
-fn lose_bobs_conversation(rig: &mut Rig) {
+pub(super) fn lose_bobs_conversation(rig: &mut Rig) {
     rig.environment.outage = Arc::new(|key| (key == with_bob().home()).then_some(Outage(None)));
 }
 
@@ -137,4 +137,15 @@ fn a_short_freeze_is_no_error_for_commands_that_have_waited_for_long() {
     rig.pass(TURNED_AWAY_MS);
     turn_all_away(&mut rig, 1_000);
     assert_eq!(rig.frames(), [""; 0]);
+}
+
+#[test]
+fn a_frozen_range_keeps_nothing_from_the_others_of_a_source_that_has_said_nothing_else() {
+    let mut rig = Rig::live_at(0);
+    (0..KEPT).for_each(|id| rig.text(&send(id, "bob")));
+    turn_all_away(&mut rig, TURNED_AWAY_MS + STRANDED_LOOK_MS);
+    rig.environment.outage = Arc::new(|_| Some(Outage(Some("c0".parse().unwrap()))));
+    rig.home_messages();
+    rig.text(&send(KEPT, &somebody_else()));
+    assert_eq!((rig.frames().len(), rig.requests()), (0, vec![u64::from(KEPT) + 1]));
 }

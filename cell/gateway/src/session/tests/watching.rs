@@ -3,8 +3,9 @@
 use cell_protocol::PresenceView;
 
 use super::*;
+use crate::home::Outage;
 use crate::session::limits::{
-    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, TYPING_MS, WATCH_ANSWER_MS,
+    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, STRANDED_LOOK_MS, TYPING_MS, WATCH_ANSWER_MS,
 };
 
 fn presence(id: &str, online: bool) -> FromHome {
@@ -68,6 +69,18 @@ fn a_home_that_says_nothing_is_not_waited_for() {
     assert_eq!(rig.raw_frames(), [json!({"t": "pres", "id": 3, "users": [{"user": "bob", "on": true}]})]);
     rig.home(presence("carol", true));
     assert_eq!(rig.raw_frames().len(), 1);
+}
+
+#[test]
+fn a_home_that_is_down_has_only_a_moment_to_show_that_it_is_back() {
+    let mut rig = Rig::live_at(0);
+    rig.environment.outage = Arc::new(|home| (home == key("carol")).then_some(Outage(None)));
+    rig.text(r#"{"t":"watch","id":3,"users":["bob","carol"]}"#);
+    rig.home(presence("bob", true));
+    rig.pass(STRANDED_LOOK_MS - 1);
+    assert!(rig.frames().is_empty());
+    rig.pass(1);
+    assert_eq!(rig.raw_frames(), [json!({"t": "pres", "id": 3, "users": [{"user": "bob", "on": true}]})]);
 }
 
 #[test]
