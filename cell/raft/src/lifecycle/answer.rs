@@ -55,7 +55,12 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
     let running = inner.running().ok_or(Refusal::NotRunning)?;
     match request {
         Request::Vote(request) => raft.vote(request).await.map(Response::Vote).map_err(failed),
-        Request::PreVote(request) => raft.pre_vote(request).await.map(Response::Vote).map_err(failed),
+        Request::PreVote(request) => {
+            let mut response = raft.pre_vote(request).await.map_err(failed)?;
+            // Else voters on slow disks depose every winner before they have heard it. To refuse a pre-vote is always safe.
+            response.vote_granted &= !running.log.is_election_under_way();
+            Ok(Response::Vote(response))
+        }
         Request::TransferLeader(request) => {
             raft.handle_transfer_leader(request).await.map(Response::TransferLeader).map_err(failed)
         }

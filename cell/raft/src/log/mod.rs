@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use cell_types::planted::{Planted, is_planted};
 use tokio::sync::{Semaphore, mpsc};
+use tokio::time::Instant;
 
 use crate::fault::Faults;
 use crate::runtime::{run_blocking, spawn};
@@ -35,6 +36,8 @@ struct Shared {
     faults: Faults,
     cached: Mutex<Cache>,
     vote: Mutex<Option<Vote>>,
+    /// See [`Log::is_election_under_way`].
+    election_ends_at: Mutex<Instant>,
     /// KiB that may still become unflushed.
     room: Arc<Semaphore>,
 }
@@ -53,7 +56,8 @@ impl Log {
         };
         let (vote, cached) = run_blocking(move || guarded(load)).await?;
         let room = Arc::new(Semaphore::new(UNFLUSHED_KIB_MAX as usize));
-        let shared = Arc::new(Shared { store, faults, cached: Mutex::new(cached), vote: Mutex::new(vote), room });
+        let (cached, vote, election_ends_at) = (Mutex::new(cached), Mutex::new(vote), Mutex::new(Instant::now()));
+        let shared = Arc::new(Shared { store, faults, cached, vote, election_ends_at, room });
         let (writes, waiting) = mpsc::channel(WRITES_QUEUED_MAX);
         spawn(writer::run(shared.clone(), waiting));
         Ok(Self { shared, writes })
@@ -63,6 +67,12 @@ impl Log {
     pub(crate) fn size(&self) -> (u64, u64) {
         let cached = self.shared.cached();
         (cached.bytes_kept(), cached.purged().map_or(0, |id| id.index))
+    }
+
+    /// Whether the candidate that was voted for last may have won without being heard yet. It saves its vote once more before it says
+    /// anything, which on a disk like this one may take longer than an election.
+    pub(crate) fn is_election_under_way(&self) -> bool {
+        Instant::now() < *self.shared.election_ends_at.lock().expect("no panic under this lock")
     }
 
     /// The index up to which the log can be purged so that about `tail` bytes stay.

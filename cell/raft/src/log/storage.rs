@@ -2,15 +2,20 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use tokio::sync::{Semaphore, oneshot};
+use tokio::time::Instant;
 
 use super::writer::Write;
 use super::{Log, UNFLUSHED_KIB_MAX};
 use crate::codec::encode_entry;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
+
+/// A winner is waited for twice as long as a vote took to be saved here, and so long at most: one stall says little of its disk.
+const WINNER_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl RaftLogStorage<TypeConfig> for Log {
     type LogReader = Self;
@@ -25,11 +30,13 @@ impl RaftLogStorage<TypeConfig> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (done, waiting) = oneshot::channel();
+        let (began, (done, waiting)) = (Instant::now(), oneshot::channel());
         self.write(Write::Vote { vote: *vote, done }).await?;
         waiting.await.map_err(|_| stopped())??;
         // Only a durable vote is ever read.
         *self.shared.vote.lock().expect("no panic under this lock") = Some(*vote);
+        let ends_at = Instant::now() + (2 * began.elapsed()).min(WINNER_WAIT_MAX);
+        *self.shared.election_ends_at.lock().expect("no panic under this lock") = ends_at;
         Ok(())
     }
 

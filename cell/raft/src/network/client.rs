@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::append::Pipeline;
 use super::link::Link;
-use super::{Error, Links, Request, Response, snapshot};
+use super::{APPEND_PROGRESS_TIMEOUT, Error, Links, Request, Response, snapshot};
 use crate::machine::{Machine, Snapshot};
 use crate::seams::Channel;
 use crate::types::{Member, TypeConfig, Vote};
@@ -34,7 +34,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 pub(crate) struct RunEnd(pub(crate) watch::Receiver<bool>);
 
 impl RunEnd {
-    /// A step of an append, which fails after a pause, or at once when the run is over.
+    /// A question or a step of an append, which fails after a pause, or at once when the run is over.
     async fn step<T>(&mut self, step: impl Future<Output = Result<T, Error>>) -> Result<T, RPCError<TypeConfig>> {
         let paused = async {
             let outcome = step.await;
@@ -139,9 +139,9 @@ impl RaftNetworkV2<TypeConfig> for Client {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::Vote(request), option).await? {
+        match self.ask(&Request::Vote(request)).await? {
             Response::Vote(response) => Ok(response),
             _ => Err(rpc_error(Error::Malformed)),
         }
@@ -150,9 +150,9 @@ impl RaftNetworkV2<TypeConfig> for Client {
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::PreVote(request), option).await? {
+        match self.ask(&Request::PreVote(request)).await? {
             Response::Vote(response) => Ok(response),
             _ => Err(rpc_error(Error::Malformed)),
         }
@@ -178,9 +178,9 @@ impl RaftNetworkV2<TypeConfig> for Client {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::TransferLeader(request), option).await? {
+        match self.ask(&Request::TransferLeader(request)).await? {
             Response::TransferLeader(response) => Ok(response),
             _ => Err(rpc_error(Error::Malformed)),
         }
@@ -188,8 +188,9 @@ impl RaftNetworkV2<TypeConfig> for Client {
 }
 
 impl Client {
-    async fn ask(&self, request: &Request, option: RPCOption) -> Result<Response, RPCError<TypeConfig>> {
-        self.small.request(self.target, request, option.soft_ttl()).await.map_err(rpc_error)
+    /// Waits for longer than openraft suggests, which is less than an election: a vote is answered after an fsync, and a late one counts.
+    async fn ask(&mut self, request: &Request) -> Result<Response, RPCError<TypeConfig>> {
+        self.end.step(self.small.request(self.target, request, APPEND_PROGRESS_TIMEOUT)).await
     }
 }
 

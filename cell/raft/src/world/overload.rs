@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::cell::sized_message;
 use super::process::set_disk_delay;
 use super::{World, message, run};
-use crate::Unavailable;
+use crate::{Role, Unavailable};
 
 #[test]
 fn entries_are_small_for_a_while_after_way_was_made() {
@@ -94,4 +94,43 @@ fn a_slow_checkpoint_slows_a_cell_down_and_does_not_stop_it() {
         assert!(is_written);
         assert!((500..1_100).contains(&longest.as_millis()), "the longest wait was {longest:?}");
     });
+}
+
+#[test]
+fn a_vote_counts_that_takes_longer_than_an_election() {
+    for sync in [200, 1_000, 2_000].map(Duration::from_millis) {
+        run(|| async move {
+            let mut world = World::founded(3).await;
+            world.send().await;
+            let leader = world.leader().await;
+            set_disk_delay(sync);
+            world.kill(leader);
+            let began = Instant::now();
+            let others = [1, 2].map(|n| (leader + n) % 3);
+            world
+                .eventually("another leads", |world| others.iter().any(|n| world.status(*n).role == Role::Leader))
+                .await;
+            assert!(began.elapsed() < Duration::from_secs(1) + 3 * sync, "{:?} at {sync:?}", began.elapsed());
+        });
+    }
+}
+
+#[test]
+fn voters_on_slow_disks_do_not_depose_a_winner_before_they_have_heard_it() {
+    for (replicas, is_planned) in [(3, true), (5, false)] {
+        run(|| async move {
+            let mut world = World::founded(replicas).await;
+            world.send().await;
+            let leader = world.leader().await;
+            let term = world.status(leader).term;
+            set_disk_delay(Duration::from_millis(300));
+            if is_planned {
+                world.replica(leader).hand_over(None).await.unwrap();
+            } else {
+                world.kill(leader);
+            }
+            world.send().await;
+            assert_eq!(world.status(world.leader().await).term, term + 1);
+        });
+    }
 }
