@@ -10,6 +10,7 @@ use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
 use super::{Base, Running};
+use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::replica::Inner;
 use crate::runtime::run_blocking;
 use crate::status::{Lifecycle, MemberStatus, Role, Status};
@@ -89,7 +90,11 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     let mut messages = inner.notes();
     messages.extend(why_not_ready(voter, role, &metrics));
     let (log_bytes, purged) = running.log.size();
-    let is_level = metrics.cluster_committed.is_some_and(|committed| metrics.last_log_index >= Some(committed.index));
+    // If it came to lead with much to apply, every send would wait for that.
+    let is_level = metrics.cluster_committed.is_some_and(|committed| {
+        let has_applied = index(metrics.last_applied) + CAUGHT_UP_ENTRIES_MAX >= committed.index;
+        has_applied && metrics.last_log_index >= Some(committed.index)
+    });
     Status {
         lifecycle: Lifecycle::Running,
         role,

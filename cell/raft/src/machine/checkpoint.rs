@@ -124,10 +124,15 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
             machine.unpin_all();
         }
         machine.unpin_if_outgrown(|bytes_sent| log.purgeable(tail_bytes + bytes_sent));
+        let purgeable = log.purgeable(tail_bytes);
+        let replication = raft.metrics().borrow_watched().replication.clone().unwrap_or_default();
+        let matched = |node| Some(replication.get(&node)?.as_ref()?.index);
+        // In this order: a transfer that ends in between is met twice.
         let pinned_at = machine.pinned_index();
+        let pinned_at = pinned_at.into_iter().chain(machine.trailing().needed_after(purgeable, matched)).min();
         is_pinned = pinned_at.is_some();
         let kept = pinned_at.map_or(durable.index, |at| at.min(durable.index));
-        if let Some(upto) = log.purgeable(tail_bytes)
+        if let Some(upto) = purgeable
             && raft.trigger().purge_log(upto.min(kept)).await.is_err()
         {
             return;

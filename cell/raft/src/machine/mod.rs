@@ -6,6 +6,7 @@ mod checkpoint;
 mod pin;
 mod snapshot;
 mod throttle;
+mod trailing;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -31,6 +32,7 @@ struct Shared {
     slot: Mutex<Slot>,
     /// The snapshot that a follower is receiving.
     pin: Mutex<Option<pin::Pin>>,
+    trailing: Mutex<trailing::Trailing>,
     /// A snapshot could not be read since the leader's upkeep looked.
     is_unreadable: AtomicBool,
     /// One checkpoint at a time.
@@ -77,6 +79,7 @@ impl Machine {
         let shared = Shared {
             slot,
             pin: Mutex::new(None),
+            trailing: Mutex::default(),
             is_unreadable: AtomicBool::new(false),
             writing: tokio::sync::Mutex::new(()),
             dirty: Notify::new(),

@@ -7,6 +7,7 @@ use cell_core::SnapshotReader;
 use tokio::time::Instant;
 
 use super::Machine;
+use super::trailing::Trailing;
 
 /// How long an interrupted transfer may be resumed at most.
 const PIN_MAX: Duration = Duration::from_secs(600);
@@ -37,14 +38,16 @@ impl Machine {
         *pin = Some(Pin { reader: reader.clone(), used: Instant::now(), bytes_sent: before + bytes });
     }
 
-    /// The transfer is done.
-    pub(crate) fn unpin(&self, reader: &Arc<SnapshotReader>) {
+    /// This node has installed it, and goes on with the log.
+    pub(crate) fn unpin(&self, reader: &Arc<SnapshotReader>, node: u64) {
+        self.trailing().add(node, reader.header().applied.map_or(0, |at| at.index));
         self.pin_slot().take_if(|pin| Arc::ptr_eq(&pin.reader, reader));
     }
 
     /// Nobody receives a snapshot from here any more.
     pub(super) fn unpin_all(&self) {
         *self.pin_slot() = None;
+        *self.trailing() = Trailing::default();
     }
 
     /// Gives up an interrupted transfer once a new one would be less to send than the rest of this one and the log behind it.
@@ -72,6 +75,10 @@ impl Machine {
     /// The log after this entry is kept for that snapshot.
     pub(super) fn pinned_index(&self) -> Option<u64> {
         self.resumable().as_ref()?.index()
+    }
+
+    pub(super) fn trailing(&self) -> MutexGuard<'_, Trailing> {
+        self.shared.trailing.lock().expect("no panic under this lock")
     }
 
     fn resumable(&self) -> MutexGuard<'_, Option<Pin>> {

@@ -55,7 +55,7 @@ pub(super) async fn send(
     let install = Request::InstallSnapshot { vote, snapshot: reader.header().id };
     match link.request(to, &install, SNAPSHOT_INSTALL_TIMEOUT).await? {
         Response::SnapshotInstalled(response) => {
-            machine.unpin(reader);
+            machine.unpin(reader, to);
             Ok(response)
         }
         _ => Err(Error::Malformed),

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use super::process::set_disk_delay;
 use super::{World, run};
+use crate::options::CAUGHT_UP_ENTRIES_MAX;
 
 /// More than the tail of the log that is kept.
 async fn write_much(world: &mut World) {
@@ -111,6 +113,47 @@ fn the_log_is_kept_for_a_dead_receiver_only_while_it_is_less_than_what_was_sent(
             assert!(bytes(&world) < 3, "nobody needs {} MiB", bytes(&world));
         });
     }
+}
+
+/// A replica has just installed a snapshot, and has much of the log yet to take from slow disks: the world, its leader, and that replica.
+async fn with_a_receiver_far_behind() -> (World, usize, usize) {
+    let (mut world, leader, away) = with_a_dead_receiver(20).await;
+    write_much(&mut world).await;
+    for _ in 0..2 * CAUGHT_UP_ENTRIES_MAX {
+        world.send().await;
+    }
+    set_disk_delay(Duration::from_millis(100));
+    world.start(away).await;
+    world.until(leader, "the snapshot is installed", |status| status.snapshot_bytes_sent == 0).await;
+    (world, leader, away)
+}
+
+#[test]
+fn the_log_behind_a_snapshot_outlasts_a_short_cut_of_its_receiver_and_no_long_one() {
+    for (cut_s, is_kept) in [(8, true), (25, false)] {
+        run(|| async move {
+            let (mut world, leader, away) = with_a_receiver_far_behind().await;
+            world.isolate(away, true);
+            set_disk_delay(Duration::ZERO);
+            let carried = world.net.bulk_carried();
+            tokio::time::sleep(Duration::from_secs(cut_s)).await;
+            assert_eq!(world.status(leader).log_bytes >> 20 >= 10, is_kept);
+            world.isolate(away, false);
+            world.send().await;
+            world.agree().await;
+            assert_eq!(world.net.bulk_carried() == carried, is_kept, "another snapshot");
+            world.until(leader, "the log is let go", |status| status.log_bytes >> 20 < 3).await;
+        });
+    }
+}
+
+#[test]
+fn a_replica_has_not_caught_up_while_it_has_much_to_apply() {
+    run(|| async {
+        let (world, _, away) = with_a_receiver_far_behind().await;
+        let status = world.until(away, "it has caught up", |status| status.has_caught_up).await;
+        assert!(status.applied + CAUGHT_UP_ENTRIES_MAX >= status.committed, "{status:?}");
+    });
 }
 
 /// Flips a bit in the long bodies of a replica's state file.

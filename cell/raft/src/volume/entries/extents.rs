@@ -10,6 +10,10 @@ const GAP_PART_MIN: u64 = 8;
 /// Of a gap no more is taken than this multiple of it, unless one frame needs that: an extent is read, and becomes free, as a whole.
 const TAKEN_MULTIPLE_MAX: u64 = 8;
 
+/// A file of so many times its growth grows by twice that, and so on up to [`TAKEN_MULTIPLE_MAX`]. A log that is kept behind a snapshot
+/// reaches gigabytes, and each new extent writes the list of all.
+const LONG_FILE_MULTIPLE: u64 = 512;
+
 /// Frames, one behind the other, whose entries follow each other without a gap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extent {
@@ -65,7 +69,8 @@ impl Extents {
             }
             start = start.max(next.end);
         }
-        start..(start + len + gap_min).next_multiple_of(growth)
+        let more = (file_len / growth / LONG_FILE_MULTIPLE).min(TAKEN_MULTIPLE_MAX - 1) * growth;
+        start..(start + len + gap_min).next_multiple_of(growth) + more
     }
 }
 
@@ -89,5 +94,11 @@ mod tests {
     fn without_a_gap_the_file_grows() {
         assert_eq!(room(&[], 8, 0), 0..1_000);
         assert_eq!(room(&[(0, 992)], 16, 1_000), 992..2_000);
+    }
+
+    #[test]
+    fn a_long_file_grows_by_more() {
+        let growth = |file_len| room(&[(0, file_len)], 8, file_len).end - file_len;
+        assert_eq!([500_000, 1_100_000, 90_000_000].map(growth), [1_000, 3_000, 8_000]);
     }
 }
