@@ -1,7 +1,7 @@
 //! Emptying cells that are to own nothing: each range goes to the cell that carries the least.
 
 use crate::action::Gate;
-use crate::cell::Purpose;
+use crate::cell::{Cell, Purpose};
 use crate::ledger::Ledger;
 use crate::pieces::{self, Piece, TOLERANCE};
 use crate::{Action, Object, Verb, room};
@@ -11,6 +11,9 @@ use crate::{Action, Object, Verb, room};
 const CUT_MIN: f64 = 0.25;
 
 pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
+    if ledger.cells.all.iter().all(|cell| cell.purpose != Purpose::Serves) {
+        return Vec::from_iter(nobody_takes(ledger));
+    }
     // A cell that is silent may have ended: then another one is not too many.
     let sure = ledger.cells.all_heard;
     let givers = ledger.givers(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaves && sure));
@@ -19,9 +22,9 @@ pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
     let staying = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves);
     // None if one of them has room.
     let full: Option<Vec<_>> = staying.map(|cell| cell.seen.lacking_room()).collect();
-    if let Some((giver, full)) = givers.first().zip(full) {
+    if let (Some(giver), Some([full, ..])) = (givers.first(), full.as_deref()) {
         let waits = format!("no cell takes what {} has", ledger.carriers[*giver].cell.name);
-        return vec![full.first().map_or_else(|| nobody_takes(ledger, *giver), |full| room::blocked(full, &waits))];
+        return vec![room::blocked(full, &waits)];
     }
     let mut actions = Vec::new();
     for (from, to) in givers.into_iter().zip(ledger.takers()) {
@@ -57,8 +60,11 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize) -> Action {
     Action { verb, why }
 }
 
-fn nobody_takes(ledger: &Ledger<'_>, giver: usize) -> Action {
-    let cell = &ledger.carriers[giver].cell.name;
+/// No cell is to own anything. That holds whoever answers: it is said of the first one that has ranges, or else may have.
+fn nobody_takes(ledger: &Ledger<'_>) -> Option<Action> {
+    let owner = ledger.carriers.iter().find(|carrier| !carrier.pieces.is_empty()).map(|carrier| carrier.cell);
+    let is_unheard = |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.serving_leader().is_none();
+    let cell = &owner.or_else(|| ledger.cells.all.iter().find(is_unheard))?.name;
     let clears = "Take one cell out of `offline`, or ask for one more".to_owned();
     let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Cell(cell.clone()), clears };
     let offline = match ledger.cells.all.iter().find(|cell| cell.purpose == Purpose::Leaves) {
@@ -67,5 +73,5 @@ fn nobody_takes(ledger: &Ledger<'_>, giver: usize) -> Action {
         }
         None => "every cell is offline".to_owned(),
     };
-    Action { verb, why: format!("{offline}, and somebody must own what {cell} has") }
+    Some(Action { verb, why: format!("{offline}, and somebody must own what {cell} has") })
 }

@@ -58,12 +58,10 @@ fn shrink(
     target: &BTreeSet<ReplicaName>,
     step: Option<ReplicaCount>,
 ) -> Option<Action> {
-    let runs =
-        |replica: &ReplicaName| cell.status(replica).is_some_and(|status| status.lifecycle == Lifecycle::Running);
     let stays = step.map_or_else(BTreeSet::new, |step| cell.slots_of(step));
     let (name, replicas) = (cell.name.clone(), cell.desired.replicas);
     let votes = |replica: &&ReplicaName| cell.leader().is_some_and(|(_, status)| status.voters.contains(*replica));
-    if let Some(replica) = target.iter().chain(stays.iter().filter(votes)).find(|replica| !runs(replica)) {
+    if let Some(replica) = target.iter().chain(stays.iter().filter(votes)).find(|replica| !cell.serves(replica)) {
         let why = format!("{replica} must be well before others leave {name}");
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
     }

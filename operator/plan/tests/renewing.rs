@@ -14,7 +14,6 @@ use support::{Seen, desired, replica};
 fn seen(replicas: u32, outdated: &[u32]) -> Seen {
     let mut seen = Seen::serving(replicas);
     for ordinal in 0..replicas {
-        seen.status(ordinal).serving = true;
         slot(&mut seen, ordinal).outdated = outdated.contains(&ordinal);
     }
     seen

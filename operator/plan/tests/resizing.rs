@@ -52,8 +52,9 @@ impl CellModel {
             let mut status = support::status(name.ordinal().unwrap(), lifecycle);
             status.voters.clone_from(&self.voters);
             status.voters_wanted = Some(self.wanted);
+            status.serving = lifecycle == Lifecycle::Running && self.leader().is_some();
             if self.leader() == Some(name) {
-                (status.role, status.serving) = (Role::Leader, true);
+                status.role = Role::Leader;
             }
             let process = if *running { Process::Running } else { Process::Absent };
             cell.slots.insert(

@@ -258,6 +258,9 @@ fn shrinking_from_five_to_one_goes_by_three() {
 fn shrinking_waits_until_those_who_stay_are_well() {
     let seen = Seen::serving(5).silent(1);
     assert_eq!(seen.planned(3), ["wait for c0-1", "wait for c0-1"]);
+    let mut behind = Seen::serving(5).led(4, 0..5, 5);
+    behind.status(0).serving = false;
+    assert_eq!(behind.planned(3), ["wait for c0-0"], "it would be asked to lead");
 }
 
 #[test]

@@ -244,6 +244,11 @@ fn when_every_cell_is_offline_a_person_is_told() {
     let planned = cluster.planned();
     assert_eq!(planned.len(), 1, "{planned:?}");
     assert!(planned[0].contains("every cell is offline") && planned[0].contains("Take one cell out"), "{planned:?}");
+
+    let mut alone = idle(1);
+    (alone.desired.offline, alone.silent) = ([name(0)].into(), Some(name(0)));
+    let planned = alone.planned();
+    assert!(planned.iter().any(|action| action.contains("somebody must own what c0 has")), "{planned:?}");
 }
 
 #[test]

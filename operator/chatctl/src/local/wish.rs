@@ -3,7 +3,7 @@
 use cell_types::{CellName, KeyRange};
 use crds::chat_cluster::Spec;
 use operator_plan::asked::{has_owners, keeps_ranges};
-use operator_plan::{Desired, Observed, Verb, cells, plan};
+use operator_plan::{Desired, Observed, Verb, plan};
 
 use super::capacity::{self, TooManyCells};
 
@@ -19,8 +19,6 @@ pub(crate) enum Refusal {
     Leaves(CellName),
     #[error("{why}. {clears}")]
     Blocks { why: String, clears: String },
-    #[error("every cell that stays would be offline, and somebody must own the ranges; ask for one more cell first")]
-    NobodyKeeps,
     #[error("nobody who answers owns all of {0}; look at `chatctl status`, and ask again when the cluster is ready")]
     NoOwner(KeyRange),
     #[error(transparent)]
@@ -85,10 +83,7 @@ fn possible(desired: &Desired, wish: Desired, observed: &Observed) -> Result<Des
         Verb::Blocked { clears, .. } => Some(Refusal::Blocks { why: action.why, clears }),
         _ => None,
     });
-    // Of a cell without a leader the planner says nothing yet.
-    let nobody_keeps = |desired: &Desired| cells(desired, observed).iter().all(|cell| desired.offline.contains(cell));
-    let strands = || (nobody_keeps(&wish) && !nobody_keeps(desired)).then_some(Refusal::NobodyKeeps);
-    blocks.or_else(strands).map_or(Ok(wish), Err)
+    blocks.map_or(Ok(wish), Err)
 }
 
 /// A cell that is there and has not ended.
@@ -156,7 +151,7 @@ mod tests {
     fn the_last_cell_stays_also_while_it_has_no_leader() {
         let mut seen = observed(&[("c0", &[ALL])]);
         status(&mut seen, "c0").role = cell_types::Role::Follower;
-        assert!(words(drain(&desired(1, &[]), &seen, &cell("c0"))).contains("somebody must own the ranges"));
+        assert!(words(drain(&desired(1, &[]), &seen, &cell("c0"))).contains("somebody must own what c0 has"));
         assert!(drain(&desired(2, &[]), &seen, &cell("c0")).is_ok(), "another one is about to come");
     }
 

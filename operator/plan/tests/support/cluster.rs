@@ -394,7 +394,7 @@ impl ModelCell {
             if self.is_founded() {
                 status.node = Some(NodeId::new(index as u64 + 1));
                 status.role = if index == 0 { Role::Leader } else { Role::Follower };
-                status.serving = index == 0;
+                status.serving = true;
             } else if *told {
                 status.lifecycle = Lifecycle::Founding;
             }

@@ -138,7 +138,7 @@ impl Seen {
             if let Some(status) = slot.status.as_mut().filter(|status| status.lifecycle == Lifecycle::Running) {
                 status.voters = voters.clone();
                 status.voters_wanted = Some(count(wanted));
-                status.role = Role::Follower;
+                (status.role, status.serving) = (Role::Follower, true);
             }
         }
         let status = self.status(ordinal);
