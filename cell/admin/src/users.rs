@@ -39,7 +39,7 @@ pub trait Users: Send + Sync + 'static {
         after: Option<ConversationId>,
     ) -> impl Future<Output = Result<Person, Refusal>> + Send;
 
-    /// Conversations with events that the user's home has not taken, from a key to the end of its range.
+    /// Conversations with events that the user's home has not taken, from a key on, within its range.
     fn list_undelivered(
         &self,
         user: UserId,

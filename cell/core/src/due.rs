@@ -4,7 +4,7 @@ use cell_types::{ConversationId, ConversationKind, PlacementKey};
 
 use crate::Error;
 use crate::row::{HeadsDueKey, OutboxKey, PersonalDueKey};
-use crate::store::{Disk, Index, IndexKey, RowKey};
+use crate::store::{Disk, Entity, Index, IndexKey, RowKey};
 
 /// Rows at one time: some hundred bytes each, in memory and on disk. Past it, sends that need one more are refused, but for [`RESERVE`].
 const DUE_MAX: usize = if cfg!(test) { 20_000 } else { 1_000_000 };
@@ -28,6 +28,16 @@ impl DueKey {
     /// Whether it names events of a direct conversation: no other name shares them.
     pub fn is_direct_outbox(&self) -> bool {
         OutboxKey::from_bytes(&self.0).is_some_and(|key| key.conversation.kind() != ConversationKind::Group)
+    }
+
+    /// Sorts before the names of all rows that are at home at this key, or at a later one.
+    pub(crate) fn before(home: PlacementKey) -> Self {
+        Self(Entity::before(home).as_bytes().to_vec())
+    }
+
+    /// Of the row that it names.
+    pub(crate) fn home(&self) -> Option<PlacementKey> {
+        Entity::of_key(&self.0).map(Entity::placement)
     }
 
     /// Of the user whom it is for. Marks, heads and withdrawals are never refused, and have none.

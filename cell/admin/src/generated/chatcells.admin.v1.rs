@@ -285,7 +285,7 @@ pub struct ListUndeliveredRequest {
     pub fence: ::core::option::Option<Fence>,
     #[prost(string, tag = "2")]
     pub user: ::prost::alloc::string::String,
-    /// From this key to the end of the range that has it.
+    /// From this key on, at most to the end of the range that has it.
     #[prost(uint64, tag = "3")]
     pub from: u64,
 }
@@ -293,7 +293,7 @@ pub struct ListUndeliveredRequest {
 pub struct ListUndeliveredResponse {
     #[prost(string, repeated, tag = "1")]
     pub conversations: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Where the next range begins; absent after the last one.
+    /// Where to go on; absent at the end of the key space.
     #[prost(uint64, optional, tag = "2")]
     pub next: ::core::option::Option<u64>,
 }

@@ -36,7 +36,7 @@ impl Client {
         answer.map_err(|rpc| Error::from(&rpc))?.into_inner().try_into().map_err(malformed)
     }
 
-    /// Conversations with events that the user's home has not taken, from a key to the end of its range. For the owner of that key.
+    /// Conversations with events that the user's home has not taken, from a key on, within its range. For the owner of that key.
     pub async fn list_undelivered(&self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Error> {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
         let message = wire::ListUndeliveredRequest { fence, user, from: from.get() };

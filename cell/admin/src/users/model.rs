@@ -46,7 +46,7 @@ pub enum PersonsCompany {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undelivered {
     pub conversations: Vec<ConversationId>,
-    /// Where the next range begins.
+    /// Where to go on.
     pub next: Option<PlacementKey>,
 }
 

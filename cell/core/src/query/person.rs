@@ -12,6 +12,9 @@ use crate::{DueKey, Error, Rejection, State};
 /// Conversations of a page.
 const PAGE_LEN: usize = 200;
 
+/// Names of due rows that one search looks at, and the rest of the last one's key: nothing is applied meanwhile, and a backlog has millions.
+const NAMES_MAX: usize = if cfg!(test) { 8 } else { 10_000 };
+
 /// Devices, and some of the conversations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Person {
@@ -68,8 +71,8 @@ impl State {
         Ok(Ok(Person { devices, shown_to, conversations, next }))
     }
 
-    /// Conversations with events or decisions that the user's home has not taken, from a key to the end of its range; and where the next range begins.
-    /// Looks at the name of everything that is due.
+    /// Conversations with events or decisions that the user's home has not taken, from a key on and at most to the end of its range; and
+    /// where to go on.
     pub fn undelivered(
         &self,
         user: &UserId,
@@ -77,15 +80,21 @@ impl State {
     ) -> Result<(Vec<ConversationId>, Option<PlacementKey>), Rejection> {
         self.tables.check_owner(from)?;
         let (range, _) = self.ranges().iter().find(|(range, _)| range.contains(from)).ok_or(Rejection::NotOwner)?;
-        let (member, keys) = (user.key(), from..=range.last());
+        let member = user.key();
         let named = |key: &DueKey| {
             let events = OutboxKey::from_bytes(&key.0).map(|key| (key.member, key.conversation));
             events.or_else(|| PersonalDueKey::from_bytes(&key.0).map(|key| (key.member, key.conversation)))
         };
-        let waiting = self.tables.due.rows().iter().filter_map(named);
-        let mut waiting: Vec<_> =
-            waiting.filter_map(|(to, id)| (to == member && keys.contains(&id.home())).then_some(id)).collect();
-        waiting.dedup();
+        let (mut waiting, mut last_home) = (Vec::new(), from);
+        for (looked_at, name) in self.tables.due.rows().iter_from(DueKey::before(from)).enumerate() {
+            let Some(home) = name.home().filter(|home| range.contains(*home)) else { break };
+            if looked_at >= NAMES_MAX && home != last_home {
+                return Ok((waiting, Some(home)));
+            }
+            last_home = home;
+            let is_new = |(to, id): &(UserKey, ConversationId)| *to == member && waiting.last() != Some(id);
+            waiting.extend(named(name).filter(is_new).map(|(_, id)| id));
+        }
         Ok((waiting, u64::try_from(range.end()).ok().map(PlacementKey::new)))
     }
 

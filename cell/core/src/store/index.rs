@@ -52,6 +52,11 @@ impl<K: IndexKey> Index<K> {
         self.all.iter()
     }
 
+    /// This one, if it is there, and all after it.
+    pub(crate) fn iter_from(&self, first: K) -> impl Iterator<Item = &K> {
+        self.all.range(first..)
+    }
+
     pub(crate) fn has(&self, key: &K) -> bool {
         self.all.contains(key)
     }

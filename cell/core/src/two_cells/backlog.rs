@@ -8,6 +8,24 @@ fn users_in(sixteenths: std::ops::Range<u64>) -> impl Iterator<Item = String> {
 }
 
 #[test]
+fn a_backlog_is_searched_for_a_user_in_parts() {
+    let mut cell = TestCell::named("c0", &["0-8000000000000000"]);
+    let away = users_in(8..16).next().unwrap();
+    let senders = users_in(0..8).filter(|from| direct(from, &away).home() == user(from).placement());
+    let mut all: Vec<_> =
+        senders.take(100).inspect(|from| drop(cell.send(from, &away, "hi"))).map(|from| direct(&from, &away)).collect();
+    all.sort();
+    let (mut parts, mut from) = (Vec::new(), PlacementKey::new(0));
+    while cell.state.owns(from) {
+        let (part, next) = cell.state.undelivered(&user(&away), from).unwrap();
+        parts.push(part);
+        from = next.unwrap();
+    }
+    assert_eq!((parts.concat(), from.get()), (all, 1 << 63));
+    assert!(parts.len() > 10, "{} parts", parts.len());
+}
+
+#[test]
 fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
     let mut cell = TestCell::named("c0", &["0-1000000000000000"]);
     let sender = users_in(0..1).next().unwrap();
