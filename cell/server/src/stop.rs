@@ -22,14 +22,15 @@ const GO_AWAY_MAX: Duration = Duration::from_secs(4);
 /// A checkpoint's worth of rows, written and synced.
 const FLUSH_MAX: Duration = Duration::from_secs(3);
 
-/// A balancer needs a moment to hear that this replica takes no more clients; who left sooner might be sent here again.
-const BALANCER_DELAY: Duration = Duration::from_secs(1);
+/// A balancer needs a moment to hear that this replica takes no more clients; who left sooner might be sent here again. kube-proxy
+/// alone may wait for a second between two changes (`minSyncPeriod`).
+const BALANCER_DELAY: Duration = Duration::from_secs(3);
 
 /// After the moment at which the last client was to go.
 const LAST_CLIENT_MAX: Duration = Duration::from_secs(2);
 
 /// Before a planned end: hands leadership over and sends clients away, `rate` a second on average. Takes their number divided by
-/// that, and 5 s more at most. The replica goes on voting, and never takes clients again.
+/// that, and 7 s more at most. The replica goes on voting, and never takes clients again.
 pub(crate) async fn drain(health: &ReplicaHealth, gateway: &Gateway, replica: &Replica, rate: NonZeroU32) {
     health.stops();
     hand_over(replica).await;

@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use e2e_load::measure::{Gap, StallProbe, longest_without_stalls};
+use e2e_load::measure::{Gap, StallProbe, longest_without_stalls, stalled_ms};
 use serde_json::{Value, json};
 
 use crate::{Cluster, tell, until};
@@ -14,6 +14,9 @@ const TAIL_MAX: Duration = Duration::from_secs(90);
 
 /// Longer than any scenario: a load that ended by itself would have missed some of it, and fails the test.
 const SECONDS_MAX: u64 = 900;
+
+/// Times without any ack are told from this length on, so that they can be held against the cluster's events.
+const GAP_TOLD_MS: u64 = 500;
 
 /// A load that runs, or has run.
 pub struct Load<'a> {
@@ -109,14 +112,18 @@ impl<'a> Load<'a> {
         ensure!(summary["unanswered"] == 0, "{}: sends were never answered: {}", self.pod, summary["unanswered"]);
         let milliseconds = |value: &Value| Duration::from_secs_f64(value.as_f64().unwrap_or(f64::MAX) / 1000.0);
         let gaps: Vec<Gap> = serde_json::from_value(summary["gaps"].clone()).context("the result has no gaps")?;
+        let stalls = self.probe.end()?;
         let outcome = Outcome {
             acked: summary["total"]["acked"].as_u64().unwrap_or_default(),
-            longest_gap: longest_without_stalls(&gaps, &self.probe.end()?),
+            longest_gap: longest_without_stalls(&gaps, &stalls),
             sender_gap: milliseconds(&summary["sender_gap_max_ms"]),
         };
         let (errors, total) = (&summary["errors"], &summary["total"]);
         let (failed, silent) = (&total["connect_failures"], &total["timeouts"]);
         tell(format!("{}: {outcome:?}, errors {errors}, {failed} failed connects, {silent} silent", self.pod));
+        for gap in gaps.iter().filter(|gap| gap.length_ms >= GAP_TOLD_MS) {
+            tell(format!("{}: {gap:?}; the machine stood still for {} ms of it", self.pod, stalled_ms(*gap, &stalls)));
+        }
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
         self.cluster.kubectl(&format!("delete pod {} --wait=false", self.pod)).await?;
         Ok(outcome)

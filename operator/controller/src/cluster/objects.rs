@@ -18,7 +18,7 @@ const METRICS_PORT: u16 = 9090;
 /// Of the user in the images.
 const USER: u32 = 65532;
 
-/// Beyond the time in which clients are sent away: up to 5 s around that, 10 s after SIGTERM, and the rest for a slow machine.
+/// Beyond the time in which clients are sent away: up to 7 s around that, 10 s after SIGTERM, and the rest for a slow machine.
 const GRACE_S: u32 = 20;
 
 /// The replica, among whatever others add to its pod.
