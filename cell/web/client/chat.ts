@@ -84,7 +84,7 @@ export class Client implements Chat {
 
   markRead(name: string, upto: number): void {
     const { archive } = this.#state;
-    const conv = archive.get(archive.resolve(name));
+    const conv = archive.get(this.#id(name));
     const read = Math.min(upto, conv?.head ?? 0);
     if (!conv || read <= conv.read) return;
     archive.put({ ...conv, read });

@@ -19,7 +19,7 @@ export class Effects {
   /** The same change is told once for each step. */
   tell(change: Change): void {
     this.#outdated(change);
-    const { kind, conv, message } = change as { kind: string; conv?: string; message?: Message };
+    const { kind, to, conv = to, message } = change as { kind: string; to?: string; conv?: string; message?: Message };
     this.#changes.set(`${kind} ${conv} ${message?.cseq}`, change);
   }
 

@@ -4,9 +4,9 @@ import type { Calls, Command } from "./calls.ts";
 import type { Answer, Page } from "./frames.ts";
 import type { Mailbox } from "./mailbox.ts";
 
-/** Gateways ask for no more pages at once, and the application's own commands need room. */
-const ERRANDS_MAX = 2;
-/** So many more may wait for a cell that is down. */
+/** A gateway lets four wait for a cell that is down, and asks for two pages at once. The application's own commands need room. */
+const ERRANDS_MAX = 6;
+/** So many more may wait to be tried again. */
 const REFUSED_MAX = 30;
 const PAGE_LEN = 50;
 /** Who is more events behind starts with the newest page; what lies between is fetched when somebody scrolls there. */
@@ -41,14 +41,14 @@ export class Errands {
       if (this.#running.size >= ERRANDS_MAX + Math.min(this.#calls.refused(), REFUSED_MAX)) return;
       const conv = this.#archive.get(id)!;
       if (conv.behind) this.#pull(conv, conv.behind);
-      else this.#tell(conv);
+      if (conv.read > conv.told) this.#tell(conv);
     }
   }
 
   #pull(conv: Kept, behind: NonNullable<Kept["behind"]>): void {
     const isNear = conv.eseq > 0 && behind.eseq - conv.eseq <= CATCH_UP_MAX;
     const since = isNear ? conv.eseq : undefined;
-    this.#start(conv.id, { t: "hist", conv: conv.id, since, limit: isNear ? 2 * PAGE_LEN : PAGE_LEN }, (answer) => {
+    this.#start({ t: "hist", conv: conv.id, since, limit: isNear ? 2 * PAGE_LEN : PAGE_LEN }, (answer) => {
       // If it is still due, it is put last: it has had its turn.
       this.#archive.due.delete(conv.id);
       if (answer) return this.#mailbox.pulled(conv.id, answer as Page, behind, since);
@@ -58,16 +58,15 @@ export class Errands {
     });
   }
 
-  #tell(conv: Kept): void {
-    const { id, read } = conv;
-    this.#start(id, { t: "read", conv: id, upto: read }, () => {
+  #tell({ id, read }: Kept): void {
+    this.#start({ t: "read", conv: id, upto: read }, () => {
       const now = this.#archive.get(id);
       if (now) this.#archive.put({ ...now, told: Math.max(now.told, read) });
     });
   }
 
   #more(cursor: string): void {
-    this.#start("more", { t: "convs", cursor, limit: PAGE_LEN }, (answer) => {
+    this.#start({ t: "convs", cursor, limit: PAGE_LEN }, (answer) => {
       if (answer) this.#mailbox.more(cursor, answer as ConversationPage);
       else this.#mailbox.wanted = 0;
     });
@@ -76,7 +75,7 @@ export class Errands {
   /** Events came from conversations that the snapshot did not name. They are among the newest. */
   #meet(cursor: string | null, sought = this.#mailbox.strange): void {
     const mailbox = this.#mailbox;
-    this.#start("strange", { t: "convs", ...(cursor && { cursor }) }, (answer) => {
+    this.#start({ t: "convs", ...(cursor && { cursor }) }, (answer) => {
       const page = answer as ConversationPage | undefined;
       if (page) mailbox.conversations(page.convs);
       if (page?.next && mailbox.strange.length) return this.#meet(page.next, sought);
@@ -85,7 +84,9 @@ export class Errands {
     });
   }
 
-  #start(key: string, command: Command, done: (answer: unknown) => void): void {
+  /** One of each kind at a time, for each conversation. */
+  #start(command: Command, done: (answer: unknown) => void): void {
+    const key = command.t + command.conv;
     if (this.#running.has(key)) return;
     this.#running.add(key);
     const end = (answer: unknown) => {

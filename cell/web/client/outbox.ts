@@ -72,10 +72,9 @@ export class Outbox {
   }
 
   remove(mid: string): void {
-    const entry = this.#entries.get(mid);
+    const entry = this.#land(mid);
     if (!entry) return;
     this.#entries.delete(mid);
-    this.#flying.delete(mid);
     this.#refused.delete(mid);
     this.#effects.write(`o/${mid}`, undefined);
     this.#archive.touch(entry.to);

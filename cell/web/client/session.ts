@@ -152,7 +152,7 @@ export class Session {
   }
 
   get #isWelcome(): boolean {
-    return this.#phase === "snapshot" || this.#phase === "replay" || this.#phase === "live";
+    return this.#phase === "snapshot" || this.#isReplaying;
   }
 
   get #isReplaying(): boolean {

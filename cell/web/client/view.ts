@@ -57,12 +57,9 @@ export class View {
   conversations(): readonly Conversation[] {
     if (!this.#all) {
       const ids = new Set(this.#archive.all().map((conv) => conv.id));
-      for (const { to } of this.#outbox.all()) {
-        const id = this.#archive.resolve(to);
-        if (id.startsWith("user:")) ids.add(id);
-      }
+      for (const { to } of this.#outbox.all()) ids.add(this.#archive.resolve(to));
       const activity = (one: Conversation) => Math.max(one.last?.ts ?? 0, this.#archive.get(one.id)?.ts ?? 0);
-      this.#all = [...ids].map((id) => this.conversation(id)!).sort((a, b) => activity(b) - activity(a));
+      this.#all = [...ids].flatMap((id) => this.conversation(id) ?? []).sort((a, b) => activity(b) - activity(a));
     }
     return this.#all;
   }

@@ -114,8 +114,10 @@ test("groups of a cell that is down do not keep another one's messages from bein
     bench.say({ t: "ev", u: ++u, k: "conv", conv, kind: "group", name: conv, members: 300, head: 0, read: 0, last: [] });
     return bench.say({ t: "ev", u: ++u, k: "head", conv, cseq: 2, eseq: 4 }).filter((frame) => frame.t === "hist");
   };
-  for (const conv of ["a", "b"]) bench.say({ t: "err", id: news(conv)[0]!.id, code: 503, name: "unavailable", temp: true, retry_ms: 1000 });
-  assert.deepEqual(news("c").map((frame) => frame.conv), ["c"]);
+  // A gateway lets four wait, and refuses the others.
+  for (const conv of "abcd") assert.equal(news(conv).length, 1);
+  for (const conv of "efgh") bench.say({ t: "err", id: news(conv)[0]!.id, code: 503, name: "unavailable", temp: true, retry_ms: 1000 });
+  assert.deepEqual(news("z").map((frame) => frame.conv), ["z"]);
 });
 
 test("groups that are always behind take turns with others", () => {
@@ -123,13 +125,13 @@ test("groups that are always behind take turns with others", () => {
   bench.live();
   let u = 10;
   const head = (conv: string, eseq: number) => bench.say({ t: "ev", u: ++u, k: "head", conv, cseq: 2, eseq });
-  const [first] = ["a", "b", "c"].flatMap((conv) => {
+  const [first] = [..."abcdefz"].flatMap((conv) => {
     bench.say({ t: "ev", u: ++u, k: "conv", conv, kind: "group", name: conv, members: 300, head: 0, read: 0, last: [] });
     return head(conv, 4).filter((frame) => frame.t === "hist");
   });
   head("a", 5);
   const next = bench.say({ t: "page", id: first!.id, conv: "a", msgs: [], more: false });
-  assert.deepEqual(next.filter((frame) => frame.t === "hist").map((frame) => frame.conv), ["c"]);
+  assert.deepEqual(next.filter((frame) => frame.t === "hist").map((frame) => frame.conv), ["z"]);
 });
 
 test("who comes into a group is counted once", () => {
@@ -214,4 +216,24 @@ test("a long conversation can be read back to its beginning, page by page", () =
   }
   const messages = bench.state.view.messages(BOB);
   assert.deepEqual([messages.length, messages[0]?.cseq, messages.at(-1)?.body], [length, 1, "last"]);
+});
+
+test("a group that is behind is told how far it was read all the same", () => {
+  const bench = new Bench();
+  bench.live();
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", name: "all", members: 300, head: 0, read: 0, last: [] });
+  const [first] = bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 1, eseq: 4 });
+  bench.say({ t: "page", id: first!.id, conv: "g", msgs: [{ ...message(1, "bob", "hey"), conv: "g" }], more: false });
+  bench.say({ t: "ev", u: 13, k: "head", conv: "g", cseq: 2, eseq: 5 });
+  const { archive } = bench.state;
+  archive.put({ ...archive.get("g")!, read: 1 });
+  assert.deepEqual(bench.say({}).map(({ t, upto }) => [t, upto]), [["read", 1]]);
+});
+
+test("every conversation that gets its id in one step is told of", () => {
+  const bench = new Bench();
+  bench.live();
+  const met = (u: number, user: string) => ({ t: "ev", u, k: "conv", conv: `with-${user}`, kind: "direct", with: user, head: 0, read: 0 });
+  bench.say(met(11, "carol"), met(12, "dave"));
+  assert.deepEqual(bench.changes.flatMap((change) => (change.kind === "named" ? [change.from] : [])).slice(-2), ["user:carol", "user:dave"]);
 });
