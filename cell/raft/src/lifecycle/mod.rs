@@ -6,6 +6,7 @@ pub(crate) mod boot;
 mod clock;
 mod duties;
 mod joining;
+mod lease;
 mod membership;
 mod peers;
 mod report;
@@ -291,6 +292,7 @@ async fn serve(
     inner.set_running(Some(running.clone()));
     tasks.spawn(ticks::run(inner.clone(), base.clone(), running.clone()));
     tasks.spawn(duties::run(inner.clone(), base.clone(), running.clone()));
+    tasks.spawn(lease::run(inner.clone(), running.clone()));
     tasks.spawn(report::run(inner.clone(), base.clone(), running.clone()));
     tasks.spawn(scrub::run(running.clone()));
     let fault = tokio::select! {

@@ -26,6 +26,8 @@ pub(super) struct Pipeline<S> {
     /// Sizes of what is not answered yet.
     in_flight: VecDeque<usize>,
     bytes_in_flight: usize,
+    /// Until the first answer only one is sent. What an earlier pipeline left on a thin link comes first, and each new one would add as much.
+    bytes_in_flight_max: usize,
     /// When the connection counts as dead.
     deadline: Instant,
 }
@@ -38,14 +40,14 @@ where
         let (session, answers) = wire.open_session()?;
         let (input, in_flight, bytes_in_flight) = (Some(input), VecDeque::new(), 0);
         let deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
-        Ok(Self { wire, session, answers, to, input, in_flight, bytes_in_flight, deadline })
+        Ok(Self { wire, session, answers, to, input, in_flight, bytes_in_flight, bytes_in_flight_max: 0, deadline })
     }
 
     /// The next answer; `None` after the answer to the last request.
     pub(super) async fn next(&mut self) -> Option<Result<AppendResult<TypeConfig>, Error>> {
         loop {
             let has_room = self.in_flight.len() < APPENDS_IN_FLIGHT_MAX
-                && (self.bytes_in_flight < APPENDS_IN_FLIGHT_BYTES_MAX || self.in_flight.is_empty());
+                && (self.bytes_in_flight < self.bytes_in_flight_max || self.in_flight.is_empty());
             let is_waiting = !self.in_flight.is_empty();
             let has_input = self.input.is_some();
             if !is_waiting && !has_input {
@@ -86,6 +88,7 @@ where
     fn answered(&mut self, answer: Result<Option<bytes::Bytes>, Error>) -> Result<AppendResult<TypeConfig>, Error> {
         let body = answer?.ok_or(Error::Broken)?;
         self.bytes_in_flight -= self.in_flight.pop_front().unwrap_or(0);
+        self.bytes_in_flight_max = APPENDS_IN_FLIGHT_BYTES_MAX;
         self.deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
         match decode(&body)? {
             Appended::Ok(matching) => Ok(Ok(matching)),

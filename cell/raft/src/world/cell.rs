@@ -32,6 +32,7 @@ pub(crate) struct Slot {
     pub(crate) cluster: ClusterId,
     pub(crate) incarnation: Incarnation,
     pub(crate) recover: Option<VolumeId>,
+    pub(crate) log_tail_bytes: u64,
 }
 
 /// Paused time plus a skew.
@@ -287,6 +288,7 @@ impl Slot {
             cluster: "test".parse().unwrap(),
             incarnation: Incarnation::new(1),
             recover: None,
+            log_tail_bytes: 1 << 20,
         }
     }
 
@@ -309,7 +311,7 @@ impl Slot {
         options.recover = self.recover;
         // Small, so that a test needs little to exceed them.
         options.checkpoint_bytes = 2 << 20;
-        options.log_tail_bytes = 1 << 20;
+        options.log_tail_bytes = self.log_tail_bytes;
         options.state_cache_bytes = 1 << 20;
         let seams = Seams {
             volume: Arc::new(self.volume.clone()),

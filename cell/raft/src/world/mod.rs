@@ -11,6 +11,7 @@ mod failures;
 mod life;
 mod overload;
 mod recovery;
+mod slow_links;
 mod snapshots;
 mod suite;
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use cell_types::ReplicaName;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep_until};
 
 use super::Process;
 use crate::Replica;
@@ -26,6 +27,14 @@ struct State {
     hidden: Option<ReplicaName>,
     deaf: Option<ReplicaName>,
     loses_ticks: bool,
+    slow: Option<(ReplicaName, Slowness)>,
+}
+
+/// Of each connection, one way.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Slowness {
+    pub(crate) latency: Duration,
+    pub(crate) per_megabyte: Duration,
 }
 
 #[derive(Clone)]
@@ -84,6 +93,11 @@ impl Net {
         self.state().deaf = Some(name);
     }
 
+    /// All that this replica sends, and is sent.
+    pub(crate) fn slow_down(&self, name: ReplicaName, slowness: Slowness) {
+        self.state().slow = Some((name, slowness));
+    }
+
     /// Nobody hears of another one's clock.
     pub(crate) fn lose_ticks(&self, loses_ticks: bool) {
         self.state().loses_ticks = loses_ticks;
@@ -122,14 +136,19 @@ impl Net {
         true
     }
 
+    fn slowness(&self, from: &ReplicaName, to: &ReplicaName) -> Slowness {
+        let state = self.state();
+        state.slow.as_ref().filter(|(slow, _)| slow == from || slow == to).map_or_else(Slowness::default, |slow| slow.1)
+    }
+
     /// Carries frames one way until the link is cut or an end is gone.
     async fn pump(
         self,
         link: (ReplicaName, ReplicaName, Channel),
-        mut from: mpsc::Receiver<Bytes>,
+        from: mpsc::Receiver<Bytes>,
         to: mpsc::Sender<Bytes>,
     ) {
-        let mut changed = self.changed.subscribe();
+        let (mut changed, mut from) = (self.changed.subscribe(), dated(from));
         loop {
             tokio::select! {
                 biased;
@@ -139,8 +158,10 @@ impl Net {
                     }
                 }
                 frame = from.recv() => {
-                    let Some(frame) = frame else { return };
-                    tokio::time::sleep(Duration::from_micros(200)).await;
+                    let Some((sent_at, frame)) = frame else { return };
+                    let Slowness { latency, per_megabyte } = self.slowness(&link.0, &link.1);
+                    let takes = Duration::from_micros(200) + per_megabyte.mul_f64(frame.len() as f64 / 1e6);
+                    sleep_until((Instant::now() + takes).max(sent_at + latency)).await;
                     let is_lost_tick = self.state().loses_ticks && is_tick(frame.clone());
                     if is_lost_tick || self.state().deaf.as_ref() == Some(&link.1) {
                         continue;
@@ -152,6 +173,25 @@ impl Net {
             }
         }
     }
+}
+
+/// The same frames, each with the time at which it was sent. Either end sees when the other one is gone.
+fn dated(mut frames: mpsc::Receiver<Bytes>) -> mpsc::Receiver<(Instant, Bytes)> {
+    let (to, dated) = mpsc::channel(PEER_FRAMES_QUEUED_MAX);
+    tokio::spawn(async move {
+        loop {
+            let frame = tokio::select! {
+                biased;
+                () = to.closed() => return,
+                frame = frames.recv() => frame,
+            };
+            let Some(frame) = frame else { return };
+            if to.send((Instant::now(), frame)).await.is_err() {
+                return;
+            }
+        }
+    });
+    dated
 }
 
 struct Dialler {

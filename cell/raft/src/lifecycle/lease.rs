@@ -1,0 +1,39 @@
+//! A leader whose heartbeats are answered only after the lease that they give is over takes no write; and its followers, who hear it,
+//! elect nobody else. So it hands over (ADR 0044).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::Running;
+use crate::replica::Inner;
+
+const PERIOD: Duration = Duration::from_millis(200);
+
+/// Longer than a stall of the machine, or a lost packet.
+const LATE_MAX: Duration = Duration::from_secs(2);
+
+/// Runs until it is dropped. Apart from the leader's other duties, which wait for writes.
+pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
+    let lease = inner.options.election.1;
+    // Since when there has been no lease at any look, and what was acknowledged then.
+    let mut late = None;
+    loop {
+        sleep(PERIOD).await;
+        let acked = running.metrics().last_quorum_acked.map(|at| at.into_inner());
+        let Some(acked) = acked.filter(|at| openraft::Instant::elapsed(at) > lease) else {
+            late = None;
+            continue;
+        };
+        let (since, first) = *late.get_or_insert((Instant::now(), acked));
+        // Where nothing is answered at all, the others elect by themselves.
+        if since.elapsed() >= LATE_MAX && acked != first {
+            late = None;
+            tracing::warn!(?lease, "the other voters answer too late for this replica to take writes; handing over");
+            if let Err(error) = inner.hand_over(None).await {
+                tracing::warn!(%error, "failed to hand over");
+            }
+        }
+    }
+}
