@@ -35,8 +35,8 @@ impl DueKey {
         Self(Entity::before(home).as_bytes().to_vec())
     }
 
-    /// Of the row that it names.
-    pub(crate) fn home(&self) -> Option<PlacementKey> {
+    /// Of the row that it names, not of the user whom that is for.
+    pub(crate) fn placement(&self) -> Option<PlacementKey> {
         Entity::of_key(&self.0).map(Entity::placement)
     }
 

@@ -161,6 +161,11 @@ impl Tables {
         self.cell.owns(key) && !self.transfers.is_frozen(key)
     }
 
+    /// Whether the row of this name is in a range of this cell.
+    pub(crate) fn owns_due(&self, name: &DueKey) -> bool {
+        name.placement().is_some_and(|key| self.owns(key))
+    }
+
     /// Has every table note its changes while a range leaves; those that an index names always do.
     pub(crate) fn follow_changes(&mut self) {
         let is_moving = !self.changes.is_empty();

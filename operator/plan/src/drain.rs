@@ -11,7 +11,8 @@ use crate::{Action, Object, Verb, room};
 const CUT_MIN: f64 = 0.25;
 
 pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
-    if ledger.cells.all.iter().all(|cell| cell.purpose != Purpose::Serves) {
+    let staying: Vec<_> = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves).collect();
+    if staying.is_empty() {
         return Vec::from_iter(nobody_takes(ledger));
     }
     // A cell that is silent may have ended: then another one is not too many.
@@ -19,9 +20,8 @@ pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
     let givers = ledger.givers(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaves && sure));
     let givers = givers.into_iter().filter(|giver| !ledger.carriers[*giver].pieces.is_empty());
     let givers: Vec<usize> = givers.collect();
-    let staying = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves);
     // None if one of them has room.
-    let full: Option<Vec<_>> = staying.map(|cell| cell.seen.lacking_room()).collect();
+    let full: Option<Vec<_>> = staying.iter().map(|cell| cell.seen.lacking_room()).collect();
     if let (Some(giver), Some([full, ..])) = (givers.first(), full.as_deref()) {
         let waits = format!("no cell takes what {} has", ledger.carriers[*giver].cell.name);
         return vec![room::blocked(full, &waits)];

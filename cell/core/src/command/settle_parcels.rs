@@ -4,7 +4,7 @@ use cell_types::{Cseq, Eseq};
 
 use crate::record::SettleParcels;
 use crate::row::{DeliveredMarkKey, Mark, OutboxKey, PersonalDueKey, ReadMarkKey, WithdrawalKey};
-use crate::store::{Entity, RowKey, Table};
+use crate::store::{RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, Reply};
 
@@ -12,7 +12,7 @@ use crate::{Error, Reply};
 pub(super) fn settle_parcels(tables: &mut Tables, settle: &SettleParcels) -> Result<Reply, Error> {
     for (due, upto) in &settle.taken {
         let key = due.0.as_slice();
-        if !Entity::of_key(key).is_some_and(|entity| tables.owns(entity.placement())) {
+        if !tables.owns_due(due) {
             continue;
         }
         if let Some(key) = OutboxKey::from_bytes(key) {

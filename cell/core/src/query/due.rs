@@ -15,7 +15,7 @@ use crate::row::{
     Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupMember, HeadsDueKey, OutboxKey, PersonalDueKey,
     ReadMarkKey, WithdrawalKey,
 };
-use crate::store::{Entity, RowKey};
+use crate::store::RowKey;
 use crate::tables::expect_row;
 use crate::view::{Amendment, Lineage, MailboxKind};
 use crate::{DueKey, Error, State};
@@ -179,8 +179,7 @@ impl State {
     /// The placement key of the user that it is for; `None` as for [`Self::due`]. Mostly without reading a row.
     pub fn due_home(&self, key: &DueKey) -> Result<Option<PlacementKey>, Error> {
         let bytes = key.0.as_slice();
-        let is_here = Entity::of_key(bytes).is_some_and(|entity| self.tables.owns(entity.placement()));
-        if !is_here || !self.tables.due.rows().has(key) {
+        if !self.tables.owns_due(key) || !self.tables.due.rows().has(key) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {
@@ -202,7 +201,7 @@ impl State {
     /// What is behind a name, about so many bytes of it. `None`: nothing is due there any more, or another cell sees to it.
     pub fn due(&self, key: &DueKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
         let bytes = key.0.as_slice();
-        if !Entity::of_key(bytes).is_some_and(|entity| self.tables.owns(entity.placement())) {
+        if !self.tables.owns_due(key) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {

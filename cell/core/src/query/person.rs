@@ -87,7 +87,7 @@ impl State {
         };
         let (mut waiting, mut last_home) = (Vec::new(), from);
         for (looked_at, name) in self.tables.due.rows().iter_from(DueKey::before(from)).enumerate() {
-            let Some(home) = name.home().filter(|home| range.contains(*home)) else { break };
+            let Some(home) = name.placement().filter(|home| range.contains(*home)) else { break };
             if looked_at >= NAMES_MAX && home != last_home {
                 return Ok((waiting, Some(home)));
             }

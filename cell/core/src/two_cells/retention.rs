@@ -76,13 +76,12 @@ fn changes_of_members_are_told_however_old_they_are() {
     let users = ["bob", "carol", "dave"].map(user).to_vec();
     two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users });
     two.deliver(0);
-    let say = |two: &mut Two, text: &str| {
-        two.say(id, "alice", text);
-    };
-    say(&mut two, "old");
+    two.say(id, "alice", "old");
     for gone in ["carol", "dave", "bob"] {
         two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &[gone]));
-        (0..70).for_each(|_| say(&mut two, "old"));
+        for _ in 0..70 {
+            two.say(id, "alice", "old");
+        }
     }
     age(&mut two);
     two.deliver(1);
