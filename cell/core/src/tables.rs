@@ -161,7 +161,7 @@ impl Tables {
         self.cell.owns(key) && !self.transfers.is_frozen(key)
     }
 
-    /// Whether the row of this name is in a range of this cell.
+    /// The same for the row of this name.
     pub(crate) fn owns_due(&self, name: &DueKey) -> bool {
         name.placement().is_some_and(|key| self.owns(key))
     }
