@@ -24,8 +24,7 @@ impl SmallDisk {
     pub fn mount(folder: &Path, size_mib: u32) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
         let size = format!("size={size_mib}m,mode=0700");
-        let done = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder).status()?;
-        anyhow::ensure!(done.success(), "failed to mount a tmpfs on {}: {done}", folder.display());
+        run(Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder))?;
         Ok(Self { folder: folder.to_owned() })
     }
 
@@ -62,12 +61,21 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily, because a process of the cluster may still be on its way out.
-        let done = Command::new("umount").arg("--lazy").arg(&self.folder).status();
-        if !done.as_ref().is_ok_and(std::process::ExitStatus::success) {
-            eprintln!("failed to unmount {}: {done:?}", self.folder.display());
-        }
+        unmount(&self.folder);
     }
+}
+
+/// Lazily, because a process of the cluster may still be on its way out.
+pub(crate) fn unmount(folder: &Path) {
+    if let Err(error) = run(Command::new("umount").arg("--lazy").arg(folder)) {
+        eprintln!("{error:#}");
+    }
+}
+
+pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
+    let done = command.status().with_context(|| format!("failed to start {command:?}"))?;
+    anyhow::ensure!(done.success(), "{command:?} failed: {done}");
+    Ok(())
 }
 
 #[cfg(test)]

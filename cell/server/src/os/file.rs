@@ -52,7 +52,7 @@ impl VolumeFile {
         loop {
             let Some((offset, run)) = self.gathered().first_run(UNSYNCED_BYTES_MAX) else { break };
             if unsynced >= UNSYNCED_BYTES_MAX {
-                self.file.sync_data()?;
+                self.sync()?;
                 unsynced = 0;
             }
             give_way();
@@ -65,7 +65,18 @@ impl VolumeFile {
             self.gathered().forget(offset..offset + written as u64);
             unsynced += written;
         }
-        self.file.sync_data()
+        self.sync()
+    }
+
+    /// Linux keeps pages that it failed to write, and takes them for clean (Rebello et al., "Can Applications Recover from fsync
+    /// Failures?", USENIX ATC 2020). The next process would read them, sync without an error, and build on what no disk has.
+    fn sync(&self) -> io::Result<()> {
+        self.file.sync_data().inspect_err(|_| {
+            #[cfg(target_os = "linux")]
+            if let Err(error) = rustix::fs::fadvise(&self.file, 0, None, rustix::fs::Advice::DontNeed) {
+                tracing::error!(%error, "the kernel keeps what it failed to write: restart the machine before this replica");
+            }
+        })
     }
 }
 

@@ -32,7 +32,12 @@ impl FolderVolume {
         }
         let lock = File::options().write(true).create(true).truncate(false).open(folder.join(LOCK))?;
         match lock.try_lock() {
-            Ok(()) => Ok(Self { folder: folder.to_owned(), _lock: lock }),
+            Ok(()) => {
+                let volume = Self { folder: folder.to_owned(), _lock: lock };
+                // The last process may have been killed between a rename and its sync.
+                volume.sync_folder()?;
+                Ok(volume)
+            }
             Err(TryLockError::WouldBlock) => {
                 let message = format!("another process uses the data folder {}", folder.display());
                 Err(io::Error::new(io::ErrorKind::ResourceBusy, message))

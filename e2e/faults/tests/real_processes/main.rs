@@ -5,6 +5,7 @@ mod asked_to_end;
 mod damaged_volume;
 mod documented_example;
 mod down_cell;
+mod failed_sync;
 mod foreign_volume;
 mod full_disk;
 mod group_roles;
