@@ -18,7 +18,7 @@ pub(crate) use database::storage_error;
 pub(crate) use open::{Opened, core_error, open};
 pub(crate) use store::{KnownBoot, Store};
 
-use cell_types::Incarnation;
+use cell_types::{Incarnation, VolumeId};
 
 use crate::seams::Volume;
 
@@ -48,8 +48,12 @@ pub(crate) enum Error {
         "the volume belongs to incarnation {found} of its cell, and this replica was started as {ours}: start it with --incarnation {found}"
     )]
     Later { found: Incarnation, ours: Incarnation },
-    #[error("this volume cannot be what its cell goes on from: {0}")]
-    NotRecoverable(&'static str),
+    #[error("this volume cannot be what its cell goes on from: {0}. Recover from another one, or from a copy")]
+    NotRecoverable(String),
+    #[error(
+        "a recovery from this volume was broken off: start the replica with --incarnation {found} --recover {volume}"
+    )]
+    HalfRecovered { found: Incarnation, volume: VolumeId },
     #[error(
         "this replica's state diverged from its cell ({0}); compare it with the others, then empty the volume to rebuild it"
     )]

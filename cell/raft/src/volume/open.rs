@@ -24,6 +24,22 @@ pub(crate) struct Opened {
 
 /// Opens the volume, creating what an empty one lacks. Blocks.
 pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -> Result<Opened, Error> {
+    open_checked(volume, entropy, options).map_err(|error| match error {
+        // Not to be set aside: there is nobody to rebuild it from.
+        Error::Corrupt(damage) if is_named_for_recovery(volume, options) => Error::NotRecoverable(damage),
+        other => other,
+    })
+}
+
+/// Not if the damage hides which volume this is.
+fn is_named_for_recovery(volume: &dyn Volume, options: &Options) -> bool {
+    let identity = || Store::identity(&open_database(volume, LOG_FILE, LOG_PAGES_BYTES, |_| Ok(()))?);
+    options.recover.is_some()
+        && volume.exists(LOG_FILE).is_ok_and(|exists| exists)
+        && identity().is_ok_and(|identity| is_what_is_left(&identity, options))
+}
+
+fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -> Result<Opened, Error> {
     if let Some(reason) = marked(volume, DIVERGED_MARKER)? {
         return Err(Error::Diverged(reason));
     }
@@ -34,8 +50,12 @@ pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options
     if has_log && !volume.exists(STATE_FILE)? {
         return Err(Error::Corrupt(format!("{STATE_FILE} is missing")));
     }
+    // Files are made in the order state, log, entries.
+    if !has_log && volume.exists(ENTRIES_FILE)? {
+        return Err(Error::Corrupt(format!("{LOG_FILE} is missing")));
+    }
     if !has_log && volume.exists(STATE_FILE)? {
-        // The log is made last, so this state was never used, or its log is lost: it says nothing either way.
+        // It was never used, or both others are lost: it says nothing either way.
         let name = super::set_aside(volume)?;
         tracing::warn!(%name, "a state file without its log was set aside");
     }
@@ -63,7 +83,10 @@ pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options
     check_state(&state, &store)?;
     if is_left {
         recover(store, state, entropy, options)?;
-        return open(volume, entropy, options);
+        return open_checked(volume, entropy, options);
+    }
+    if let Some(found) = state.identity().map(|cell| cell.incarnation).filter(|found| *found > identity.incarnation) {
+        return Err(Error::HalfRecovered { found, volume: identity.volume });
     }
     Ok(Opened { store, state })
 }

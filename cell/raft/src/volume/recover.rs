@@ -28,10 +28,11 @@ pub(super) fn is_what_is_left(found: &Identity, options: &Options) -> bool {
 /// cell whose members of before are strangers. Broken off at any point, it is begun anew by the next start.
 pub(super) fn recover(store: Store, mut state: State, entropy: &dyn Entropy, options: &Options) -> Result<(), Error> {
     let node = store.node().map_err(|e| Error::from_io(LOG_FILE, e))?;
-    let node = node.ok_or(Error::NotRecoverable("it never belonged to a cell"))?;
-    guarded(|| apply_log(&store, &mut state)).map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
+    let node = node.ok_or_else(|| Error::NotRecoverable("it never belonged to a cell".into()))?;
+    guarded(|| apply_log(&store, &mut state))
+        .map_err(|e| Error::from_io(&format!("{ENTRIES_FILE} or {STATE_FILE}"), e))?;
     let Some(last) = state.applied().0.filter(|_| state.identity().is_some()) else {
-        return Err(Error::NotRecoverable("it has not seen the founding of its cell"));
+        return Err(Error::NotRecoverable("it has not seen the founding of its cell".into()));
     };
     tracing::warn!(
         incarnation = options.incarnation.get(),

@@ -314,6 +314,24 @@ fn in_a_cell_of_one_a_damaged_file_stops_the_process_and_nothing_is_touched() {
 }
 
 #[test]
+fn in_a_cell_of_one_a_missing_file_stops_the_process_and_nothing_is_touched() {
+    for name in ["log.redb", "log.entries", "state.redb"] {
+        run(|| async {
+            let mut world = World::founded(1).await;
+            world.send().await;
+            world.kill(0);
+            let mut files = world.slots[0].volume.copy();
+            files.remove(name);
+            world.slots[0].volume.put_back(files);
+            let names = world.slots[0].volume.names();
+            let error = world.try_start(0).await.unwrap_err().to_string();
+            assert!(error.contains(&format!("{name} is missing")), "{error}");
+            assert_eq!(world.slots[0].volume.names(), names);
+        });
+    }
+}
+
+#[test]
 fn a_replica_that_went_another_way_stops_and_says_so() {
     run(|| async {
         let mut world = World::founded(3).await;

@@ -104,12 +104,32 @@ fn a_recovery_that_was_cut_off_is_begun_anew() {
         let mut halfway = world.slots[0].volume.copy();
         halfway.extend(before.into_iter().filter(|(name, _)| name.starts_with("log.")));
         world.slots[0].volume.put_back(halfway);
+        (world.slots[0].incarnation, world.slots[0].recover) = (Incarnation::new(1), None);
+        let error = world.try_start(0).await.unwrap_err().to_string();
+        assert!(error.contains(&format!("--incarnation 2 --recover {left}")), "{error}");
+        (world.slots[0].incarnation, world.slots[0].recover) = (Incarnation::new(2), Some(left));
         for n in 0..3 {
             world.start(n).await;
         }
         all_vote(&world).await;
         world.send().await;
         world.agree().await;
+    });
+}
+
+#[test]
+fn the_last_volume_of_a_cell_is_not_set_aside_when_it_is_damaged() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        world.send().await;
+        world.agree().await;
+        let left = world.slots[0].volume_id();
+        order_recovery(&mut world, left);
+        world.slots[0].volume.damage("log.entries", |bytes| bytes.fill(1));
+        let names = world.slots[0].volume.names();
+        let error = world.try_start(0).await.unwrap_err().to_string();
+        assert!(error.contains("cannot be what its cell goes on from") && error.contains("log.entries"), "{error}");
+        assert_eq!(world.slots[0].volume.names(), names);
     });
 }
 

@@ -65,13 +65,16 @@ struct Kept {
 impl Entries {
     /// Reads and checks every entry: some tens of megabytes at most. `salt` is random. Damage is `InvalidData` or `UnexpectedEof`.
     pub(super) fn open(volume: &dyn Volume, database: &Database, salt: u64, growth: u64) -> io::Result<Self> {
+        let extents: Extents = read(database, EXTENTS)?.unwrap_or_default();
         if !volume.exists(ENTRIES_FILE)? {
+            if !extents.0.is_empty() {
+                return Err(corrupt(format!("{ENTRIES_FILE} is missing")));
+            }
             create_file(volume, ENTRIES_FILE, &[])?;
         }
         let file = volume.open(ENTRIES_FILE)?;
         // The last process may have been killed between a write and its sync.
         file.sync_data()?;
-        let extents: Extents = read(database, EXTENTS)?.unwrap_or_default();
         let first = read::<LogId>(database, "purged")?.map(|purged| purged.index + 1);
         let first = first.or(extents.0.first().map(|extent| extent.first)).unwrap_or(0);
         let mut kept = Kept { first, places: VecDeque::new() };

@@ -96,7 +96,7 @@ fn a_file_that_is_short_or_gone_is_no_shorter_log() {
     volume.damage(ENTRIES_FILE, |bytes| bytes.truncate(200));
     assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     volume.remove(ENTRIES_FILE).unwrap();
-    assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::InvalidData);
 }
 
 #[test]
