@@ -29,6 +29,12 @@
   labels: { severity: warning }
   annotations:
     summary: "{{ $labels.pod }} has not joined its cell: another loss may stop it"
+- alert: ChatcellsReplicaCutOff
+  expr: max by (namespace, pod) (chatcells_raft_cut_off) > 0
+  for: 1m
+  labels: { severity: critical }
+  annotations:
+    summary: "{{ $labels.pod }} hears no leader or no majority of its cell: the others are down, or the network is cut"
 - alert: ChatcellsFollowerLags
   expr: chatcells_raft_follower_lag_entries > 100000
   for: 5m

@@ -196,6 +196,11 @@ impl Gateway {
         self.shared.tell_all(|| Signal::Drain { within, why: "drain" });
     }
 
+    /// The same for those who are connected, while new ones may come.
+    pub fn send_elsewhere(&self, within: Duration) {
+        self.shared.tell_all(|| Signal::Drain { within, why: "move" });
+    }
+
     /// Refuses new connections and closes every session (4001) now. [`Self::emptied`] says when they are gone.
     pub fn shutdown(&self) {
         self.shared.is_draining.store(true, Ordering::Relaxed);

@@ -46,6 +46,9 @@ pub struct Status {
     pub founded: bool,
     /// Since this process started, it has led, or a leader has brought its log up to date and nearly all of that is applied. Follows from numbers, and is no news.
     pub has_caught_up: bool,
+    /// A voter that knows no leader, or for some seconds has not heard that one or a majority. It cannot tell whether the others
+    /// are dead or go on without it.
+    pub is_cut_off: bool,
     pub term: u64,
     pub leader: Option<ReplicaName>,
     pub node: Option<NodeId>,

@@ -21,7 +21,7 @@ use crate::peers::{Accepted, Belonging, Mesh, Purpose};
 use crate::pushes::{Carrier, Pushes};
 use crate::ranges::Ranges;
 use crate::uplink::{Arrivals, SessionServer, Uplink};
-use crate::{stop, tokens};
+use crate::{cut_off, stop, tokens};
 
 /// The last entry stays in the log whatever its length. One with a message of copied rows is the longest.
 const ENTRY_LEN_MAX: u64 = 5 << 20;
@@ -114,6 +114,8 @@ impl Assembly {
         let verifier = Verifier::new(rules, keyring, GRACE_DEFAULT);
         let gateway = gateway(limits.gateway, verifier, replica.clone(), entropy.clone(), uplink.clone());
         uplink.start(&gateway);
+        let served = gateway.clone();
+        spawn(cut_off::watch(replica.status(), move |within| served.send_elsewhere(within)));
         let siblings = slots.iter().filter(|slot| **slot != mesh.belonging().replica).cloned().collect();
         gossip::follow(replica.clone(), slots, board.clone(), mesh.clone(), meters.clone(), home.cell_changes());
         home.start_chores(Keys::new(entropy.clone(), !neighbours.seeds.is_empty()));

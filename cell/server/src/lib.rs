@@ -7,6 +7,7 @@ pub mod admin;
 pub mod assembly;
 mod calls;
 mod courier;
+mod cut_off;
 pub mod gossip;
 pub mod health;
 pub mod home;

@@ -6,9 +6,11 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_protocol::{Answer, Command, ConversationRef, Page, Target as To};
 use cell_types::{Body, MessageId};
-use e2e_load::net::session::Opening;
+use e2e_load::net::session::{self, Opening};
 use e2e_load::net::{Buffers, Session, Target};
 use tokio::time::Instant;
+
+use crate::wait::await_condition;
 
 const USER: &str = "noted";
 
@@ -68,6 +70,17 @@ impl Notes {
             Answer::Page { messages, .. } => Ok(messages.last().map_or(0, |message| message.cseq.get())),
             other => anyhow::bail!("a history was answered with {other:?}"),
         }
+    }
+
+    /// Asks until the server closes the connection. The code that it gave.
+    pub async fn closed(&mut self, limit: Duration) -> anyhow::Result<u16> {
+        await_condition("the server closes", limit, async || {
+            match self.newest().await.map_err(anyhow::Error::downcast) {
+                Err(Ok(session::Error::Closed { code })) => Ok(code),
+                other => Err(format!("it says {other:?}")),
+            }
+        })
+        .await
     }
 }
 

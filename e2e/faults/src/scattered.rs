@@ -125,13 +125,21 @@ impl ScatteredCell {
     }
 
     async fn has_role(&self, site: Site, role: &str) -> anyhow::Result<bool> {
-        let url = format!("http://{}:{METRICS}/metrics", self.network.address(site));
-        Ok(metrics::value(&url, &format!(r#"chatcells_raft_role{{role="{role}"}}"#)).await? == 1)
+        Ok(self.metric(site, &format!(r#"chatcells_raft_role{{role="{role}"}}"#)).await? == 1)
+    }
+
+    /// Whether a site says that it hears no leader or no majority.
+    pub async fn is_cut_off(&self, site: Site) -> anyhow::Result<bool> {
+        Ok(self.metric(site, "chatcells_raft_cut_off").await? == 1)
     }
 
     /// The Raft term that a site knows.
     pub async fn term(&self, site: Site) -> anyhow::Result<u64> {
-        metrics::value(&format!("http://{}:{METRICS}/metrics", self.network.address(site)), "chatcells_raft_term").await
+        self.metric(site, "chatcells_raft_term").await
+    }
+
+    async fn metric(&self, site: Site, name: &str) -> anyhow::Result<u64> {
+        metrics::value(&format!("http://{}:{METRICS}/metrics", self.network.address(site)), name).await
     }
 
     /// The end of a test that went well: nothing to print.

@@ -22,6 +22,11 @@ pub(crate) struct Heard {
 }
 
 impl Heard {
+    /// A live replica says something every second.
+    pub(crate) fn is_recent(self) -> bool {
+        self.at.elapsed() <= Duration::from_secs(3)
+    }
+
     /// Its clock now, as far as can be known; whatever our own clock does meanwhile.
     pub(crate) fn clock_now(&self) -> Timestamp {
         self.clock.plus(self.at.elapsed())

@@ -9,6 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
+use super::peers::Heard;
 use super::{Base, Running};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::replica::Inner;
@@ -88,7 +89,9 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         ServerState::Shutdown => Role::Down,
     };
     let mut messages = inner.notes();
-    messages.extend(why_not_ready(voter, role, &metrics));
+    let hears = |id: u64| id == running.node.get() || running.heard.of(NodeId::new(id)).is_some_and(Heard::is_recent);
+    let cut_off = why_cut_off(&voters, metrics.current_leader, hears).filter(|_| voter);
+    messages.extend(if voter { cut_off } else { Some("catching up; not a voter yet") }.map(str::to_owned));
     let (log_bytes, purged) = running.log.size();
     // If it came to lead with much to apply, every send would wait for that.
     let is_level = metrics.cluster_committed.is_some_and(|committed| {
@@ -101,6 +104,7 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         voter,
         founded: running.machine.read(|state| state.identity().is_some()),
         has_caught_up: is_level || role == Role::Leader || inner.status.borrow().has_caught_up,
+        is_cut_off: cut_off.is_some(),
         term: metrics.current_term,
         leader: metrics.current_leader.as_ref().and_then(slot),
         node: Some(running.node),
@@ -120,13 +124,15 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     }
 }
 
-fn why_not_ready(voter: bool, role: Role, metrics: &Metrics) -> Option<String> {
-    if !voter {
-        Some("catching up; not a voter yet".to_owned())
-    } else if metrics.current_leader.is_none() && role != Role::Leader {
-        Some("no leader is known".to_owned())
-    } else {
-        None
+/// A replica keeps its role and its leader until it hears of another, so they do not tell.
+fn why_cut_off(voters: &[u64], leader: Option<u64>, hears: impl Fn(u64) -> bool) -> Option<&'static str> {
+    match leader {
+        None => Some("no leader is known"),
+        Some(_) if voters.iter().filter(|id| hears(**id)).count() <= voters.len() / 2 => {
+            Some("no majority of its cell is heard")
+        }
+        Some(leader) if !hears(leader) => Some("its leader is not heard"),
+        Some(_) => None,
     }
 }
 
@@ -147,4 +153,19 @@ fn members(running: &Running, metrics: &Metrics, voters: &[u64]) -> Vec<MemberSt
         }
     };
     others.map(member).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_is_cut_off_without_its_leader_or_without_a_majority() {
+        let why = |leader, heard: &[u64]| why_cut_off(&[1, 2, 3, 4, 5], leader, |id| heard.contains(&id));
+        assert_eq!(why(Some(1), &[1, 2, 3]), None);
+        assert_eq!(why(Some(1), &[1, 2, 9]), Some("no majority of its cell is heard"));
+        assert_eq!(why(Some(1), &[2, 3, 4, 5]), Some("its leader is not heard"));
+        assert_eq!(why(None, &[1, 2, 3]), Some("no leader is known"));
+        assert_eq!(why_cut_off(&[1], Some(1), |id| id == 1), None);
+    }
 }

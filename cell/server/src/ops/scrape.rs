@@ -195,6 +195,8 @@ impl Write<'_> {
         let roles = [Role::Leader, Role::Follower, Role::Candidate, Role::Learner, Role::Down];
         let roles = roles.map(|role| ([("role", name(role))], u64::from(status.role == role)));
         self.gauges("raft_role", "1 for the role that this replica has", roles)?;
+        let cut_off = u64::from(status.is_cut_off);
+        self.gauge("raft_cut_off", "1 while this voter hears no leader or no majority of its cell", cut_off)?;
         self.gauge("raft_last_log_index", "Last entry of the log", status.last_log)?;
         self.gauge("raft_committed_index", "Last entry known to be committed", status.committed)?;
         self.gauge("raft_applied_index", "Last entry applied", status.applied)?;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cell_protocol::CloseCode;
 use e2e_faults::notes::assert_not_stale;
 use e2e_faults::{Chat, Notes, ScatteredCell, may_administer};
 
@@ -12,6 +13,9 @@ const FAILOVER_MAX: Duration = Duration::from_secs(3);
 const NO_FAILOVER_MAX: Duration = Duration::from_millis(1_000);
 
 const ELECTION_LIMIT: Duration = Duration::from_secs(20);
+
+/// The last client goes after 33 s.
+const SENT_AWAY_LIMIT: Duration = Duration::from_secs(40);
 
 /// Notes that the old leader does not know of.
 const MISSED: u64 = 20;
@@ -48,6 +52,32 @@ async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_noth
     let verdict = chat.end().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
+    cell.finish();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others() -> anyhow::Result<()> {
+    if !may_administer("a network of namespaces") {
+        return Ok(());
+    }
+    let mut cell = ScatteredCell::start().await?;
+    let target = cell.target()?;
+    let old = cell.leader(ELECTION_LIMIT, None).await?;
+    let (one, other) = ((old + 1) % 3, (old + 2) % 3);
+    let mut writer = Notes::open(&target, cell.client(one), "writer").await?;
+    assert_eq!(writer.write(1).await?, 1);
+    let mut reader = Notes::open(&target, cell.client(old), "reader").await?.follow(&writer);
+
+    cell.network.cut(old, one)?;
+    cell.network.cut(old, other)?;
+    assert_eq!(reader.closed(SENT_AWAY_LIMIT).await?, CloseCode::GoAway.code());
+    assert_eq!([cell.is_cut_off(old).await?, cell.is_cut_off(one).await?], [true, false]);
+    assert_eq!(writer.write(2).await?, 2, "the others keep theirs");
+
+    cell.network.mend()?;
+    cell.wait_role(old, "follower").await?;
+    assert_eq!(Notes::open(&target, cell.client(old), "reader").await?.follow(&writer).newest().await?, 2);
     cell.finish();
     Ok(())
 }

@@ -48,7 +48,7 @@ fn cases() -> Vec<Case> {
         Case {
             alert: "ChatcellsClusterUnavailable",
             series: vec![(condition("Available"), "0x200")],
-            labels: whole(&of_object, critical),
+            labels: whole(&of_object, critical.clone()),
             says: "not everybody in demo (chat) is served: its conditions say why",
         },
         Case {
@@ -68,6 +68,12 @@ fn cases() -> Vec<Case> {
             series: vec![(cell("chatcells_raft_role", r#",role="follower""#), "0x200")],
             labels: whole(&of_pod, warning.clone()),
             says: "demo-c0-0 has not joined its cell: another loss may stop it",
+        },
+        Case {
+            alert: "ChatcellsReplicaCutOff",
+            series: vec![(cell("chatcells_raft_cut_off", ""), "1x200")],
+            labels: whole(&of_pod, critical.clone()),
+            says: "demo-c0-0 hears no leader or no majority of its cell: the others are down, or the network is cut",
         },
         Case {
             alert: "ChatcellsFollowerLags",
@@ -201,6 +207,8 @@ fn no_alert_fires_while_all_is_well() {
         // It has waited for its other founders for some minutes.
         (format!(r#"chatcells_raft_role{{{new},role="leader"}}"#), "_x150 0x50"),
         (format!(r#"chatcells_raft_role{{{CELL},role="leader"}}"#), "1x200"),
+        // An election.
+        (format!("chatcells_raft_cut_off{{{CELL}}}"), "0x158 1x1 0x40"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Available"}}"#), "1x200"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Blocked"}}"#), "0x200"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Degraded"}}"#), "0x200"),
