@@ -35,6 +35,9 @@ use crate::users::ReplicaUsers;
 /// An election times out after this many to twice this many heartbeats: one lost heartbeat starts none.
 const HEARTBEATS_PER_ELECTION: u32 = 3;
 
+/// A planner whose machine is gone closes nothing: after so much silence the kernel begins to ask.
+const PLANNER_PROBED_AFTER: Duration = Duration::from_secs(60);
+
 /// Open files that clients never get: for the store, peers, planners and probes. A quarter of all at most.
 const FILES_KEPT: usize = 256;
 
@@ -223,8 +226,9 @@ fn serve_admin(
     let users = cell_admin::users_service(ReplicaUsers::new(identity.clone(), assembly), token.clone());
     let admin = ReplicaAdmin::new(identity, options.replica.clone(), assembly);
     let service = cell_admin::service(admin, token);
+    let incoming = tonic::transport::server::TcpIncoming::from(listener).with_keepalive(Some(PLANNER_PROBED_AFTER));
     // The library would try again at once.
-    let incoming = tonic::transport::server::TcpIncoming::from(listener).then(|accepted| async move {
+    let incoming = incoming.then(|accepted| async move {
         if let Err(error) = &accepted {
             tracing::warn!(%error, "failed to accept a planner's connection");
             tokio::time::sleep(clients::ACCEPT_PAUSE).await;

@@ -1,5 +1,6 @@
 //! `/livez`, `/readyz` and `/metrics`.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,13 +15,17 @@ use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::net::TcpListener;
+use tokio::task::{JoinHandle, yield_now};
 
 use super::scrape::Scrape;
 
-/// Anybody may reach this port: a request's head has so many bytes and so much time at most. The number of connections is not
-/// limited, or whoever holds them all would have the probes fail.
+/// Anybody may reach this port: a request's head has so many bytes and so much time at most.
 const HEAD_LEN_MAX: usize = 8 << 10;
 const HEAD_WITHIN: Duration = Duration::from_secs(5);
+
+/// Their descriptors are among the few that the store and peers need. The oldest gives way, or whoever holds them all would have the
+/// probes fail.
+const CONNECTIONS_MAX: usize = 64;
 
 /// What the probes ask.
 pub trait Health: Send + Sync + 'static {
@@ -51,14 +56,21 @@ pub async fn serve(listener: TcpListener, health: Arc<dyn Health>, scrape: Scrap
 async fn accept(mut listener: impl Listener, router: Router) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(HEAD_LEN_MAX);
+    let mut open = VecDeque::<JoinHandle<()>>::new();
     loop {
         let (stream, _) = listener.accept().await;
         let connection = http.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router.clone()));
-        spawn(async move {
+        open.retain(|task| !task.is_finished());
+        if open.len() >= CONNECTIONS_MAX {
+            open.pop_front().inspect(JoinHandle::abort);
+        }
+        open.push_back(spawn(async move {
             if let Err(error) = connection.await {
                 tracing::debug!(%error, "a connection to the operators' port has ended");
             }
-        });
+        }));
+        // It has its turn before a crowd behind it takes its place.
+        yield_now().await;
     }
 }
 
@@ -94,5 +106,20 @@ mod tests {
         client.write_all(b"GET /livez HTTP/1.1\r\n").await.unwrap();
         let closed = tokio::time::timeout(4 * HEAD_WITHIN, client.read_to_end(&mut Vec::new())).await.is_ok();
         assert!(closed);
+    }
+
+    #[tokio::test]
+    async fn a_new_connection_takes_the_place_of_the_oldest() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(accept(listener, Router::new().route("/", get(std::future::pending::<()>))));
+        let mut clients = Vec::new();
+        for path in std::iter::repeat_n("/", CONNECTIONS_MAX).chain(["/other"]) {
+            let mut client = TcpStream::connect(address).await.unwrap();
+            client.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
+            clients.push(client);
+        }
+        assert_eq!(clients[CONNECTIONS_MAX].read_u8().await.unwrap(), b'H');
+        tokio::time::timeout(HEAD_WITHIN, clients[0].read_u8()).await.expect("it is closed").unwrap_err();
     }
 }
