@@ -100,6 +100,11 @@ impl Users for ReplicaUsers {
 
     async fn list_messages(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {
         let after = Cseq::new(after.unwrap_or_default());
+        let page =
+            |said: Said| Page { frame: convert::frame(convert::said(of, &said)), next: said.next.map(Cseq::get) };
+        if let Some(said) = self.read(|state| state.said_before_joining(&user, of, after, PAGE_BYTES_MAX)).await? {
+            return Ok(page(said));
+        }
         let visible = self.read(|state| {
             let visible = state.history(&user, of, HistoryPage::After(after), PAGE_LEN, PAGE_BYTES_MAX)?;
             Ok(if_there(visible))
@@ -112,8 +117,7 @@ impl Users for ReplicaUsers {
             });
         }
         let said = self.read(|state| Ok(if_there(state.said(&user, of, after, PAGE_BYTES_MAX)?))).await?;
-        let said = said.unwrap_or(Said { messages: Vec::new(), next: None });
-        Ok(Page { frame: convert::frame(convert::said(of, &said)), next: said.next.map(Cseq::get) })
+        Ok(page(said.unwrap_or(Said { messages: Vec::new(), next: None })))
     }
 
     async fn list_members(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {

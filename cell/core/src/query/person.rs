@@ -98,7 +98,8 @@ impl State {
         Ok((waiting, u64::try_from(range.end()).ok().map(PlacementKey::new)))
     }
 
-    /// Direct conversations that are there only because the user blocks somebody who has never written, nor been written to.
+    /// Direct conversations that are there only because the user blocks somebody who has never written, nor been written to; or
+    /// not since the user was erased.
     fn blocked_strangers(
         &self,
         user: UserKey,
@@ -111,7 +112,7 @@ impl State {
         {
             let (PersonalViewKey { conversation: id, .. }, view) = row?;
             let Some(blocked) = view.blocked.clone().filter(|_| Some(id) != after) else { continue };
-            if self.tables.members.get(&MemberKey { user, conversation: id })?.is_none() {
+            if self.tables.members.get(&MemberKey { user, conversation: id })?.is_none_or(|member| member.is_erased()) {
                 let (with, own) = (Some(With::User(blocked)), view.settings());
                 strangers.push(PersonsConversation { id, with, head: Cseq::ZERO, read: Cseq::ZERO, own });
             }

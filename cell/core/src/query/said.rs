@@ -55,12 +55,50 @@ impl State {
         }
         Ok(Ok(Said { messages, next: (upto < conversation.head).then_some(upto) }))
     }
+
+    /// The same of a member who was one before, up to where the history begins that they see now. None from there on.
+    pub fn said_before_joining(
+        &self,
+        user: &UserId,
+        id: ConversationId,
+        after: Cseq,
+        bytes_max: usize,
+    ) -> Result<Result<Option<Said>, Rejection>, Error> {
+        let Some((_, floor)) = self.tables.visible(user, id)?.filter(|(_, floor)| after < *floor) else {
+            return Ok(Ok(None));
+        };
+        Ok(self.said(user, id, after, bytes_max)?.map(|Said { mut messages, next }| {
+            messages.retain(|message| message.cseq <= floor);
+            Some(Said { messages, next: Some(next.map_or(floor, |next| next.min(floor))) })
+        }))
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use cell_types::{GroupHistory, MemberChange, MessageId};
+
     use super::*;
+    use crate::Reply;
+    use crate::record::MakeGroup;
     use crate::test_cell::*;
+
+    #[test]
+    fn what_somebody_said_in_an_earlier_stay_ends_where_their_history_begins() {
+        let mut cell = TestCell::new();
+        let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), vec![user("bob")]);
+        let made = cell.apply(MakeGroup { maker, mid, name: "team".into(), history: GroupHistory::Join, users });
+        let Reply::Made { conversation: id } = made else { panic!("{made:?}") };
+        cell.say(id, "bob", "before");
+        cell.apply(members("alice", id, MemberChange::Remove, &["bob"]));
+        cell.say(id, "alice", "meanwhile");
+        cell.apply(members("alice", id, MemberChange::Add, &["bob"]));
+        cell.say(id, "bob", "since");
+        let said = |after| cell.state.said_before_joining(&user("bob"), id, Cseq::new(after), 1_000).unwrap().unwrap();
+        let Said { messages, next } = said(0).unwrap();
+        assert_eq!((messages.len(), messages[0].cseq.get(), next), (1, 1, Some(Cseq::new(2))));
+        assert_eq!(said(2), None);
+    }
 
     #[test]
     fn what_one_of_two_said_comes_page_by_page() {

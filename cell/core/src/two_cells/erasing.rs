@@ -254,3 +254,17 @@ fn whom_somebody_blocked_without_a_word_is_forgotten_as_well() {
     two.deliver(1);
     assert_eq!(two.home(direct("alice", "bob").home()).messages("bob", "alice"), ["1 am I blocked?"]);
 }
+
+#[test]
+fn a_block_of_somebody_from_before_an_erasure_goes_with_the_next_one() {
+    let mut two = Two::new();
+    two.send("alice", "bob", "hello");
+    erase(&mut two, "alice");
+    two.home(direct("alice", "bob").home()).apply(Block { by: user("alice"), user: user("bob"), on: true });
+    two.deliver(0);
+    two.deliver(1);
+    assert!(matches!(&person(&mut two, "alice").conversations[..], [known] if known.own.blocked));
+    erase(&mut two, "alice");
+    assert_eq!(person(&mut two, "alice").conversations, []);
+    assert!(matches!(two.send("bob", "alice", "am I blocked?"), Reply::Sent { .. }));
+}
