@@ -116,7 +116,7 @@ mod tests {
 
     use super::*;
     use crate::record::{Amend, AmendKind, EraseUser};
-    use crate::store::{Entity, RowKey};
+    use crate::store::{Entity, Row, RowKey};
     use crate::test_cell::*;
 
     /// The numbers of bob's entries whose bodies have a row.

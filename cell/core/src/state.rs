@@ -94,7 +94,7 @@ impl State {
         for command in &batch.commands {
             let before = effects.len();
             replies.push(command::run(&mut self.tables, &self.digests, command, effects)?);
-            let (commands, bytes) = work::of(command, &effects[before..]);
+            let (commands, bytes) = work::of(command, &effects[before..], self.tables.take_carried());
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.settle(effects)?;

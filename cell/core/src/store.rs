@@ -15,6 +15,7 @@ pub(crate) mod table;
 
 pub(crate) use blocks::Blocks;
 pub use checkpoint::{Checkpoint, WrittenCheckpoint};
+pub(crate) use codec::Row;
 pub(crate) use disk::Disk;
 pub(crate) use index::{Index, IndexKey};
 pub(crate) use key::{Entity, KeyBytes, RowKey};

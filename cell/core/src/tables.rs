@@ -214,6 +214,11 @@ impl Tables {
         Ok(())
     }
 
+    /// See [`Table::take_carried`]; of the tables that have blocks of bodies.
+    pub(crate) fn take_carried(&mut self) -> u64 {
+        self.messages.take_carried() + self.mailboxes.take_carried()
+    }
+
     /// A row as it is stored; `None` if there is none, as of a kind that only a newer program knows.
     pub(crate) fn row_bytes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         each_table!(self, table => if let Some(found) = table.bytes(key)? { return Ok(found) });

@@ -9,9 +9,12 @@ const ROW_BYTES: u64 = 1 << 10;
 /// A message between two is written to its conversation and to two mailboxes.
 const COPIES: u64 = 3;
 
+/// A message among others of its length is the usual case. To count them made a cell a fifth slower with messages of 4,000 bytes.
+const NEIGHBOURS: u64 = 15;
+
 /// (commands, bytes) of as many messages between two as make the same work. A short command may be much more than one of them: it
-/// removes rows, or fills the mailboxes of a whole group.
-pub(crate) fn of(command: &Command, effects: &[Effect]) -> (u64, u64) {
+/// removes rows, fills the mailboxes of a whole group, or changes a block whose `carried` bytes are written again.
+pub(crate) fn of(command: &Command, effects: &[Effect], carried: u64) -> (u64, u64) {
     let weight = match command {
         Command::ForgetRows(forget) => u64::from(forget.rows_max) * ROW_BYTES,
         _ => command.weight(),
@@ -20,15 +23,15 @@ pub(crate) fn of(command: &Command, effects: &[Effect]) -> (u64, u64) {
         Effect::Appended { entry, .. } => (entries + 1, bytes + content_len(&entry.kind) as u64),
         _ => (entries, bytes),
     });
-    ((entries / COPIES).max(1), (bytes / COPIES).max(weight))
+    ((entries / COPIES).max(1), (bytes / COPIES).max(weight) + carried.saturating_sub(NEIGHBOURS * weight) / COPIES)
 }
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Epoch, KeyRange};
+    use cell_types::{Cseq, Epoch, KeyRange};
 
     use super::*;
-    use crate::record::{ForgetRows, Recipient, SendMessage};
+    use crate::record::{Amend, AmendKind, ForgetRows, Recipient, SendMessage};
     use crate::test_cell::*;
 
     fn work(cell: &mut TestCell, command: Command) -> (u64, u64) {
@@ -41,6 +44,25 @@ mod tests {
     fn rows_to_be_removed_bring_the_next_checkpoint_nearer() {
         let forget = ForgetRows { range: KeyRange::ALL, epoch: Epoch::new(1), rows_max: 1_024 };
         assert_eq!(work(&mut TestCell::new(), forget.into()), (1, 1 << 20));
+    }
+
+    #[test]
+    fn a_reaction_counts_for_the_long_bodies_that_are_written_again_with_it() {
+        let (mut cell, text) = (TestCell::new(), "x".repeat(60_000));
+        for _ in 0..16 {
+            cell.send("alice", "bob", &text);
+        }
+        let react = |cseq| {
+            let change = AmendKind::React { reaction: "+".parse().unwrap(), on: true };
+            Amend { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(cseq), change }
+        };
+        let (_, first) = work(&mut cell, react(1).into());
+        assert!((300_000..330_000).contains(&first), "{first}");
+        cell.apply(react(2));
+        assert!(cell.state.since_checkpoint().1 < first + 1_000, "the block is written once");
+        cell.send("alice", "bob", &text);
+        let alike = Command::Send(cell.message("alice", "bob", &text));
+        assert!(work(&mut cell, alike).1 < 61_000);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use cell_types::{ConversationId, ConversationKind, Cseq, Useq, UserId, UserKey};
 use super::budget::Budget;
 use super::watermark::{Watermark, deliver_watermark};
 use crate::row::{DeliveredMarkKey, MailboxBlockKey, Mark};
+use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 use crate::view::{Lineage, MailboxKind};
 use crate::{Effect, Error};

@@ -8,7 +8,7 @@ use super::budget::Budget;
 use super::withdrawn::end_body;
 use crate::long_bodies::is_apart;
 use crate::row::{End, EndKey, MailboxBlockKey, MessageBlockKey};
-use crate::store::Entity;
+use crate::store::{Entity, Row};
 use crate::tables::Tables;
 use crate::{Error, Reply, State};
 

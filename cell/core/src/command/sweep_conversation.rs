@@ -9,6 +9,7 @@ use cell_types::{ConversationId, Cseq, UserId};
 use super::budget::Budget;
 use super::sweep_old::sweep_old;
 use crate::row::{Conversation, MessageBlock, MessageBlockKey};
+use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 use crate::view::Message;
 use crate::{Error, dedupe};

@@ -7,6 +7,7 @@ use cell_types::{ConversationId, ConversationKind, Eseq};
 use super::budget::Budget;
 use crate::Error;
 use crate::row::{Conversation, EventBlockKey, Floor, MessageBlockKey};
+use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 
 /// False if the budget did not suffice.

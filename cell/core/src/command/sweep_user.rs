@@ -10,6 +10,7 @@ use super::budget::Budget;
 use super::receipts::settle;
 use super::withdrawn::{end_body, scrub};
 use crate::row::{MailboxBlockKey, MemberKey, User};
+use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 

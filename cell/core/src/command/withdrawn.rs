@@ -8,7 +8,7 @@ use cell_types::{Cseq, Useq, UserKey};
 use super::budget::Budget;
 use crate::Error;
 use crate::row::{MailboxBlockKey, MemberKey, Scrub, User, Withdrawn};
-use crate::store::Blocks;
+use crate::store::{Blocks, Row};
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, MailboxKind, Message};
 

@@ -5,7 +5,7 @@ use cell_types::{ConversationId, Cseq, Eseq, UserId};
 use crate::Error;
 use crate::command::{introduction, shown_change};
 use crate::row::{ChangeKey, Conversation, Event, EventBlock, EventBlockKey, Group, MessageBlock, MessageBlockKey};
-use crate::store::Blocks;
+use crate::store::{Blocks, Row};
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, MailboxKind, Message};
 

@@ -34,11 +34,6 @@ impl MailboxBlock {
         entries.enumerate().map(move |(n, entry)| (Useq::new(useq.get() + n as u64), entry))
     }
 
-    /// About the bytes of its entries, without the bodies that lie apart.
-    pub(crate) fn content_len(&self) -> usize {
-        self.entries.iter().map(|entry| content_len(&entry.kind)).sum()
-    }
-
     /// When the next body ends by itself.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
         self.entries.iter().filter_map(|entry| entry.kind.end()).min()
@@ -55,6 +50,11 @@ impl Row for MailboxBlock {
 
     fn read(payload: &[u8]) -> Option<Self> {
         Some(Self { entries: read_postcard(payload)? })
+    }
+
+    /// About the bytes of its entries, without the bodies that lie apart.
+    fn content_len(&self) -> usize {
+        self.entries.iter().map(|entry| content_len(&entry.kind)).sum()
     }
 }
 

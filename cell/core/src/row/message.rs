@@ -66,11 +66,6 @@ impl MessageBlock {
         self.hash(cseq) == Some(&ERASED)
     }
 
-    /// Bytes of its bodies.
-    pub(crate) fn content_len(&self) -> usize {
-        self.messages.iter().filter_map(|message| message.body.as_ref()).map(|body| body.as_bytes().len()).sum()
-    }
-
     /// Messages from `cseq` on.
     pub(crate) fn from(&self, cseq: Cseq) -> &[Arc<Message>] {
         self.messages.get(place(cseq)..).unwrap_or_default()
@@ -120,6 +115,11 @@ impl Row for MessageBlock {
         let (edits, rest) = postcard::take_from_bytes(rest).ok()?;
         let (hashes, rest) = rest.as_chunks();
         (rest.is_empty() && hashes.len() == messages.len()).then(|| Self { messages, hashes: hashes.to_vec(), edits })
+    }
+
+    /// Bytes of its bodies.
+    fn content_len(&self) -> usize {
+        self.messages.iter().filter_map(|message| message.body.as_ref()).map(|body| body.as_bytes().len()).sum()
     }
 }
 

@@ -34,6 +34,11 @@ pub(crate) trait Row: Sized {
     fn items(&self) -> usize {
         0
     }
+
+    /// About the bytes of the bodies that it has, if a short command can change it and leave them.
+    fn content_len(&self) -> usize {
+        0
+    }
 }
 
 /// Replaces what is in `out` by the row's bytes.

@@ -23,7 +23,12 @@ pub(crate) struct Table<K, V> {
     touched: Option<Vec<K>>,
     /// Keys without a row, where [`Self::remove_all`] has been: it need not pass them again, which takes as long as removing them did.
     cleared: Option<RangeInclusive<K>>,
+    /// See [`Self::take_carried`].
+    carried: u64,
 }
+
+/// What a block of short messages has: limits on the number of commands allow for that.
+const CONTENT_LEN_USUAL: usize = 4 << 10;
 
 pub(crate) type Generation<K, V> = BTreeMap<K, Slot<V>>;
 
@@ -37,7 +42,15 @@ pub(crate) struct Freeze<K, V> {
 impl<K: RowKey, V: Row + Clone> Table<K, V> {
     pub(crate) fn new(disk: Arc<Disk>) -> Self {
         let touched = K::IS_INDEXED.then(Vec::new);
-        Self { active: BTreeMap::new(), base: Arc::default(), disk, long: LongRows::new(), touched, cleared: None }
+        Self {
+            active: BTreeMap::new(),
+            base: Arc::default(),
+            disk,
+            long: LongRows::new(),
+            touched,
+            cleared: None,
+            carried: 0,
+        }
     }
 
     /// Begins or ends to note which rows change. What was noted stays: this may come in the middle of an entry.
@@ -48,6 +61,12 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// The rows that may have changed since the last call, some of them several times.
     pub(crate) fn take_touched(&mut self) -> Vec<K> {
         self.touched.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Bytes beyond the usual in rows that were taken up to be changed since the last call. All of such a row stays in memory, and is
+    /// written again. Depends on when checkpoints began, so it differs between replicas.
+    pub(crate) fn take_carried(&mut self) -> u64 {
+        std::mem::take(&mut self.carried)
     }
 
     /// Whether an index says which of these rows there are.
@@ -77,7 +96,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let slot = match self.active.entry(*key) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(place) => match below(&self.base, &self.disk, key)? {
-                Some(value) => place.insert(Slot { value: Some(Value::Decoded(value)), is_fresh: false }),
+                Some(value) => place.insert(Slot { value: Some(carry(value, &mut self.carried)), is_fresh: false }),
                 None => return Ok(None),
             },
         };
@@ -90,7 +109,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let slot = match self.active.entry(*key) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(place) => {
-                let value = below(&self.base, &self.disk, key)?.map(Value::Decoded);
+                let value = below(&self.base, &self.disk, key)?.map(|value| carry(value, &mut self.carried));
                 let is_fresh = value.is_none();
                 place.insert(Slot { value, is_fresh })
             }
@@ -210,6 +229,11 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     pub(crate) fn rows_in_memory(&self) -> (usize, usize) {
         (self.active.len(), self.base.len())
     }
+}
+
+fn carry<V: Row>(row: Arc<V>, carried: &mut u64) -> Value<V> {
+    *carried += row.content_len().saturating_sub(CONTENT_LEN_USUAL) as u64;
+    Value::Decoded(row)
 }
 
 fn below<K: RowKey, V: Row>(base: &Generation<K, V>, disk: &Disk, key: &K) -> Result<Option<Arc<V>>, Error> {
