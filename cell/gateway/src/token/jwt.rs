@@ -15,6 +15,9 @@ use serde::Deserialize;
 use super::jwks::{JwtKey, JwtKeys};
 use super::{Bearer, CLOCK_SKEW_MAX, Verdict};
 
+/// A later `iat` is in milliseconds, or of a wrong clock, and counts as none: else no revocation would reach its token.
+const ISSUED_AHEAD_MAX: Duration = Duration::from_hours(1);
+
 /// Which JWTs are good.
 #[derive(Debug)]
 pub struct JwtRules {
@@ -95,7 +98,8 @@ impl JwtRules {
         if now > expires.plus(CLOCK_SKEW_MAX) {
             return Verdict::Expired;
         }
-        let issued_at = claims.iat.map_or(Timestamp::default(), |at| at.timestamp());
+        let issued_at =
+            claims.iat.map(|at| at.timestamp()).filter(|at| *at <= now.plus(ISSUED_AHEAD_MAX)).unwrap_or_default();
         Verdict::Valid(Bearer { user, ends_at: expires.plus(grace), issued_at })
     }
 }
@@ -193,6 +197,8 @@ mod tests {
         );
         let dated = json!({"sub": "alice", "exp": EXP, "iat": 1_000_000});
         assert_eq!(verify(&dated, EXP - 1), Verdict::Valid(bearer(at(1_000_000))));
+        let in_milliseconds = json!({"sub": "alice", "exp": EXP, "iat": EXP * 1_000});
+        assert_eq!(verify(&in_milliseconds, EXP - 1), Verdict::Valid(bearer(Timestamp::default())));
     }
 
     #[test]
