@@ -104,7 +104,10 @@ fn unreadable(why: Unreadable) -> Reply {
         }
         Unreadable::Endless => Reply {
             status: 411,
-            ..refusal(&error(ErrorCode::BadRequest, "a body needs a Content-Length".to_owned()), None)
+            ..refusal(
+                &error(ErrorCode::BadRequest, "a body needs one Content-Length, and no Transfer-Encoding".to_owned()),
+                None,
+            )
         },
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct Request<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unreadable {
     TooLong,
-    /// Its length is not said.
+    /// Its length is not said, or not once and in digits.
     Endless,
 }
 
@@ -40,8 +40,14 @@ impl<'a> Request<'a> {
 
     /// Takes the body from what follows the head; `Pending` while it is not all here.
     pub(super) fn with_body(mut self, rest: &'a [u8], len_max: usize) -> Result<Poll<Self>, Unreadable> {
-        let len = match self.header("content-length").map(|len| len.trim().parse::<usize>()) {
-            None if self.header("transfer-encoding").is_some() => return Err(Unreadable::Endless),
+        // A proxy that reads another length would pass a body off as the next request, perhaps another user's (RFC 9112, 6.3).
+        let count = |name: &str| self.headers.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name)).count();
+        let len = self.header("content-length").map(str::trim);
+        let is_number = len.is_some_and(|len| len.bytes().all(|byte| byte.is_ascii_digit()));
+        if count("transfer-encoding") > 0 || count("content-length") != usize::from(is_number) {
+            return Err(Unreadable::Endless);
+        }
+        let len = match len.map(str::parse::<usize>) {
             None => 0,
             Some(Ok(len)) if len <= len_max => len,
             Some(_) => return Err(Unreadable::TooLong),
@@ -104,7 +110,16 @@ mod tests {
         assert_eq!(read(b"123", 4), Ok(None));
         assert_eq!(read(b"12345", 4), Ok(Some(&b"1234"[..])));
         assert_eq!(read(b"", 3), Err(Unreadable::TooLong));
-        let chunked = Request::parse(b"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n").unwrap();
-        assert_eq!(chunked.with_body(b"", 4).err(), Some(Unreadable::Endless));
+    }
+
+    #[test]
+    fn a_body_has_one_length_that_a_proxy_cannot_read_otherwise() {
+        let (chunked, empty) = ("Transfer-Encoding: chunked\r\n", "Content-Length: 0\r\n");
+        let both = [empty, chunked].concat();
+        for headers in [chunked, &both, &[empty, "content-length: 3\r\n"].concat(), "Content-Length: +3\r\n"] {
+            let head = format!("POST / HTTP/1.1\r\n{headers}\r\n");
+            let read = Request::parse(head.as_bytes()).unwrap().with_body(b"123", 4);
+            assert_eq!(read.err(), Some(Unreadable::Endless), "{headers}");
+        }
     }
 }
