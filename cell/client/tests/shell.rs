@@ -208,8 +208,8 @@ async fn a_client_that_is_closed_acks_what_was_taken_and_answers_waiting_sends()
     assert!(matches!(client.ping().await, Err(Error::Stopped(StopReason::Closed))));
 }
 
-/// A disk that is full from the start.
-struct FullDisk;
+/// A disk that has room for some kinds of records only.
+struct FullDisk(fn(&Record) -> bool);
 
 impl Store for FullDisk {
     fn load(&self) -> Saved {
@@ -217,7 +217,7 @@ impl Store for FullDisk {
     }
 
     fn append(&mut self, records: &[Record], _: Durability) -> Result<(), cell_client::store::Error> {
-        if records.iter().all(|record| matches!(record, Record::User(_))) {
+        if records.iter().all(self.0) {
             return Ok(());
         }
         let source = std::io::ErrorKind::StorageFull.into();
@@ -228,13 +228,24 @@ impl Store for FullDisk {
 #[tokio::test]
 async fn what_cannot_be_kept_is_never_sent() {
     let fake = Fake::start(1, NO_FAULTS).await;
-    let builder = Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt").store(FullDisk);
+    let store = FullDisk(|record| matches!(record, Record::User(_)));
+    let builder = Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt").store(store);
     let (client, mut events) = builder.connect().await.unwrap();
     while next(&mut events).await != ClientEvent::Live {}
     let refused = client.send(user("bob"), "hello").await;
     assert!(matches!(refused, Err(Error::Stopped(StopReason::Store { .. }))), "{refused:?}");
     assert!(matches!(next(&mut events).await, ClientEvent::Stopped { why: StopReason::Store { .. } }));
     assert_eq!(fake.world().messages.len(), 0);
+}
+
+#[tokio::test]
+async fn a_send_is_answered_also_when_the_answer_cannot_be_kept() {
+    let fake = Fake::start(1, NO_FAULTS).await;
+    let store = FullDisk(|record| !matches!(record, Record::Done(_)));
+    let builder = Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt").store(store);
+    let (client, _events) = builder.connect().await.unwrap();
+    let handle = client.send(user("bob"), "hello").await.unwrap();
+    assert_eq!(timeout(TIME_MAX, handle).await.expect("it is answered").unwrap().cseq.get(), 1);
 }
 
 #[tokio::test]

@@ -17,15 +17,17 @@ const CLOSE_TIME_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Performed {
     Done,
-    /// What was to follow must not happen.
+    /// What was to follow must not happen, but for answers.
     StoreFailed,
 }
 
 impl Task {
     pub(super) async fn perform_all(&mut self) {
+        let mut has_failed = false;
         for output in self.session.take_outputs(self.clock.now()) {
-            if self.perform(output).await == Performed::StoreFailed {
-                return;
+            // The session has forgotten who waits for an answer that it gave.
+            if !has_failed || matches!(output, Output::Sent { .. } | Output::Answer { .. }) {
+                has_failed |= self.perform(output).await == Performed::StoreFailed;
             }
         }
     }

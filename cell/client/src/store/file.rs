@@ -54,6 +54,11 @@ impl FileStore {
     }
 
     fn try_append(&mut self, records: &[Record], durability: Durability) -> io::Result<()> {
+        // First: if it failed afterwards, a send would be refused and yet go out at the next start.
+        if self.len > self.compact_len * GROWTH_MAX + HISTORY_LEN_MIN {
+            (self.file, self.len) = rewrite(&self.path, &self.saved)?;
+            self.compact_len = self.len;
+        }
         let lines = to_lines(records)?;
         self.file.write_all(&lines)?;
         if durability == Durability::Synced {
@@ -61,10 +66,6 @@ impl FileStore {
         }
         records.iter().for_each(|record| self.saved.apply(record));
         self.len += lines.len();
-        if self.len > self.compact_len * GROWTH_MAX + HISTORY_LEN_MIN {
-            (self.file, self.len) = rewrite(&self.path, &self.saved)?;
-            self.compact_len = self.len;
-        }
         Ok(())
     }
 }
@@ -165,6 +166,18 @@ mod tests {
 
     fn mids(store: &FileStore) -> Vec<u128> {
         store.load().sends.iter().map(|send| send.mid.as_u128()).collect()
+    }
+
+    #[test]
+    fn a_send_that_is_refused_for_want_of_a_rewrite_is_not_kept() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("outbox");
+        let mut store = FileStore::open(&path).unwrap();
+        std::fs::create_dir(beside(&path, "new")).unwrap();
+        let kept: Vec<_> = (0..100_000).take_while(|n| store.append(&[send(*n)], Durability::Lazy).is_ok()).collect();
+        drop(store);
+        std::fs::remove_dir(beside(&path, "new")).unwrap();
+        assert!(kept.len() < 100_000 && mids(&FileStore::open(&path).unwrap()) == kept);
     }
 
     #[test]
