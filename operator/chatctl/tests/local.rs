@@ -62,6 +62,17 @@ async fn a_reader_that_has_gone_changes_no_exit_code_and_ends_a_watch() {
 }
 
 #[tokio::test]
+async fn a_script_that_is_broken_off_because_nobody_reads_has_failed() {
+    let folder = Folder::new();
+    let _up = folder.up(ONE_REPLICA).await;
+    let ((_, output), (input, mut script)) = (std::io::pipe().unwrap(), std::io::pipe().unwrap());
+    std::io::Write::write_all(&mut script, b"hello\n").unwrap();
+    drop(script);
+    let mut chat = folder.chatctl(&["chat", "alice", "--to", "bob"]).stdin(input).stdout(output).spawn().unwrap();
+    assert_eq!(timeout(PATIENCE, chat.wait()).await.unwrap().unwrap().code(), Some(1));
+}
+
+#[tokio::test]
 async fn a_replica_that_is_killed_is_started_again() {
     let folder = Folder::new();
     let _up = folder.up(ANY_PORT).await;
@@ -325,8 +336,11 @@ async fn a_script_changes_a_group_between_its_messages_and_says_when_it_fails() 
     assert!(heard.contains("alice: bye") && !heard.contains("secret"), "{heard}");
     assert!(!carol.hears("[team] alice: welcome").await.join("\n").contains("secret"));
 
-    assert_eq!(script("/group team\n/remove alice carol\nsecret\n/to carol\nthat was all\n").await, Some(1));
-    assert!(!carol.hears("alice: that was all").await.join("\n").contains("secret"));
+    for names in ["alice carol", "Carol"] {
+        let lines = format!("/group team\n/remove {names}\nsecret\n/to carol\nthat was all\n");
+        assert_eq!(script(&lines).await, Some(1), "{names}");
+        assert!(!carol.hears("alice: that was all").await.join("\n").contains("secret"));
+    }
 
     carol.types("/group team\n/leave").await;
     carol.hears("you left [team]").await;

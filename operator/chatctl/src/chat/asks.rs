@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use cell_client::{
-    CONVERSATIONS_LIMIT_MAX, Client, ConversationId, ConversationView, Cseq, Error, GroupHistory, Page, UserId,
+    CONVERSATIONS_LIMIT_MAX, Client, ConversationId, ConversationView, Cseq, Error, GroupHistory, MemberView, Page,
+    UserId,
 };
 use tokio::time::sleep;
 
@@ -22,7 +23,7 @@ pub(super) async fn read(client: Client, conversation: ConversationId, upto: Cse
 }
 
 pub(super) async fn history(client: Client, conversation: ConversationId) -> Answered {
-    let page = client.history(conversation, Page::Newest, Some(HISTORY_LEN)).await;
+    let page = insist(async || client.history(conversation, Page::Newest, Some(HISTORY_LEN)).await).await;
     Answered::Lines(page.map(|page| lines::history_lines(&page.messages)))
 }
 
@@ -46,8 +47,11 @@ async fn conversations(client: &Client) -> Result<Vec<ConversationView>, Error> 
 }
 
 pub(super) async fn members(client: Client, group: ConversationId) -> Answered {
-    let page = async |cursor| client.members(group, cursor).await.map(|page| (page.members, page.next));
-    Answered::Lines(all_pages(page).await.map(|members| lines::members_lines(&members)))
+    Answered::Lines(all_members(&client, group).await.map(|members| lines::members_lines(&members)))
+}
+
+async fn all_members(client: &Client, group: ConversationId) -> Result<Vec<MemberView>, Error> {
+    all_pages(async |cursor| client.members(group, cursor).await.map(|page| (page.members, page.next))).await
 }
 
 /// `page` gives what comes after a cursor, and the next one.
@@ -84,10 +88,15 @@ pub(super) async fn add(client: Client, group: ConversationId, users: Vec<UserId
 
 pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
     let removed = async {
+        // The server takes a name that is not there for somebody who has left.
+        let members = all_members(&client, group).await?;
+        if let Some(wrong) = users.iter().find(|user| members.iter().all(|member| member.user != **user)) {
+            return Ok(Answered::NoMember(wrong.clone()));
+        }
         let mid = client.new_mid().await?;
-        insist(async || client.remove_members(mid, group, users.clone()).await).await
+        Ok(Answered::Removed(insist(async || client.remove_members(mid, group, users.clone()).await).await))
     };
-    Answered::Removed(removed.await)
+    removed.await.unwrap_or_else(|error| Answered::Removed(Err(error)))
 }
 
 pub(super) async fn leave(client: Client, group: ConversationId) -> Answered {

@@ -46,6 +46,8 @@ enum Answered {
     Changed(Result<(), Error>),
     /// The same; who is still there must not get what comes next.
     Removed(Result<(), Error>),
+    /// Nobody was removed: this name is wrong, and whoever was meant is still there.
+    NoMember(UserId),
 }
 
 type Asked = Pin<Box<dyn Future<Output = Answered>>>;
@@ -107,8 +109,9 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
         bail!("the chat has ended: {why}");
     }
     // A person has read them; a script has only this.
-    if shell.has_failed && !is_person {
-        bail!("not all was done that was asked for; the lines that begin with `!` say what");
+    let is_broken_off = !lines.is_empty() || shell.change.is_some() || !shell.talk.is_all_sent();
+    if (shell.has_failed || is_broken_off) && !is_person {
+        bail!("not all was done that was asked for: the chat was broken off, or lines that begin with `!` say what");
     }
     Ok(())
 }
@@ -167,7 +170,8 @@ impl Shell {
                 }
                 Do::Print(line) => {
                     if screen.line(&line).is_err() {
-                        // Nobody reads any more.
+                        // Nobody reads any more, and there may be lines to come.
+                        self.has_failed |= self.finish.is_none();
                         return Next::Leave;
                     }
                 }
@@ -251,6 +255,7 @@ impl Shell {
             Answered::Made(_, Err(error)) | Answered::LookedFor(_, Err(error)) | Answered::Removed(Err(error)) => {
                 self.talk.without_group(&error.to_string())
             }
+            Answered::NoMember(user) => self.talk.without_group(&format!("{user} is no member, so nobody was removed")),
             Answered::Left(group, Ok(())) => self.talk.left(group),
             Answered::Changed(Ok(())) | Answered::Removed(Ok(())) => Vec::new(),
             Answered::Lines(Err(error))

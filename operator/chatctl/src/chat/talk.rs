@@ -64,6 +64,8 @@ pub(super) struct Talk {
     followed: VecDeque<Own>,
     /// Up to where each conversation was shown.
     shown: BTreeMap<ConversationId, Cseq>,
+    /// Where there were unread messages that were only counted, and up to where.
+    counted: BTreeMap<ConversationId, Cseq>,
     connection: Connection,
 }
 
@@ -92,6 +94,7 @@ impl Talk {
             waiting: BTreeMap::new(),
             followed: VecDeque::new(),
             shown: BTreeMap::new(),
+            counted: BTreeMap::new(),
             connection: Connection::NotYet,
         }
     }
@@ -126,6 +129,10 @@ impl Talk {
     fn turn_to(&mut self, peer: SendTarget) -> Vec<Do> {
         self.peer = Some(peer);
         let mut wants = vec![print(format!("talking to {}", self.peer_name().unwrap_or_default()))];
+        if let Some((conversation, head)) = self.here().and_then(|here| self.counted.remove_entry(&here)) {
+            wants.push(Do::ShowHistory { conversation });
+            self.shown.entry(conversation).and_modify(|shown| *shown = head.max(*shown)).or_insert(head);
+        }
         let shown = self.here().and_then(|here| Some((here, *self.shown.get(&here)?)));
         wants.extend(shown.map(|(conversation, upto)| Do::MarkRead { conversation, upto }));
         wants
@@ -228,6 +235,7 @@ impl Talk {
             self.shown.clear();
             self.followed.clear();
         }
+        self.counted.clear();
         self.groups.are_some_unheard = snapshot.next.is_some();
         let mut wants = Vec::from_iter(self.groups.are_some_unheard.then_some(Do::LearnNames));
         for conversation in &snapshot.conversations {
@@ -239,6 +247,7 @@ impl Talk {
                 }
             } else if conversation.unread() > 0 {
                 let unread = conversation.unread();
+                self.counted.insert(conversation.id, conversation.head);
                 wants.push(print(match &conversation.with {
                     Some(with) => format!("{unread} unread from {with}: /to {with}"),
                     None => {

@@ -118,10 +118,8 @@ fn what_was_typed_here_is_not_shown_again_and_what_another_device_sent_is() {
     assert_eq!(printed(talk.heard(ClientEvent::Message(message("alice", 3, "phone")))), ["alice: phone"]);
 }
 
-#[test]
-fn a_reset_shows_nothing_twice() {
-    let mut talk = alice_with_bob();
-    let snapshot = Snapshot {
+fn two_unread_from_bob() -> Snapshot {
+    Snapshot {
         at: Default::default(),
         conversations: vec![ConversationView {
             id: conversation(),
@@ -138,8 +136,24 @@ fn a_reset_shows_nothing_twice() {
         }],
         next: None,
         shown_to: Default::default(),
-    };
-    let reset = |why| ClientEvent::Reset { why, snapshot: snapshot.clone() };
+    }
+}
+
+#[test]
+fn what_was_said_to_be_unread_is_shown_when_one_turns_there() {
+    let mut talk = Talk::new(user("alice"), None);
+    let reset = ClientEvent::Reset { why: WhyFresh::New, snapshot: two_unread_from_bob() };
+    assert_eq!(printed(talk.heard(reset)), ["2 unread from bob: /to bob"]);
+    let conversation = conversation();
+    let wants = [Do::ShowHistory { conversation }, Do::MarkRead { conversation, upto: Cseq::new(2) }];
+    assert_eq!(talk.typed("/to bob")[1..], wants);
+    assert_eq!(talk.typed("/to bob")[1..], wants[1..]);
+}
+
+#[test]
+fn a_reset_shows_nothing_twice() {
+    let mut talk = alice_with_bob();
+    let reset = |why| ClientEvent::Reset { why, snapshot: two_unread_from_bob() };
     assert_eq!(printed(talk.heard(reset(WhyFresh::New))), ["bob: one", "bob: two"]);
     assert!(talk.heard(reset(WhyFresh::New)).is_empty());
     assert!(talk.heard(reset(WhyFresh::Trimmed)).is_empty());
