@@ -21,6 +21,22 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(35);
 /// A watch on a machine that is gone just falls silent. Five seconds after this it begins anew where it was, without a list.
 const WATCH_SECONDS: u32 = 55;
 
+/// With TLS. The next attempt may lead to another API server.
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
+/// Within an answer, whose machine may go before its end. The time for which the connection has rested before counts too:
+/// up to 90 s in hyper's pool, and then [`ANSWER_WITHIN`].
+const SILENCE_MAX: Duration = Duration::from_secs(130);
+
+/// For every client.
+pub(crate) fn limited(mut config: kube::Config) -> kube::Config {
+    // It would ask again for minutes where a disruption budget says no, and meanwhile nobody looks. Who asked comes back anyway.
+    config.default_retry = false;
+    config.connect_timeout = Some(CONNECT_WITHIN);
+    config.read_timeout = Some(SILENCE_MAX);
+    config
+}
+
 /// For every watch.
 pub(crate) fn watching() -> watcher::Config {
     watcher::Config::default().timeout(WATCH_SECONDS)
@@ -88,6 +104,18 @@ mod tests {
         let error =
             timeout(2 * ANSWER_WITHIN, counted.layer(silent).call(Request::new(()))).await.unwrap().unwrap_err();
         assert_eq!(error.to_string(), "the API server has not answered within 35s");
+    }
+
+    #[tokio::test]
+    async fn an_answer_that_falls_silent_is_given_up() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let config = kube::Config::new(format!("http://{}", listener.local_addr().unwrap()).parse().unwrap());
+        let endless = async || Body::from_stream(stream::pending::<std::io::Result<Vec<u8>>>());
+        tokio::spawn(axum::serve(listener, axum::Router::new().fallback(endless)).into_future());
+        let client = Client::try_from(limited(config)).unwrap();
+        let answer = client.send(Request::new(kube::client::Body::empty())).await.unwrap();
+        tokio::time::pause();
+        timeout(2 * SILENCE_MAX, answer.into_body().collect_bytes()).await.expect("it is given up").unwrap_err();
     }
 
     #[tokio::test(start_paused = true)]

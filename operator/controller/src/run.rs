@@ -32,7 +32,7 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing_subscriber::EnvFilter;
 
-use crate::api_calls::{Counted, watching};
+use crate::api_calls::{self, Counted, watching};
 use crate::backoff::Backoff;
 use crate::clock::Clock;
 use crate::cluster::{self, CLUSTER_LABEL, Context, Error, Guarded};
@@ -45,9 +45,6 @@ const CONCURRENCY: usize = 32;
 
 /// After somebody was quicker.
 const CONFLICT_PACE: Duration = Duration::from_millis(100);
-
-/// With TLS. The next attempt may lead to another API server.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 /// Flags of the operator.
 #[derive(Debug, Clone, Args)]
@@ -88,11 +85,8 @@ pub fn run(options: Options) -> anyhow::Result<()> {
 
 async fn serve(options: Options) -> anyhow::Result<()> {
     let meters = Arc::new(Meters::default());
-    let mut config = kube::Config::infer().await.context("failed to find the API server")?;
-    // It would ask again for minutes where a disruption budget says no, and meanwhile nobody looks. Who asked comes back anyway.
-    config.default_retry = false;
-    config.connect_timeout = Some(CONNECT_WITHIN);
-    let client = ClientBuilder::try_from(config).context("failed to prepare for the API server")?;
+    let config = kube::Config::infer().await.context("failed to find the API server")?;
+    let client = ClientBuilder::try_from(api_calls::limited(config)).context("failed to prepare for the API server")?;
     let clock = Arc::new(Clock::starting_at(Timestamp::now()));
     let client = client.with_layer(&Counted(meters.clone(), clock.clone())).build();
     let listener = TcpListener::bind(options.metrics).await;
