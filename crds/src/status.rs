@@ -44,6 +44,7 @@ pub const REASONS: &[&str] = &[
     "Forbidden",
     "RecordDamaged",
     "KeysUnusable",
+    "NameInUse",
 ];
 
 /// What is so. The truth about ownership is in the cells; this is what people see.

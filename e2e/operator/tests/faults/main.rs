@@ -4,6 +4,7 @@
 #![cfg(simulation)]
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
+mod applied_again;
 mod bug;
 mod fault;
 mod filling;

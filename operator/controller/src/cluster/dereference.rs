@@ -69,6 +69,20 @@ impl Found {
             sets.chain(kept.into_iter().flatten()).flat_map(|metadata| metadata.owner_references.iter().flatten());
         owners.into_iter().any(|owner| owner.kind == "ChatCluster" && owner.uid != uid)
     }
+
+    /// A pod or claim that is about to go, where there is neither a record nor a set: it has outlived a `ChatCluster` of this name.
+    /// Taken for a cell, it would have the new ones numbered from there, and none would be the first.
+    pub(crate) fn leftover(&self, names: &Names) -> Option<&ObjectMeta> {
+        if self.record.is_some() || !self.sets.is_empty() {
+            return None;
+        }
+        let pods = self.pods.iter().filter(|pod| names.replica(&pod.name_any()).is_some());
+        let claims = self.claims.iter().filter(|claim| names.replica_of_claim(&claim.name_any()).is_some());
+        pods.map(|pod| &pod.metadata).chain(claims.map(|claim| &claim.metadata)).find(|object| {
+            let mut owners = object.owner_references.iter().flatten();
+            object.deletion_timestamp.is_some() || owners.any(|owner| matches!(&*owner.kind, "StatefulSet" | "Pod"))
+        })
+    }
 }
 
 /// None if the `ChatCluster` is gone, or going: then the garbage collector does the rest.

@@ -28,6 +28,7 @@ use cell_admin::{CellIdentity, Fence, OperatorTerm, Status, Token};
 use cell_types::ReplicaName;
 use futures_util::{StreamExt, stream};
 use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::jiff::SignedDuration;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use operator_plan::{Desired, Policy, Verb, plan};
@@ -58,6 +59,9 @@ const PACE_CALM: Duration = Duration::from_secs(5);
 
 /// A wish that cannot be carried out is looked at again when it changes, and now and then.
 const PACE_INVALID: Duration = Duration::from_secs(60);
+
+/// What is still there so long after it was to end waits for a person. A claim waits for its pod, and that has a grace period.
+const LEFTOVER_MAX: SignedDuration = SignedDuration::from_mins(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -149,6 +153,15 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     if found.is_of_another(&uid) {
         // What an earlier ChatCluster of this name owned is being collected, and would be gone under this one's feet.
         return Ok(PACE_BUSY);
+    }
+    if let Some(left) = found.leftover(&names) {
+        let now = (context.now)();
+        if left.deletion_timestamp.as_ref().is_some_and(|due| now.duration_since(due.0) > LEFTOVER_MAX) {
+            let name = left.name.as_deref().unwrap_or_default();
+            let why = format!("{name} is left of an earlier cluster of this name, and does not end: see what holds it");
+            status::refuse(at, cluster, ("NameInUse", why), now).await?;
+        }
+        return Ok(PACE_WAITING);
     }
     let (record, token) = match what_was_kept(&names, &found) {
         Ok((record, Some(token))) => (record, token),
