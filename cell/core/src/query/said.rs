@@ -64,6 +64,9 @@ impl State {
         after: Cseq,
         bytes_max: usize,
     ) -> Result<Result<Option<Said>, Rejection>, Error> {
+        if let Err(rejection) = self.tables.check_owner(id.home()) {
+            return Ok(Err(rejection));
+        }
         let Some((_, floor)) = self.tables.visible(user, id)?.filter(|(_, floor)| after < *floor) else {
             return Ok(Ok(None));
         };
