@@ -17,6 +17,7 @@ pub mod scattered;
 pub mod status;
 pub mod thin_disk;
 pub mod tmpfs;
+mod tool;
 pub mod trickle;
 pub mod wait;
 

@@ -105,10 +105,7 @@ impl Drop for Subnet {
 
 /// Runs `ip`; what it says on failure is in the error.
 pub(crate) fn ip(arguments: &[&str]) -> anyhow::Result<()> {
-    let output = Command::new("ip").args(arguments).output().context("failed to run ip (iproute2)")?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    anyhow::ensure!(output.status.success(), "ip {} failed: {said}", arguments.join(" "));
-    Ok(())
+    crate::tool::run(Command::new("ip").args(arguments))
 }
 
 #[cfg(test)]

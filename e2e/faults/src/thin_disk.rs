@@ -4,7 +4,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::tmpfs::{SmallDisk, run, unmount};
+use crate::tmpfs::{SmallDisk, unmount};
+use crate::tool::run;
 
 const SIZE_MIB: u32 = 16;
 
@@ -24,7 +25,7 @@ impl ThinDisk {
         File::create(&image)?.set_len(u64::from(SIZE_MIB) << 20)?;
         run(Command::new("mkfs.ext4").args(["-q", "-b", "4096"]).arg(&image))?;
         fs::create_dir(&folder)?;
-        run(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(&folder))?;
+        mount_image(&image, &folder)?;
         Ok(Self { folder, image, pool })
     }
 
@@ -47,8 +48,12 @@ impl ThinDisk {
     /// The kernel forgets what it has cached, as when the machine starts again. No file may be open.
     pub fn remount(&self) -> anyhow::Result<()> {
         run(Command::new("umount").arg(&self.folder))?;
-        run(Command::new("mount").args(["-o", "loop"]).arg(&self.image).arg(&self.folder))
+        mount_image(&self.image, &self.folder)
     }
+}
+
+fn mount_image(image: &Path, folder: &Path) -> anyhow::Result<()> {
+    run(Command::new("mount").args(["-o", "loop"]).arg(image).arg(folder))
 }
 
 impl Drop for ThinDisk {

@@ -7,6 +7,8 @@ use std::process::Command;
 
 use anyhow::Context;
 
+use crate::tool::run;
+
 /// What takes the space that others should not have.
 const BALLAST: &str = "ballast";
 
@@ -70,12 +72,6 @@ pub(crate) fn unmount(folder: &Path) {
     if let Err(error) = run(Command::new("umount").arg("--lazy").arg(folder)) {
         eprintln!("{error:#}");
     }
-}
-
-pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
-    let done = command.status().with_context(|| format!("failed to start {command:?}"))?;
-    anyhow::ensure!(done.success(), "{command:?} failed: {done}");
-    Ok(())
 }
 
 #[cfg(test)]
