@@ -15,6 +15,16 @@ fn order_recovery(world: &mut World, from: VolumeId) {
     }
 }
 
+/// A cell of three with one message, which is to go on from its first volume.
+async fn to_be_recovered() -> (World, VolumeId) {
+    let mut world = World::founded(3).await;
+    world.send().await;
+    world.agree().await;
+    let left = world.slots[0].volume_id();
+    order_recovery(&mut world, left);
+    (world, left)
+}
+
 async fn all_vote(world: &World) {
     for n in 0..world.slots.len() {
         world.until(n, "it votes", |status| status.is_ready() && status.voters.len() == 3).await;
@@ -91,11 +101,7 @@ fn a_replica_that_was_behind_loses_what_it_never_had() {
 #[test]
 fn a_recovery_that_was_cut_off_is_begun_anew() {
     run(|| async {
-        let mut world = World::founded(3).await;
-        world.send().await;
-        world.agree().await;
-        let left = world.slots[0].volume_id();
-        order_recovery(&mut world, left);
+        let (mut world, left) = to_be_recovered().await;
         [1, 2].iter().for_each(|n| world.slots[*n].volume.wipe());
         let before = world.slots[0].volume.copy();
         world.start(0).await;
@@ -120,11 +126,7 @@ fn a_recovery_that_was_cut_off_is_begun_anew() {
 #[test]
 fn the_last_volume_of_a_cell_is_not_set_aside_when_it_is_damaged() {
     run(|| async {
-        let mut world = World::founded(3).await;
-        world.send().await;
-        world.agree().await;
-        let left = world.slots[0].volume_id();
-        order_recovery(&mut world, left);
+        let (mut world, _) = to_be_recovered().await;
         world.slots[0].volume.damage("log.entries", |bytes| bytes.fill(1));
         let names = world.slots[0].volume.names();
         let error = world.try_start(0).await.unwrap_err().to_string();
