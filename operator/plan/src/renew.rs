@@ -16,7 +16,7 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     outdated.sort_by_key(|cell| keyless(cell, true).is_empty());
     // What does not run has nothing to lose: perhaps the newer image is what mends it.
     let mut actions: Vec<Action> =
-        outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell))).collect();
+        outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell, updates))).collect();
     // A new cell that finds no node has no users, and the wished settings may be what makes room for it.
     let has_no_place =
         |cell: &Cell<'_>| !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some());
@@ -29,7 +29,7 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
         Some(replica) if keyless(cell, true).is_empty() => Some(wait_for_keys(replica)),
         _ => next(cell),
     };
-    actions.extend(outdated.into_iter().filter(may_go).take(together.saturating_sub(unwell)).filter_map(step));
+    actions.extend(outdated.into_iter().filter(may_go).filter_map(step).take(together.saturating_sub(unwell)));
     actions.dedup();
     actions
 }
@@ -57,6 +57,13 @@ pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
         .collect()
 }
 
+/// Those that answer, and were started as is wished. Of one that ends nobody says how it was started.
+fn renewed<'a>(cell: &Cell<'a>) -> impl Iterator<Item = &'a ReplicaName> {
+    cell.answers()
+        .map(|(replica, _)| replica)
+        .filter(|replica| !cell.slot(replica).outdated && !cell.slot(replica).ending)
+}
+
 /// Every voter serves, so one of them can be missed. Those that are to join do not count: perhaps they wait for this very
 /// renewal, because the others were started without knowing them.
 fn is_well(cell: &Cell<'_>) -> bool {
@@ -69,14 +76,15 @@ fn unwell_voters<'a>(cell: &Cell<'a>) -> Option<Vec<&'a ReplicaName>> {
     Some(leader.voters.iter().filter(|voter| cell.slot(voter).ending || !cell.serves(voter)).collect())
 }
 
-/// An upgrade was taken back because its first replica answers and never serves. The cell will not be well before that one is renewed.
-fn left_behind(cell: &Cell<'_>) -> Option<Action> {
+/// An upgrade was taken back because one of its replicas answers and never serves. The cell will not be well before that one is renewed.
+fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
     let unwell = unwell_voters(cell)?;
     let [replica] = unwell[..] else { return None };
     let slot = cell.slot(replica);
-    (outdated(cell) == unwell && slot.status.is_some() && !slot.ending).then(|| {
-        let why =
-            format!("{replica} does not serve, and all others do with the settings and the image that are wished");
+    let is_proven = renewed(cell).any(|other| cell.serves(other)) && keyless(cell, false).is_empty();
+    let is_due = outdated(cell) == unwell || (updates == Policy::Automatic && is_proven);
+    (is_due && outdated(cell).contains(&replica) && slot.status.is_some() && !slot.ending).then(|| {
+        let why = format!("{replica} does not serve, and another does with the settings and the image that are wished");
         restart(replica, Restart::WhenSpared, why)
     })
 }
@@ -88,11 +96,12 @@ fn is_awaited(cell: &Cell<'_>) -> bool {
 }
 
 fn at_once(cell: &Cell<'_>) -> Option<Action> {
-    // The others can only join one that was told of them.
+    // The others can only join one that was told of them. Before one of them answers, it might not start again.
     if let Some((leader, status)) = cell.serving_leader()
         && status.voters.len() == 1
         && cell.slots_of(cell.desired.replicas).len() > 1
         && cell.slot(leader).outdated
+        && renewed(cell).next().is_some()
     {
         let why = format!("{leader} was started alone, and is to have company");
         return Some(restart(leader, Restart::Now, why));
@@ -105,7 +114,7 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
 
 /// Followers first: the leader's place is changed once, and at a moment of our choice.
 fn next(cell: &Cell<'_>) -> Option<Action> {
-    let (leader, _) = cell.serving_leader()?;
+    let (leader, status) = cell.serving_leader()?;
     // These first: if the new settings are no better, nothing more is lost.
     let outdated = Some(keyless(cell, true)).filter(|keyless| !keyless.is_empty()).unwrap_or_else(|| outdated(cell));
     let when = if is_awaited(cell) { Restart::Now } else { Restart::WhenSpared };
@@ -115,6 +124,8 @@ fn next(cell: &Cell<'_>) -> Option<Action> {
     }
     let why = format!("{leader} leads, and its settings or its image are older than wished");
     match cell.slots_of(cell.desired.replicas).into_iter().find(|replica| replica != leader) {
+        // Nobody can take over yet: see `at_once`.
+        Some(_) if status.voters.len() == 1 => None,
         Some(to) => {
             let verb = Verb::HandOver { cell: cell.name.clone(), leader: leader.clone(), to };
             Some(Action { verb, why })

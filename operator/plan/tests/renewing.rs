@@ -58,8 +58,10 @@ fn an_upgrade_is_taken_back_from_a_replica_that_answers_and_never_serves() {
         seen.planned(5).into_iter().filter(|verb| verb.starts_with("restart")).collect::<Vec<_>>()
     };
     assert_eq!(restarts(&[2], &[2]), ["restart c0-2"]);
+    assert_eq!(restarts(&[1, 2], &[2]), ["restart c0-2"], "the first one that was upgraded serves");
+    assert_eq!(restarts(&[1], &[2]), [""; 0], "it is as wished");
     assert_eq!(restarts(&[2], &[1, 2]), [""; 0], "another one is missing too");
-    assert_eq!(restarts(&[0, 1, 2], &[2]), [""; 0], "it may only be catching up, and the newer image worse");
+    assert_eq!(restarts(&[0, 1, 2, 3, 4], &[2]), [""; 0], "it may only be catching up, and the newer image worse");
 }
 
 #[test]
@@ -97,6 +99,20 @@ fn voters_that_do_not_know_of_more_replicas_are_renewed_although_those_do_not_vo
 }
 
 #[test]
+fn the_only_voter_goes_on_until_its_company_shows_that_the_newer_settings_start() {
+    let is_disturbed = |seen: Seen| seen.planned(3).iter().any(|verb| verb.contains("c0-0"));
+    assert!(!is_disturbed(seen(1, &[0])));
+    assert!(!is_disturbed(seen(1, &[0]).answering(1, Joining).backing_off(1)));
+    let mut older = seen(1, &[0]).answering(1, Joining);
+    slot(&mut older, 1).outdated = true;
+    assert!(!is_disturbed(older), "that one says nothing of them");
+    let mut ending = seen(1, &[0]).answering(1, Joining);
+    slot(&mut ending, 1).ending = true;
+    assert!(!is_disturbed(ending), "nor does that one");
+    assert!(is_disturbed(seen(1, &[0]).answering(1, Joining)));
+}
+
+#[test]
 fn with_manual_updates_only_what_does_not_run_or_is_waited_for_is_renewed() {
     let mut wish = desired(3);
     wish.updates = Policy::Manual;
@@ -104,6 +120,9 @@ fn with_manual_updates_only_what_does_not_run_or_is_waited_for_is_renewed() {
         plan(wish, &seen.observed()).iter().map(|action| action.verb.to_string()).collect()
     };
     assert_eq!(planned(&wish, &seen(3, &[0, 1, 2])), Vec::<String>::new());
+    let mut catching_up = seen(3, &[0, 1]);
+    catching_up.status(0).serving = false;
+    assert!(!planned(&wish, &catching_up.led(2, 0..3, 3)).iter().any(|verb| verb.starts_with("restart")));
     let health = assess(&wish, &seen(3, &[0, 1]).observed());
     let progressing = health.conditions.iter().find(|one| one.kind == ConditionKind::Progressing).unwrap();
     assert_eq!((progressing.holds, progressing.reason), (false, "UpdatesWait"));
