@@ -137,7 +137,7 @@ impl ByHand {
         let owned = owned(observed);
         self.turns.note_under_way(observed);
         let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.turns)).collect();
-        self.wanted.extend(wanted.iter().cloned());
+        self.keep_place(wanted);
         let has_room = |to: &CellName| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
         let is_possible = |wanted: &&WantedMove| {
             (wanted.can_arrive(observed) && has_room(&wanted.to)) || wanted.permille_among(&owned) == PERMILLE
@@ -154,9 +154,14 @@ impl ByHand {
         let differ = |a: &WantedMove, b: &WantedMove| a.to != b.to && a.range.overlaps(b.range);
         let waits = self.wanted.iter().any(|earlier| wanted.iter().any(|wanted| differ(earlier, wanted)));
         if waits {
-            self.wanted.extend(wanted.iter().cloned());
+            self.keep_place(wanted);
         }
         waits
+    }
+
+    /// For moves that cannot be added yet: later ones that want their keys elsewhere wait for them.
+    pub fn keep_place(&mut self, wanted: &[WantedMove]) {
+        self.wanted.extend(wanted.iter().cloned());
     }
 
     /// The whole plan: a person's moves come before what the planner would do with the same ranges, sources or targets.

@@ -61,6 +61,8 @@ impl Recovery {
 pub enum Refusal {
     #[error("there is no cell {0}")]
     NoSuchCell(CellName),
+    #[error("the incarnation to go on with must be {next}, not {asked}: each recovery is asked for by itself")]
+    NotNext { asked: u64, next: u64 },
     #[error("{cell} does not need it: {leader} leads, and most of its replicas answer")]
     Serves { cell: CellName, leader: ReplicaName },
     #[error("no replica of {0} that answers has a part of the cell: put back the files of one")]

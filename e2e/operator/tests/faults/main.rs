@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod applied_again;
+mod asking;
 mod bug;
 mod fault;
 mod filling;

@@ -10,7 +10,7 @@ use crate::pairs::{Operation, destroy};
 
 const PODS: [&str; 3] = ["demo-c0-0", "demo-c0-1", "demo-c0-2"];
 
-async fn settled(spec: &str) -> Operator {
+pub(crate) async fn settled(spec: &str) -> Operator {
     let mut operator = Operator::start(&Server::default());
     operator.wish(spec);
     operator.settle().await.unwrap();
@@ -130,4 +130,22 @@ fn fewer_replicas_are_not_ready_before_the_others_have_left() {
         operator.look().await;
         assert!(says(&cluster(&operator), "Ready", "False"));
     });
+}
+
+#[test]
+fn whatever_a_quota_refuses_the_cluster_says_so_and_is_not_ready() {
+    for kind in ["secrets", "configmaps", "poddisruptionbudgets"] {
+        in_its_time(async {
+            let mut operator = Operator::start(&Server::default());
+            operator.server.way().kubernetes.api.quota_used_up = Some(kind);
+            operator.wish(r#"{"cells":1}"#);
+            operator.look_often(20).await;
+            let conditions = cluster(&operator)["status"]["conditions"].as_array().cloned().unwrap_or_default();
+            let ready = conditions.into_iter().find(|one| one["type"] == "Ready").unwrap_or_default();
+            assert_eq!((&ready["status"], &ready["reason"]), (&json!("False"), &json!("Failing")), "{kind}");
+            assert!(ready["message"].to_string().contains("exceeded quota"), "{ready}");
+            operator.server.way().kubernetes.api.quota_used_up = None;
+            assert_settles_unharmed(&mut operator).await;
+        });
+    }
 }

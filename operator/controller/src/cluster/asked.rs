@@ -59,6 +59,11 @@ fn next(
         Err(why) => return Status { phase: Phase::Refused, message: why, ..before },
     };
     let state = asked.spec.state.unwrap_or_default();
+    let is_late = before.done_at.as_ref().is_some_and(|done| now.duration_since(done.0) > BACK_WITHIN);
+    // A way back that has begun is gone to its end.
+    if state == State::Back && before.phase == Phase::Done && is_late {
+        return Status { message: "it is too late to take it back: move it".into(), ..before };
+    }
     let waits = match state {
         State::Go => by_hand.must_wait(std::slice::from_ref(&wanted)),
         State::Back => by_hand.must_wait(&origins),
@@ -68,13 +73,15 @@ fn next(
         return Status { phase: Phase::Moving, message: WAITS.into(), ..before };
     }
     if origins.is_empty() {
-        return begin(observed, wanted.range, state, before);
+        let status = begin(observed, wanted.range, state, before);
+        if status.phase == Phase::Moving {
+            by_hand.keep_place(&[wanted]);
+        }
+        return status;
     }
     measure(&mut before, &origins, &wanted.to, observed);
     let says = |phase, message: String| Status { phase, message, ..before.clone() };
-    let is_late = before.done_at.as_ref().is_some_and(|done| now.duration_since(done.0) > BACK_WITHIN);
     let (goals, end) = match state {
-        State::Back if is_late => return says(Phase::Done, "it is too late to take it back: move it".into()),
         State::Back => (origins, Phase::WentBack),
         State::Go | State::Hold => (vec![wanted], Phase::Done),
     };

@@ -34,8 +34,11 @@ pub(crate) type Recoveries = BTreeMap<CellName, Result<Recovery, Refusal>>;
 pub(crate) fn recoveries(found: &Found, observed: &Observed, record: &Record, now: Timestamp) -> Recoveries {
     let wanted = found.cells.iter().flatten().filter_map(|cell| {
         let (name, asked): (CellName, _) = (cell.spec.cell.parse().ok()?, cell.spec.recovery.as_ref()?);
-        let is_new = u64::from(asked.incarnation) > record.incarnation(&name).get();
-        is_new.then(|| {
+        let (wished, next) = (u64::from(asked.incarnation), record.incarnation(&name).get() + 1);
+        if wished > next {
+            return Some((name, Err(Refusal::NotNext { asked: wished, next })));
+        }
+        (wished == next).then(|| {
             let from = asked.from.as_ref().map(|from| from.parse::<ReplicaName>());
             let from = from.transpose().map_err(|_| Refusal::NothingIsLeft(name.clone()));
             // What is no range names none, and the refusal says which ones it takes.

@@ -1,0 +1,61 @@
+//! What people ask for beside the cluster's wish: several moves at once, a way back, a recovery.
+
+use serde_json::{Value, json};
+
+use crate::life::{Operator, in_its_time};
+use crate::meddling::settled;
+
+/// c1 has the first keys, and nothing moves unless it is asked for.
+async fn two_cells() -> Operator {
+    let operator = settled(r#"{"cells":2}"#).await;
+    operator.wish(r#"{"cells":2,"balance":"manual"}"#);
+    operator
+}
+
+fn status(operator: &Operator, kind: &str, name: &str) -> Value {
+    operator.server.way().kubernetes.api.get(kind, name).unwrap()["status"].clone()
+}
+
+#[test]
+fn the_way_back_of_a_later_move_ends_where_the_earlier_one_left_the_range() {
+    in_its_time(async {
+        let mut operator = two_cells().await;
+        for (name, to) in [("first", "c0"), ("second", "c1")] {
+            let spec = json!({ "cluster": "demo", "range": "0-1000000000000000", "to": to });
+            let object = json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "spec": spec });
+            operator.server.way().kubernetes.api.put("rangemoves", name, object);
+        }
+        operator.look_often(40).await;
+        let second = status(&operator, "rangemoves", "second");
+        assert_eq!((&second["phase"], &second["origins"][0]["cell"]), (&json!("Done"), &json!("c0")), "{second}");
+    });
+}
+
+#[test]
+fn a_way_back_that_began_in_time_is_gone_to_its_end() {
+    for (looks_in_time, phase) in [(0, "Done"), (1, "WentBack")] {
+        in_its_time(async {
+            let mut operator = two_cells().await;
+            operator.move_range("Go");
+            operator.look_often(20).await;
+            operator.move_range("Back");
+            operator.look_often(looks_in_time).await;
+            let long_ago = |wanted: &mut Value| wanted["status"]["doneAt"] = json!("1969-01-01T00:00:00Z");
+            operator.server.way().kubernetes.api.change("rangemoves", "wanted", long_ago);
+            operator.look_often(20).await;
+            assert_eq!(status(&operator, "rangemoves", "wanted")["phase"], phase);
+        });
+    }
+}
+
+#[test]
+fn one_order_to_recover_does_not_stand_for_several() {
+    in_its_time(async {
+        let mut operator = settled(r#"{"cells":1}"#).await;
+        let order = |cell: &mut Value| cell["spec"]["recovery"] = json!({ "incarnation": 5 });
+        operator.server.way().kubernetes.api.change("chatcells", "demo-c0", order);
+        operator.look_often(2).await;
+        let why = status(&operator, "chatcells", "demo-c0")["notRecovered"].to_string();
+        assert!(why.contains("must be 2"), "{why}");
+    });
+}
