@@ -55,9 +55,6 @@ impl Call {
     }
 }
 
-/// What a real one says, word for word.
-const CANNOT_GROW: &str = "persistentvolumeclaims is forbidden: only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize";
-
 /// A code and an object.
 pub type Answer = (u16, Value);
 
@@ -85,8 +82,10 @@ pub struct Api {
     pub term_went_back: bool,
     /// Of a cell whose replicas may not share one, no more pods start; any number if none.
     pub nodes: Option<usize>,
-    /// The StorageClass lets no volume grow.
-    pub volumes_are_fixed: bool,
+    /// No volume may grow, and this is said why.
+    pub growth_refused: Option<&'static str>,
+    /// No further object of this kind may be made.
+    pub quota_used_up: Option<&'static str>,
     /// What was applied last, to remove what is not wished any more.
     applied: BTreeMap<(String, String), Value>,
 }
@@ -96,8 +95,8 @@ impl Default for Api {
         let (objects, applied) = (BTreeMap::new(), BTreeMap::new());
         let now = "2026-01-01T00:00:00Z".into();
         let changes = Vec::new();
-        let (term_went_back, nodes, volumes_are_fixed) = (false, None, false);
-        Self { version: 0, changes, now, objects, term_went_back, nodes, volumes_are_fixed, applied }
+        let (term_went_back, nodes, growth_refused, quota_used_up) = (false, None, None, None);
+        Self { version: 0, changes, now, objects, term_went_back, nodes, growth_refused, quota_used_up, applied }
     }
 }
 
@@ -122,6 +121,12 @@ pub fn is_settled(cluster: &Value) -> bool {
 /// An answer that says no.
 pub fn refusal(code: u16, reason: &str) -> Answer {
     let status = json!({ "kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": reason, "message": reason, "code": code });
+    (code, status)
+}
+
+fn forbidden(why: &str) -> Answer {
+    let (code, mut status) = refusal(403, "Forbidden");
+    status["message"] = json!(why);
     (code, status)
 }
 
@@ -215,6 +220,11 @@ impl Api {
     /// If an object without a name is to be made.
     pub fn answer(&mut self, call: &Call) -> Answer {
         let Call { method, kind, name, body, .. } = call;
+        let is_new =
+            method == "POST" || call.is_apply && name.as_ref().is_some_and(|name| self.get(kind, name).is_none());
+        if is_new && self.quota_used_up == Some(kind) {
+            return forbidden(&format!("{kind} is forbidden: exceeded quota"));
+        }
         let Some(name) = name else {
             return if method == "POST" { self.create(kind, body) } else { (200, self.list(call)) };
         };
@@ -228,11 +238,10 @@ impl Api {
             ("PUT" | "PATCH", Some(live)) if differs(&live, body) => refusal(409, "Conflict"),
             ("PUT", Some(_)) => self.stored(kind, name, body.clone()),
             ("PATCH", Some(_))
-                if self.volumes_are_fixed && !body["spec"]["resources"]["requests"]["storage"].is_null() =>
+                if let Some(why) = self.growth_refused
+                    && !body["spec"]["resources"]["requests"]["storage"].is_null() =>
             {
-                let (code, mut status) = refusal(403, "Forbidden");
-                status["message"] = json!(CANNOT_GROW);
-                (code, status)
+                forbidden(why)
             }
             ("PATCH", Some(mut live)) => {
                 let patch = if call.is_status { json!({ "status": body["status"] }) } else { body.clone() };

@@ -109,6 +109,7 @@ pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> 
     wish(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
     let why = says_of(cluster, "demo", "Progressing", "Failing").await?;
     ensure!(why.matches("exceeded quota").count() == 1, "the API server's words are not there once");
+    ensure!(cluster.chatctl("status").await.is_err(), "the cluster counts as ready");
     cluster.kubectl("delete quota/ports").await?;
     settles(cluster).await?;
     wish(cluster, r#"{"gateway":null}"#).await?;

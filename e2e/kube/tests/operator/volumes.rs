@@ -28,7 +28,7 @@ pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
     allow_growth(cluster, false).await?;
     fill(cluster, "80").await?;
     says_of(cluster, CHAT, "Blocked", "VolumesFixed").await?;
-    allow_growth(cluster, true).await?;
+    allow_growth_step_by_step(cluster).await?;
     grows_to(cluster, "80Mi").await?;
 
     fill(cluster, "100").await?;
@@ -40,6 +40,27 @@ pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
     says_of(cluster, CHAT, "Ready", "AsWished").await?;
     load.end().await?;
     get_rid_of(cluster, CHAT).await
+}
+
+/// After the `StorageClass` a limit and a quota are in the way, and the operator names each.
+async fn allow_growth_step_by_step(cluster: &Cluster) -> anyhow::Result<()> {
+    let limit = r#"{"limits":[{"type":"PersistentVolumeClaim","max":{"storage":"70Mi"}}]}"#;
+    // In the order in which the API server asks them.
+    let obstacles = [("LimitRange", limit), ("ResourceQuota", r#"{"hard":{"requests.storage":"1Mi"}}"#)];
+    for (kind, spec) in obstacles {
+        let object = format!(r#"{{"apiVersion":"v1","kind":"{kind}","metadata":{{"name":"small"}},"spec":{spec}}}"#);
+        cluster.kubectl_with("apply -f -", &object).await?;
+    }
+    cluster.kubectl("wait quota/small --for=jsonpath={.status.used} --timeout=60s").await?;
+    allow_growth(cluster, true).await?;
+    for (kind, _) in obstacles {
+        until(&format!("the {kind} is named"), HEAL_LIMIT, async || {
+            Ok(says_of(cluster, CHAT, "Blocked", "VolumesFixed").await?.contains(kind))
+        })
+        .await?;
+        cluster.kubectl(&format!("delete {kind} small")).await?;
+    }
+    Ok(())
 }
 
 async fn allow_growth(cluster: &Cluster, is_allowed: bool) -> anyhow::Result<String> {

@@ -11,11 +11,24 @@ const LOOKS: usize = 60;
 
 #[test]
 fn volumes_that_cannot_grow_hold_up_nothing_else() {
+    // What a real API server says, word for word.
+    let why = "persistentvolumeclaims is forbidden: only dynamically provisioned pvc can be resized and the storageclass that \
+               provisions the pvc must support resize";
+    hold_up_nothing_else(why, "allowVolumeExpansion: true");
+}
+
+#[test]
+fn nor_do_volumes_that_a_quota_or_a_limit_keeps_small() {
+    hold_up_nothing_else("is forbidden: exceeded quota: disks, requested: requests.storage=10Gi", "ResourceQuota");
+    hold_up_nothing_else("is forbidden: maximum storage usage per PersistentVolumeClaim is 15Gi", "LimitRange");
+}
+
+fn hold_up_nothing_else(why: &'static str, advice: &str) {
     in_its_time(async {
         let mut operator = Operator::start(&Server::default());
         operator.wish(r#"{"cells":1}"#);
         operator.settle().await.unwrap();
-        operator.server.way().kubernetes.api.volumes_are_fixed = true;
+        operator.server.way().kubernetes.api.growth_refused = Some(why);
         operator.wish(r#"{"cells":2,"image":"next","storage":{"size":"20Gi"}}"#);
         operator.look_often(LOOKS).await;
         {
@@ -32,10 +45,10 @@ fn volumes_that_cannot_grow_hold_up_nothing_else() {
                 (&json!("True"), &json!("VolumesFixed"))
             );
             let message = text(&says("Blocked")["message"]);
-            for part in ["data-demo-c0-0", "from 10Gi to 20Gi", "must support resize", "allowVolumeExpansion: true"] {
+            for part in ["data-demo-c0-0", "from 10Gi to 20Gi", why, advice] {
                 assert!(message.contains(part), "{message}");
             }
-            kubernetes.api.volumes_are_fixed = false;
+            kubernetes.api.growth_refused = None;
         }
         operator.settle().await.unwrap();
         operator.check().await.unwrap();

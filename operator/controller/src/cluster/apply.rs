@@ -1,6 +1,6 @@
 //! The fourth step: taking the steps. Each names what it is based on, so that one that comes late is refused.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use futures_util::future::join_all;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -73,8 +73,8 @@ pub(crate) async fn apply(
     let mut applied = write_record(client, namespace, metadata, found.record.as_ref(), &steps.record).await?;
     let metadata = kept(names, owner, when_deleted, &names.keys());
     applied = applied.and(own_keys(client, namespace, &metadata, found.keys.as_ref()).await?);
-    let (mut refused, mut waits) = (None, None);
-    let mut fixed: BTreeMap<&str, String> = BTreeMap::new();
+    let (mut refused, mut waits, mut stuck) = (None, None, None);
+    let mut fixed = BTreeSet::new();
     let live = Live::of(found);
     for objects in steps.objects.chunks(WRITTEN_AT_ONCE) {
         for done in join_all(objects.iter().map(|object| apply_object(client, namespace, &live, object))).await {
@@ -85,15 +85,16 @@ pub(crate) async fn apply(
         }
     }
     for growth in &steps.growths {
-        // Those of one StorageClass grow, or none of them does.
-        if fixed.contains_key(&*growth.class) {
+        // A StorageClass refuses all of its volumes; under a limit or a quota a smaller one may still grow.
+        if fixed.contains(&growth.class) {
             continue;
         }
         match grow(client, namespace, growth).await {
             Ok(()) => applied = Applied::Something,
-            Err(kube::Error::Api(status)) if is_for_ever(&status) => {
+            Err(kube::Error::Api(status)) if let Some(obstacle) = Obstacle::of(&status) => {
                 applied = Applied::Something;
-                fixed.insert(&growth.class, cannot_grow(growth, &status.message));
+                stuck.get_or_insert_with(|| cannot_grow(growth, obstacle, &status.message));
+                fixed.extend((obstacle == Obstacle::Class).then_some(&growth.class));
             }
             Err(error) => drop(refused.get_or_insert(error)),
         }
@@ -114,7 +115,7 @@ pub(crate) async fn apply(
             }
         }
     }
-    Ok(Outcome { applied, refused, waits, stuck: fixed.into_values().next() })
+    Ok(Outcome { applied, refused, waits, stuck })
 }
 
 /// Volumes that are to stay are of no use without their keys, so these stay and go with them.
@@ -245,21 +246,40 @@ async fn patch_claim(client: &Client, namespace: &str, claim: &str, patch: Value
     claims.patch(claim, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
 }
 
-/// `only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize`. A right
-/// or a quota that is missing has the same code.
-fn is_for_ever(refusal: &Status) -> bool {
-    refusal.code == 403 && refusal.message.contains("must support resize")
+/// What keeps a volume at its size.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Obstacle {
+    Class,
+    Quota,
+    Limit,
 }
 
-fn cannot_grow(Growth { claim, class, from, to, cause, .. }: &Growth, why: &str) -> String {
+impl Obstacle {
+    /// By the API server's words: a right that is missing has the same code.
+    fn of(refusal: &Status) -> Option<Self> {
+        let known = [
+            ("must support resize", Self::Class),
+            ("exceeded quota", Self::Quota),
+            ("maximum storage usage", Self::Limit),
+        ];
+        known
+            .into_iter()
+            .find(|(words, _)| refusal.code == 403 && refusal.message.contains(words))
+            .map(|(_, obstacle)| obstacle)
+    }
+}
+
+fn cannot_grow(Growth { claim, class, from, to, cause, .. }: &Growth, obstacle: Obstacle, why: &str) -> String {
+    let place = match obstacle {
+        Obstacle::Class => &format!("the StorageClass `{class}` (allowVolumeExpansion: true)"),
+        Obstacle::Quota => "the namespace's ResourceQuota",
+        Obstacle::Limit => "the namespace's LimitRange",
+    };
     let instead = match cause {
         Cause::Wished => format!("set spec.storage.size back to {from}"),
         Cause::FillsUp => format!("add cells before it is full, and set spec.storage.sizeMax to {from}"),
     };
-    format!(
-        "{claim} is to grow from {from} to {to}, and Kubernetes refuses: {why}. Allow it in the StorageClass `{class}` \
-         (allowVolumeExpansion: true), or {instead}"
-    )
+    format!("{claim} is to grow from {from} to {to}, and Kubernetes refuses: {why}. Allow it in {place}, or {instead}")
 }
 
 async fn delete(client: &Client, namespace: &str, Delete { kind, name, uid }: &Delete) -> kube::Result<()> {

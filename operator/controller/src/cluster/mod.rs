@@ -166,7 +166,8 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     let (record, token) = match what_was_kept(&names, &found) {
         Ok((record, Some(token))) => (record, token),
         Ok((_, None)) => {
-            apply::create_keys(at, (&names, &owner, wish.when_deleted), context.secret).await?;
+            let created = apply::create_keys(at, (&names, &owner, wish.when_deleted), context.secret).await;
+            status::unless_forbidden(at, cluster, created, (context.now)()).await?;
             return Ok(Duration::ZERO);
         }
         Err(error) => {
@@ -200,9 +201,10 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     let steps = build::build((&names, &owner, &wish), (&found, &observed), (&record, &recoveries), &actions);
     let steps = build::Steps { growths, ..steps };
     let outcome = match wish.paused {
-        Paused::No => apply::apply(at, (&names, &owner, wish.when_deleted), &found, &steps).await?,
-        Paused::Yes => Outcome::default(),
+        Paused::No => apply::apply(at, (&names, &owner, wish.when_deleted), &found, &steps).await,
+        Paused::Yes => Ok(Outcome::default()),
     };
+    let outcome = status::unless_forbidden(at, cluster, outcome, patience.now).await?;
     if basis == Basis::Memory && (outcome.refused.is_some() || !steps.calls.is_empty()) {
         return Err(Error::ToBeDone);
     }

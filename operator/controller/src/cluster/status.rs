@@ -40,16 +40,18 @@ pub(crate) fn status(
     let mut conditions =
         own(&health, (!as_wished).then_some(CELLS_CHANGING).or(restarts(desired, observed).then_some(RESTARTING)));
     if let Some(why) = &outcome.stuck {
-        block(&mut conditions, "VolumesFixed", why);
+        turn(&mut conditions, ("Ready", false, "VolumesFixed", why.clone()));
+        turn(&mut conditions, ("Blocked", true, "VolumesFixed", why.clone()));
+    }
+    if let Some(error) = outcome.refused.as_ref().filter(|error| is_forbidden(error)) {
+        turn(&mut conditions, ("Ready", false, "Failing", failing(error)));
     }
     // A conflict is no failure: the next look is newer.
     let failed =
         outcome.refused.as_ref().filter(|error| !matches!(error, kube::Error::Api(status) if status.is_conflict()));
     let instead = match (paused, failed, &outcome.waits) {
         (Paused::Yes, ..) => Some((false, "Paused", "spec.paused is true: the operator only looks".to_owned())),
-        (Paused::No, Some(error), _) => {
-            Some((true, "Failing", format!("Kubernetes refuses a change, and is asked again: {}", words(error))))
-        }
+        (Paused::No, Some(error), _) => Some((true, "Failing", failing(error))),
         (Paused::No, None, Some(pod)) => {
             let why = "another replica of its cell is away, and the disruption budget lets no second one go";
             Some((true, "WaitsForBudget", format!("{pod} is to restart, and waits: {why}")))
@@ -81,6 +83,15 @@ fn restarts(desired: &Desired, observed: &Observed) -> bool {
         let is_to_leave = replica.ordinal() >= Some(desired.replicas.get()) && slot.process != Process::Absent;
         is_to_leave || slot.ending || (slot.outdated && desired.updates == Policy::Automatic)
     })
+}
+
+/// By a quota, a right, a webhook or a rule. Other errors pass by themselves.
+fn is_forbidden(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(refusal) if matches!(refusal.code, 400 | 403 | 422))
+}
+
+fn failing(error: &kube::Error) -> String {
+    format!("Kubernetes refuses a change, and is asked again: {}", words(error))
 }
 
 /// To the API server's own words the library would add every field of its answer.
@@ -129,10 +140,9 @@ fn own(health: &Health, not_as_wished: Option<(&'static str, &str)>) -> Vec<Said
 }
 
 /// What blocks already counts, and so does what keeps the cluster from being ready.
-fn block(conditions: &mut [Said], reason: &'static str, why: &str) {
-    for (kind, holds) in [("Ready", false), ("Blocked", true)] {
-        let free = conditions.iter_mut().find(|(name, held, ..)| *name == kind && *held != holds);
-        free.into_iter().for_each(|said| *said = (kind, holds, reason, why.to_owned()));
+fn turn(conditions: &mut [Said], said: Said) {
+    if let Some(other) = conditions.iter_mut().find(|(kind, holds, ..)| *kind == said.0 && *holds != said.1) {
+        *other = said;
     }
 }
 
@@ -174,6 +184,19 @@ pub(crate) async fn refuse(
         return Ok(());
     }
     patch((client, namespace), cluster, json!({ "conditions": conditions, "observedGeneration": generation })).await
+}
+
+/// Of a write without which nothing else may be done: says so if it is forbidden.
+pub(crate) async fn unless_forbidden<T>(
+    at: (&Client, &str),
+    cluster: &Guarded,
+    written: kube::Result<T>,
+    now: Timestamp,
+) -> kube::Result<T> {
+    if let Some(error) = written.as_ref().err().filter(|error| is_forbidden(error)) {
+        refuse(at, cluster, ("Failing", failing(error)), now).await?;
+    }
+    written
 }
 
 /// The status of an object whose spec cannot be read; an empty one if that cannot be read either.
