@@ -17,7 +17,7 @@ use crate::place::Place;
 
 const EXIT_NOT_READY: u8 = 3;
 
-pub(super) const NOT_SEEN: &str = "the operator has not seen it yet";
+const NOT_SEEN: &str = "the operator has not seen it yet";
 
 const PERIOD: Duration = Duration::from_secs(1);
 
@@ -30,7 +30,7 @@ pub(crate) async fn run(place: &Place, args: &StatusArgs) -> anyhow::Result<Exit
         let parts = parts(&cluster, &place.cells().await?, &place.moves().await?);
         let is_read = if args.watch { screen.draw(&parts)? } else { say_parts(&parts)? };
         if !args.watch || !is_read {
-            let is_ready = holding(&cluster, "Ready").is_some();
+            let is_ready = why_not_ready(&cluster).is_none();
             return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });
         }
         tokio::time::sleep(PERIOD).await;
@@ -46,13 +46,24 @@ pub(super) fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<
     condition(cluster, kind).filter(|condition| condition.status == "True").map(|condition| condition.message.as_str())
 }
 
+/// What is said of an earlier wish does not make it ready.
+pub(super) fn why_not_ready(cluster: &ChatClusterObject) -> Option<&str> {
+    let is_seen =
+        cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
+    match condition(cluster, "Ready") {
+        Some(ready) if ready.status != "True" => Some(&ready.message),
+        Some(_) if is_seen => None,
+        _ => Some(NOT_SEEN),
+    }
+}
+
 /// First what is wrong.
 fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> [Vec<String>; 3] {
-    let why = condition(cluster, "Ready").map_or(NOT_SEEN, |ready| &ready.message);
-    let ready = if holding(cluster, "Ready").is_some() { "ready".to_owned() } else { format!("not ready: {why}") };
+    let why = why_not_ready(cluster);
+    let ready = why.map_or_else(|| "ready".to_owned(), |why| format!("not ready: {why}"));
     let mut lines = vec![format!("cluster {}: {ready}", cluster.name_any())];
     for kind in ["Blocked", "Degraded", "Progressing"] {
-        if let Some(message) = holding(cluster, kind).filter(|message| *message != why) {
+        if let Some(message) = holding(cluster, kind).filter(|message| Some(*message) != why) {
             lines.push(format!("{}: {message}", kind.to_lowercase()));
         }
     }
@@ -80,12 +91,12 @@ fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use serde_json::{Value, json};
 
     use super::*;
 
-    fn cluster(conditions: &[(&str, &str, &str)]) -> ChatClusterObject {
+    pub(in crate::command) fn cluster(conditions: &[(&str, &str, &str)]) -> ChatClusterObject {
         let conditions: Vec<Value> = conditions
             .iter()
             .map(|(kind, status, message)| {
@@ -117,6 +128,13 @@ mod tests {
         ]);
         let said = parts(&sick, &[], &[]).concat();
         assert_eq!(said[..2], ["cluster demo: not ready: c0-1 is down", "progressing: wait for c0-1"]);
+    }
+
+    #[test]
+    fn a_cluster_is_not_ready_for_a_wish_that_nobody_has_looked_at() {
+        let mut changed = cluster(&[("Ready", "True", "all is well")]);
+        changed.metadata.generation = Some(2);
+        assert_eq!(parts(&changed, &[], &[])[0][0], format!("cluster demo: not ready: {NOT_SEEN}"));
     }
 
     #[test]

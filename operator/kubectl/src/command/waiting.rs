@@ -10,7 +10,7 @@ use operator_show::output::say;
 use operator_show::progress::Progress;
 use tokio::time::{Instant, sleep};
 
-use super::status::{NOT_SEEN, condition, holding};
+use super::status::{condition, holding, why_not_ready};
 use crate::place::Place;
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
@@ -18,7 +18,11 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 /// A block that passes by itself, for example at an election, is none.
 const BLOCKED_MAX: Duration = Duration::from_secs(15);
 
+/// The reason of a block that holds up nothing else. It is only given where there is no other.
+const VOLUMES_FIXED: &str = "VolumesFixed";
+
 /// How far it is.
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum State {
     Done(String),
     /// What is waited for.
@@ -56,7 +60,7 @@ pub(super) async fn wait_unless_stuck(
             return Ok(state);
         }
         refuse_if_paused(&cluster)?;
-        let Some(blocked) = holding(&cluster, "Blocked") else {
+        let Some(blocked) = why_stuck(&cluster) else {
             free_at.set(Instant::now());
             return Ok(state);
         };
@@ -66,22 +70,52 @@ pub(super) async fn wait_unless_stuck(
     .await
 }
 
+fn why_stuck(cluster: &ChatClusterObject) -> Option<&str> {
+    holding(cluster, "Blocked").filter(|_| !is_for_volumes(cluster, "Blocked"))
+}
+
+fn is_for_volumes(cluster: &ChatClusterObject, kind: &str) -> bool {
+    condition(cluster, kind).is_some_and(|condition| condition.reason == VOLUMES_FIXED)
+}
+
 pub(super) fn refuse_if_paused(cluster: &ChatClusterObject) -> anyhow::Result<()> {
     ensure!(cluster.spec.paused != Some(true), "the ChatCluster is paused: nothing is done until spec.paused is false");
     Ok(())
 }
 
-/// Until everything is as wished.
+/// Until everything is as wished but for the size of volumes: more cells are what helps where those cannot grow.
 pub(super) async fn until_as_wished(place: &Place) -> anyhow::Result<ExitCode> {
-    wait_unless_stuck(place, async |cluster| {
-        let is_seen =
-            cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
-        Ok(match (holding(cluster, "Progressing"), condition(cluster, "Ready").filter(|_| is_seen)) {
-            (Some(what), _) => State::GoesOn(what.to_owned()),
-            (None, Some(ready)) if ready.status == "True" => State::Done(ready.message.clone()),
-            (None, Some(ready)) => State::GoesOn(ready.message.clone()),
-            (None, None) => State::GoesOn(NOT_SEEN.to_owned()),
-        })
-    })
-    .await
+    wait_unless_stuck(place, async |cluster| Ok(as_wished(cluster))).await
+}
+
+fn as_wished(cluster: &ChatClusterObject) -> State {
+    if let Some(what) = holding(cluster, "Progressing") {
+        return State::GoesOn(what.to_owned());
+    }
+    // Such a wish never counts as observed.
+    let cells = cluster.status.as_ref().and_then(|status| u32::try_from(status.cells?).ok());
+    let lacks_only_size = is_for_volumes(cluster, "Ready") && cells.is_some() && cells == cluster.spec.cells;
+    match why_not_ready(cluster) {
+        None => State::Done(holding(cluster, "Ready").unwrap_or_default().to_owned()),
+        Some(why) if lacks_only_size => State::Done(format!("the cells are as wished, but {why}")),
+        Some(why) => State::GoesOn(why.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::status::tests::cluster;
+
+    #[test]
+    fn volumes_that_cannot_grow_neither_end_a_scaling_nor_keep_it_from_being_done() {
+        let mut tight = cluster(&[("Ready", "False", "no room"), ("Blocked", "True", "no room")]);
+        (tight.spec.cells, tight.status.as_mut().unwrap().cells) = (Some(2), Some(2));
+        assert_eq!((why_stuck(&tight), as_wished(&tight)), (Some("no room"), State::GoesOn("no room".into())));
+        tight.status.as_mut().unwrap().conditions.iter_mut().for_each(|said| said.reason = VOLUMES_FIXED.into());
+        let done = State::Done("the cells are as wished, but no room".into());
+        assert_eq!((why_stuck(&tight), as_wished(&tight)), (None, done));
+        tight.spec.cells = Some(3);
+        assert_eq!(as_wished(&tight), State::GoesOn("no room".into()));
+    }
 }
