@@ -61,6 +61,8 @@ fn text(news: &PushNews) -> Text {
     let said = news
         .message
         .as_ref()
+        // A provider keeps the text for a device that is off, and would show it after the message has ended.
+        .filter(|message| message.exp.is_none_or(|exp| exp.since(message.ts) >= NEWS_FOR))
         .and_then(|message| Some((message.sender.to_string(), words(message.body.as_ref()?.as_bytes())?)));
     match (&news.with, said) {
         (With::Group { name, .. }, Some((sender, words))) => {
@@ -141,6 +143,17 @@ mod tests {
             [text("hello"), text("hi"), text(NO_TEXT)]
         );
         assert_eq!(told_texts(plan(&due, &device(3, false, None), MIDNIGHT)), [None, None, None]);
+    }
+
+    #[test]
+    fn no_provider_keeps_a_text_for_longer_than_its_message_stays() {
+        let ending_after = |hours: u32| {
+            let mut news = news(5, "\"4711\"");
+            news.message.as_mut().unwrap().exp = Some(MIDNIGHT.plus(HOUR * hours));
+            news
+        };
+        let told = told_texts(plan(&due(vec![ending_after(23), ending_after(24)]), &device(0, true, None), MIDNIGHT));
+        assert_eq!(told.into_iter().map(|text| text.unwrap().body).collect::<Vec<_>>(), [NO_TEXT, "4711"]);
     }
 
     #[test]
