@@ -26,7 +26,9 @@ pub(super) fn forget_conversation(tables: &mut Tables, forget: &ForgetConversati
     let at = MemberKey { user: key, conversation: *conversation };
     let member = tables.members.get_mut_or(&at, || Member::erased(user, *upto))?;
     let (newest, has_view) = (member.newest(), member.has_personal_view);
-    *member = Member { has_personal_view: has_view, ..Member::erased(user, member.upto().max(*upto)) };
+    // The timer is the conversation's, and goes on counting.
+    let (ttl, upto) = (member.ttl, member.upto().max(*upto));
+    *member = Member { has_personal_view: has_view, ttl, ..Member::erased(user, upto) };
     tables.decisions.push(member.eseq.get());
     if let Some(newest) = newest {
         tables.activity.remove(&ActivityKey::new(key, newest));

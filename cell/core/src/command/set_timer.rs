@@ -104,6 +104,19 @@ mod tests {
     }
 
     #[test]
+    fn who_comes_back_after_an_erasure_sees_the_timer_that_still_counts() {
+        let mut cell = TestCell::new();
+        let conversation = direct("alice", "bob");
+        cell.send("alice", "bob", "hello");
+        cell.apply(set("alice", conversation, 60_000));
+        let upto = crate::record::ErasedUpto::default();
+        cell.apply(crate::record::ForgetConversation { user: user("bob"), conversation, upto });
+        cell.send("alice", "bob", "ends");
+        let shown = cell.state.conversations(&user("bob"), None, 1, 9_999).unwrap().unwrap().conversations;
+        assert_eq!(shown[0].ttl, Ttl::try_from(60_000).ok());
+    }
+
+    #[test]
     fn in_a_group_admins_set_it_and_whoever_comes_later_hears_of_it() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
