@@ -15,24 +15,19 @@ const GO_WITHIN: Duration = Duration::from_secs(10);
 
 /// Runs until the replica is gone. Calls once for each cut: whoever is welcomed here afterwards has a home that answers.
 pub(crate) async fn watch(mut status: Receiver<Status>, send_elsewhere: impl Fn(Duration)) {
-    while status.wait_for(|status| status.is_cut_off).await.is_ok() {
-        if timeout(CUT_OFF_MAX, mended(&mut status)).await.is_err() {
+    while becomes(&mut status, true).await {
+        if timeout(CUT_OFF_MAX, becomes(&mut status, false)).await.is_err() {
             let why = status.borrow().messages.join("; ");
             tracing::warn!(%why, since = ?CUT_OFF_MAX, "this replica is cut off from its cell; its clients are sent to others");
             send_elsewhere(GO_WITHIN);
-            mended(&mut status).await;
-        }
-        if status.has_changed().is_err() {
-            return;
+            becomes(&mut status, false).await;
         }
     }
 }
 
-/// Or the replica is gone.
-async fn mended(status: &mut Receiver<Status>) {
-    if status.wait_for(|status| !status.is_cut_off).await.is_err() {
-        tracing::debug!("the replica has stopped");
-    }
+/// False if the replica is gone, whatever it said last.
+async fn becomes(status: &mut Receiver<Status>, is_cut_off: bool) -> bool {
+    status.has_changed().is_ok() && status.wait_for(|status| status.is_cut_off == is_cut_off).await.is_ok()
 }
 
 #[cfg(test)]

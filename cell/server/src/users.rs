@@ -70,6 +70,23 @@ fn if_there<T>(found: Result<T, Rejection>) -> Result<Option<T>, Rejection> {
     }
 }
 
+/// A page of what was said before the user last joined, then of what they see; of what they said, if they are no member any more.
+fn messages(state: &State, user: &UserId, of: ConversationId, after: Cseq) -> Result<Result<Page, Rejection>, Error> {
+    let page = |said: Said| Page { frame: convert::frame(convert::said(of, &said)), next: said.next.map(Cseq::get) };
+    if let Some(said) = state.said_before_joining(user, of, after, PAGE_BYTES_MAX)?.transpose() {
+        return Ok(said.map(page));
+    }
+    let visible = state.history(user, of, HistoryPage::After(after), PAGE_LEN, PAGE_BYTES_MAX)?;
+    if let Some(history) = if_there(visible).transpose() {
+        return Ok(history.map(|history| {
+            let next = history.messages.last().filter(|_| history.more_after).map(|last| last.cseq.get());
+            Page { frame: convert::frame(convert::history(of, HomePage::After(after), history)), next }
+        }));
+    }
+    let said = if_there(state.said(user, of, after, PAGE_BYTES_MAX)?);
+    Ok(said.map(|said| page(said.unwrap_or(Said { messages: Vec::new(), next: None }))))
+}
+
 fn unexpected(reply: &Reply) -> Refusal {
     Refusal::Conflict(format!("the cell answered {reply:?}"))
 }
@@ -100,24 +117,7 @@ impl Users for ReplicaUsers {
 
     async fn list_messages(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {
         let after = Cseq::new(after.unwrap_or_default());
-        let page =
-            |said: Said| Page { frame: convert::frame(convert::said(of, &said)), next: said.next.map(Cseq::get) };
-        if let Some(said) = self.read(|state| state.said_before_joining(&user, of, after, PAGE_BYTES_MAX)).await? {
-            return Ok(page(said));
-        }
-        let visible = self.read(|state| {
-            let visible = state.history(&user, of, HistoryPage::After(after), PAGE_LEN, PAGE_BYTES_MAX)?;
-            Ok(if_there(visible))
-        });
-        if let Some(history) = visible.await? {
-            let last = history.messages.last().filter(|_| history.more_after).map(|last| last.cseq.get());
-            return Ok(Page {
-                frame: convert::frame(convert::history(of, HomePage::After(after), history)),
-                next: last,
-            });
-        }
-        let said = self.read(|state| Ok(if_there(state.said(&user, of, after, PAGE_BYTES_MAX)?))).await?;
-        Ok(page(said.unwrap_or(Said { messages: Vec::new(), next: None })))
+        self.read(|state| messages(state, &user, of, after)).await
     }
 
     async fn list_members(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {
