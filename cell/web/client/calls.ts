@@ -31,9 +31,9 @@ export class Calls {
     return this.#calls.filter((call) => call.tries).length;
   }
 
-  /** `done` gets an answer or an error. An errand of the client itself has no time-out. */
+  /** `done` gets an answer or an error. An errand of the client itself has no time-out, and always finds room. */
   add(command: Command, done: Call["done"], isErrand = false): void {
-    if (this.#calls.length >= CALLS_MAX) return done(undefined, new Error("too many commands wait"));
+    if (!isErrand && this.#calls.length >= CALLS_MAX) return done(undefined, new Error("too many commands wait"));
     const until = isErrand ? Infinity : this.#clock.now() + CALL_TIME_MAX_MS;
     this.#calls.push({ command, done, until, due: 0, tries: 0, isAsked: false });
   }

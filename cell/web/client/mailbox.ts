@@ -114,20 +114,22 @@ export class Mailbox {
   pulled(id: string, page: Page, asked: NonNullable<Kept["behind"]>, since?: number): void {
     const conv = this.#archive.get(id);
     if (!conv) return;
-    const newsFrom = asked.eseq ? conv.head + 1 : Infinity;
-    if (since === undefined) {
+    const oldest = this.#archive.list(id)[0];
+    // Without any message here, the head is what an introduction said: that one has not been seen.
+    const newsFrom = asked.eseq ? conv.head + (oldest ? 1 : 0) : Infinity;
+    if (!since) {
       this.#merge(conv, page.msgs, newsFrom);
       // What is older may have changed without our knowing.
       const first = page.msgs[0]?.cseq ?? 0;
       this.#archive.setList(id, this.#archive.list(id).filter((message) => message.cseq >= first));
     } else {
       // What changed since is anywhere; of what lies before the list nothing is shown.
-      const first = this.#archive.list(id)[0]?.cseq ?? conv.head + 1;
+      const first = oldest?.cseq ?? conv.head + 1;
       this.#merge(conv, page.msgs.filter((message) => message.cseq >= first), newsFrom);
     }
     const after = this.#archive.get(id)!;
-    const eseq = Math.max(after.eseq, since === undefined ? asked.eseq : (page.eseq ?? 0));
-    const goesOn = since !== undefined && page.more && eseq > since;
+    const eseq = Math.max(after.eseq, since ? (page.eseq ?? 0) : asked.eseq);
+    const goesOn = since && page.more && eseq > since;
     const isDone = !goesOn && after.behind === asked;
     this.#archive.put({ ...after, eseq, behind: isDone ? undefined : after.behind });
   }
@@ -230,8 +232,8 @@ export class Mailbox {
   }
 
   #behind(conv: Kept, cseq: number, eseq: number): void {
-    const { behind } = conv;
-    this.#archive.put({ ...conv, behind: { cseq: Math.max(cseq, behind?.cseq ?? 0), eseq: Math.max(eseq, behind?.eseq ?? 0) } });
+    const behind = { cseq: Math.max(cseq, conv.behind?.cseq ?? 0), eseq: Math.max(eseq, conv.behind?.eseq ?? 0) };
+    this.#archive.put({ ...conv, behind });
   }
 
   #watermark(conv: Kept, user: string, upto: number, kind: "read" | "dlvd"): void {

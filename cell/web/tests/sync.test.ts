@@ -90,6 +90,33 @@ test("an event of an unknown conversation makes the client ask for it", () => {
   assert.deepEqual(bench.changes.flatMap((change) => (change.kind === "incoming" ? [change.message.body] : [])), ["hey"]);
 });
 
+test("the message of a large group that the snapshot did not name is news, and once", () => {
+  const bench = new Bench();
+  bench.live();
+  const [ask] = bench.say({ t: "ev", u: 11, k: "head", conv: "g", cseq: 5, eseq: 9 });
+  const conv = { conv: "g", kind: "group", name: "all", members: 300, head: 5, read: 3, unread: 2, last: [] };
+  const [pull] = bench.say({ t: "convs", id: ask!.id, convs: [conv], next: null });
+  const msgs = [4, 5].map((cseq) => ({ ...message(cseq, "bob", `m${cseq}`), conv: "g" }));
+  bench.say({ t: "page", id: pull!.id, conv: "g", msgs, more: false });
+  // Somebody has reacted.
+  const [again] = bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 5, eseq: 10 });
+  bench.say({ t: "page", id: again!.id, conv: "g", msgs: msgs.slice(1), more: false, eseq: 10 });
+  assert.deepEqual(bench.changes.flatMap((change) => (change.kind === "incoming" ? [change.message.body] : [])), ["m5"]);
+});
+
+test("however many commands of the application wait, what is missing is fetched", () => {
+  const bench = new Bench();
+  bench.live();
+  for (let count = 0; count < 1000; count++) bench.state.session.calls.add({ t: "members", conv: "g" }, () => undefined);
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", name: "all", members: 300, head: 0, read: 0, last: [] });
+  bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 2, eseq: 4 });
+  bench.pass(30_000);
+  bench.state.session.closed(1006);
+  bench.step();
+  bench.hello();
+  assert.deepEqual(bench.say(welcome({ resumed: true }), { t: "live", u: 12 }).map((frame) => frame.t).filter((t) => t !== "ack"), ["hist"]);
+});
+
 test("a large group tells that there is something, and the client fetches it", () => {
   const bench = new Bench();
   bench.live();
