@@ -3,11 +3,10 @@
 use serde_json::{Value, json};
 
 use crate::life::{Operator, in_its_time};
-use crate::meddling::settled;
 
 /// c1 has the first keys, and nothing moves unless it is asked for.
 async fn two_cells() -> Operator {
-    let operator = settled(r#"{"cells":2}"#).await;
+    let operator = Operator::settled(r#"{"cells":2}"#).await;
     operator.wish(r#"{"cells":2,"balance":"manual"}"#);
     operator
 }
@@ -20,11 +19,8 @@ fn status(operator: &Operator, kind: &str, name: &str) -> Value {
 fn the_way_back_of_a_later_move_ends_where_the_earlier_one_left_the_range() {
     in_its_time(async {
         let mut operator = two_cells().await;
-        for (name, to) in [("first", "c0"), ("second", "c1")] {
-            let spec = json!({ "cluster": "demo", "range": "0-1000000000000000", "to": to });
-            let object = json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "spec": spec });
-            operator.server.way().kubernetes.api.put("rangemoves", name, object);
-        }
+        operator.ask_for_move("first", "c0");
+        operator.ask_for_move("second", "c1");
         operator.look_often(40).await;
         let second = status(&operator, "rangemoves", "second");
         assert_eq!((&second["phase"], &second["origins"][0]["cell"]), (&json!("Done"), &json!("c0")), "{second}");
@@ -51,7 +47,7 @@ fn a_way_back_that_began_in_time_is_gone_to_its_end() {
 #[test]
 fn one_order_to_recover_does_not_stand_for_several() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":1}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         let order = |cell: &mut Value| cell["spec"]["recovery"] = json!({ "incarnation": 5 });
         operator.server.way().kubernetes.api.change("chatcells", "demo-c0", order);
         operator.look_often(2).await;

@@ -3,7 +3,6 @@
 use e2e_operator::text;
 use serde_json::json;
 
-use crate::fault::Server;
 use crate::life::{Operator, in_its_time};
 
 /// Looks in which a cell begins and is filled.
@@ -25,9 +24,7 @@ fn nor_do_volumes_that_a_quota_or_a_limit_keeps_small() {
 
 fn hold_up_nothing_else(why: &'static str, advice: &str) {
     in_its_time(async {
-        let mut operator = Operator::start(&Server::default());
-        operator.wish(r#"{"cells":1}"#);
-        operator.settle().await.unwrap();
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         operator.server.way().kubernetes.api.growth_refused = Some(why);
         operator.wish(r#"{"cells":2,"image":"next","storage":{"size":"20Gi"}}"#);
         operator.look_often(LOOKS).await;

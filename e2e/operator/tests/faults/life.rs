@@ -130,6 +130,14 @@ impl Operator {
         Self { server: server.clone(), context: context(server, 1), processes: 1, reasons: BTreeSet::new() }
     }
 
+    /// With a cluster that is as `spec` wishes.
+    pub(crate) async fn settled(spec: &str) -> Self {
+        let mut operator = Self::start(&Server::default());
+        operator.wish(spec);
+        operator.settle().await.unwrap();
+        operator
+    }
+
     /// Another process takes over.
     pub(crate) fn restart(&mut self) {
         self.processes += 1;
@@ -176,13 +184,19 @@ impl Operator {
         self.check().await
     }
 
-    pub(crate) fn move_range(&self, state: &str) {
+    /// Makes a `RangeMove` of the first keys, unless there is one of this name.
+    pub(crate) fn ask_for_move(&self, name: &str, to: &str) {
         let api = &mut self.server.way().kubernetes.api;
-        if api.get("rangemoves", "wanted").is_none() {
-            let spec = json!({ "cluster": "demo", "range": "0-1000000000000000", "to": "c0" });
+        if api.get("rangemoves", name).is_none() {
+            let spec = json!({ "cluster": "demo", "range": "0-1000000000000000", "to": to });
             let object = json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "spec": spec });
-            api.put("rangemoves", "wanted", object);
+            api.put("rangemoves", name, object);
         }
+    }
+
+    pub(crate) fn move_range(&self, state: &str) {
+        self.ask_for_move("wanted", "c0");
+        let api = &mut self.server.way().kubernetes.api;
         api.change("rangemoves", "wanted", |wanted| wanted["spec"]["state"] = json!(state));
     }
 

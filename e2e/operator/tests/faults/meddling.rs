@@ -10,13 +10,6 @@ use crate::pairs::{Operation, destroy};
 
 const PODS: [&str; 3] = ["demo-c0-0", "demo-c0-1", "demo-c0-2"];
 
-pub(crate) async fn settled(spec: &str) -> Operator {
-    let mut operator = Operator::start(&Server::default());
-    operator.wish(spec);
-    operator.settle().await.unwrap();
-    operator
-}
-
 async fn assert_settles_unharmed(operator: &mut Operator) {
     operator.settle().await.unwrap();
     operator.check().await.unwrap();
@@ -30,7 +23,7 @@ fn cluster(operator: &Operator) -> Value {
 #[test]
 fn a_record_that_is_deleted_is_written_anew_and_no_name_is_used_twice() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":2}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":2}"#).await;
         operator.wish(r#"{"cells":1}"#);
         operator.settle().await.unwrap();
         operator.server.way().kubernetes.api.remove("configmaps", "demo-cells");
@@ -45,7 +38,7 @@ fn a_record_that_is_deleted_is_written_anew_and_no_name_is_used_twice() {
 #[test]
 fn the_record_of_a_recovery_is_not_made_up() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":1}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         {
             let api = &mut operator.server.way().kubernetes.api;
             let told = |set: &mut Value| {
@@ -64,7 +57,7 @@ fn the_record_of_a_recovery_is_not_made_up() {
 #[test]
 fn replicas_beside_a_container_that_fails_are_renewed_one_by_one() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":1}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         let state = json!({ "waiting": { "reason": "CrashLoopBackOff" } });
         let failing =
             json!([{ "name": "proxy", "image": "", "imageID": "", "ready": false, "restartCount": 9, "state": state }]);
@@ -80,7 +73,7 @@ fn replicas_beside_a_container_that_fails_are_renewed_one_by_one() {
 #[test]
 fn a_set_that_is_deleted_without_its_pods_comes_back_with_all_of_them() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":1}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         {
             let api = &mut operator.server.way().kubernetes.api;
             PODS.iter().for_each(|pod| api.change("pods", pod, |pod| pod["metadata"]["ownerReferences"] = json!([])));
@@ -97,7 +90,7 @@ fn a_set_that_is_deleted_without_its_pods_comes_back_with_all_of_them() {
 fn a_cell_for_which_there_is_no_room_can_be_taken_back() {
     in_its_time(async {
         let spec = |cells| json!({ "cells": cells, "placement": { "spread": "Required" } }).to_string();
-        let mut operator = settled(&spec(1)).await;
+        let mut operator = Operator::settled(&spec(1)).await;
         operator.server.way().kubernetes.api.nodes = Some(0);
         operator.wish(&spec(2));
         operator.look_often(5).await;
@@ -113,7 +106,7 @@ fn a_cell_for_which_there_is_no_room_can_be_taken_back() {
 #[test]
 fn a_cell_grows_though_a_node_is_lost_at_that_moment() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":1}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         operator.wish(r#"{"cells":1,"replicas":5}"#);
         operator.look_often(2).await;
         destroy(&operator, Operation::NodeLoss);
@@ -125,7 +118,7 @@ fn a_cell_grows_though_a_node_is_lost_at_that_moment() {
 #[test]
 fn fewer_replicas_are_not_ready_before_the_others_have_left() {
     in_its_time(async {
-        let mut operator = settled(r#"{"cells":1,"replicas":5}"#).await;
+        let mut operator = Operator::settled(r#"{"cells":1,"replicas":5}"#).await;
         operator.wish(r#"{"cells":1}"#);
         operator.look().await;
         assert!(says(&cluster(&operator), "Ready", "False"));

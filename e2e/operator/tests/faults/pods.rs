@@ -68,9 +68,7 @@ fn none_is_restarted_while_another_one_has_not_caught_up() {
 fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
     for looks in 1..10 {
         in_its_time(async {
-            let mut operator = Operator::start(&Server::default());
-            operator.wish(r#"{"cells":1}"#);
-            operator.settle().await.unwrap();
+            let mut operator = Operator::settled(r#"{"cells":1}"#).await;
             for (cells, looks) in [(2, looks), (1, 1), (2, 0)] {
                 operator.wish(&json!({ "cells": cells }).to_string());
                 operator.look_often(looks).await;
@@ -84,9 +82,7 @@ fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
 #[test]
 fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
     in_its_time(async {
-        let mut operator = Operator::start(&Server::default());
-        operator.wish(r#"{"cells":2}"#);
-        operator.settle().await.unwrap();
+        let mut operator = Operator::settled(r#"{"cells":2}"#).await;
         let late = operator.server.way().kubernetes.api.get("chatcells", "demo-c1").cloned().unwrap();
         operator.wish(r#"{"cells":1}"#);
         operator.settle().await.unwrap();
@@ -100,9 +96,7 @@ fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
 #[test]
 fn replicas_avoid_the_nodes_of_their_own_cell_only() {
     in_its_time(async {
-        let mut operator = Operator::start(&Server::default());
-        operator.wish(r#"{"cells":2}"#);
-        operator.settle().await.unwrap();
+        let operator = Operator::settled(r#"{"cells":2}"#).await;
         let api = &operator.server.way().kubernetes.api;
         let rules = &api.get("pods", "demo-c1-0").unwrap()["spec"]["affinity"]["podAntiAffinity"];
         let term = &rules["preferredDuringSchedulingIgnoredDuringExecution"][0]["podAffinityTerm"];
@@ -117,9 +111,7 @@ fn replicas_avoid_the_nodes_of_their_own_cell_only() {
 #[test]
 fn replicas_that_answer_are_not_taken_for_hanging() {
     in_its_time(async {
-        let mut operator = Operator::start(&Server::default());
-        operator.wish(r#"{"cells":1}"#);
-        operator.settle().await.unwrap();
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         let unprobed = json!([{ "name": "cell", "image": "first", "imageID": "", "ready": false, "restartCount": 0, "started": false }]);
         for pod in ["demo-c0-0", "demo-c0-1", "demo-c0-2"] {
             let api = &mut operator.server.way().kubernetes.api;

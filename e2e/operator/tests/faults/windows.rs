@@ -3,7 +3,6 @@
 use e2e_operator::text;
 use k8s_openapi::jiff::Timestamp;
 
-use crate::fault::Server;
 use crate::life::{NOW, Operator, in_its_time};
 
 /// Looks in which every pod would have been renewed.
@@ -12,9 +11,7 @@ const LOOKS: usize = 40;
 #[test]
 fn a_newer_image_waits_for_a_window() {
     in_its_time(async {
-        let mut operator = Operator::start(&Server::default());
-        operator.wish(r#"{"cells":1}"#);
-        operator.settle().await.unwrap();
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         // It is midnight, on a Thursday.
         operator.wish(r#"{"cells":1,"image":"next","windows":[{"days":["Sat","Sun"],"fromHour":0,"hours":24}]}"#);
         operator.look_often(LOOKS).await;
