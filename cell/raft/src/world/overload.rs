@@ -134,3 +134,25 @@ fn voters_on_slow_disks_do_not_depose_a_winner_before_they_have_heard_it() {
         });
     }
 }
+
+#[test]
+fn one_slow_disk_of_three_delays_no_write_though_it_is_the_leaders() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let leader = world.leader().await;
+        let slow_down = |world: &World, n: usize| {
+            world.slots[n % 3].process.as_ref().unwrap().0.set_disk_delay(Duration::from_millis(1_500));
+        };
+        slow_down(&world, leader);
+        let began = Instant::now();
+        for _ in 0..20 {
+            world.send_many(10, 1_000).await;
+        }
+        assert!(began.elapsed() < Duration::from_millis(100), "{:?}", began.elapsed());
+
+        slow_down(&world, leader + 1);
+        let began = Instant::now();
+        world.send_many(1, 10).await;
+        assert!(began.elapsed() >= Duration::from_millis(1_500), "answered before a second disk had it");
+    });
+}

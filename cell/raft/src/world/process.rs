@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -18,11 +18,17 @@ thread_local! {
 #[derive(Clone)]
 pub(crate) struct Process {
     killed: Arc<watch::Sender<bool>>,
+    disk_delay: Arc<Mutex<Duration>>,
 }
 
 impl Process {
     pub(crate) fn new() -> Self {
-        Self { killed: Arc::new(watch::Sender::new(false)) }
+        Self { killed: Arc::new(watch::Sender::new(false)), disk_delay: Arc::default() }
+    }
+
+    /// Its blocking work takes so much longer than that of the others from now on.
+    pub(super) fn set_disk_delay(&self, delay: Duration) {
+        *self.disk_delay.lock().unwrap() = delay;
     }
 
     /// Every task of the process is dropped where it stands.
@@ -66,7 +72,8 @@ impl Hook for Scopes {
     }
 
     fn disk_delay(&self) -> Duration {
-        DISK_DELAY.get()
+        let own = CURRENT.with_borrow(|current| current.as_ref().map(|process| *process.disk_delay.lock().unwrap()));
+        DISK_DELAY.get() + own.unwrap_or_default()
     }
 }
 
