@@ -8,12 +8,17 @@ use cell_raft::runtime::spawn;
 use cell_raft::seams::{Channel, Connection, Peers, Wire};
 use cell_types::{Incarnation, ReplicaName};
 use futures_util::future::BoxFuture;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::time::sleep;
 
-use super::handshake::{Belonging, Purpose};
+use super::handshake::{Belonging, Error, Purpose};
 
 /// Handshakes of callers under way at once: a cell has few peers, the rest are strangers.
 const HANDSHAKES_MAX: usize = 64;
+
+/// A peer's greeting comes right behind its connection. Whoever has said nothing for so long gives way when all places are taken: it
+/// then takes over 1,000 connections a second to keep peers waiting.
+const GREETS_WITHIN: Duration = Duration::from_millis(50);
 
 /// Accepted connections that wait to be taken.
 const ACCEPTED_QUEUED_MAX: usize = 64;
@@ -73,22 +78,24 @@ impl Mesh {
     }
 
     async fn accept_all(self: Arc<Self>, accepted: mpsc::Sender<Accepted>) {
-        let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
+        let (handshakes, is_full) = (Arc::new(Semaphore::new(HANDSHAKES_MAX)), watch::Sender::new(false));
         while !accepted.is_closed() {
+            is_full.send_replace(handshakes.available_permits() == 0);
             let permit = handshakes.clone().acquire_owned().await.expect("the semaphore is never closed");
-            let mut connection = match self.wire.accept().await {
+            is_full.send_replace(false);
+            let connection = match self.wire.accept().await {
                 Ok(connection) => connection,
                 Err(error) => {
                     tracing::warn!(%error, "failed to accept a connection of a peer");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
             };
-            let (mesh, accepted) = (self.clone(), accepted.clone());
+            let (mesh, accepted, is_full) = (self.clone(), accepted.clone(), is_full.subscribe());
             spawn(async move {
-                match mesh.belonging.receive(&mut connection).await {
-                    Ok((from, purpose)) => {
-                        if accepted.send(Accepted { from, purpose, connection }).await.is_err() {
+                match mesh.receive(connection, is_full).await {
+                    Ok(peer) => {
+                        if accepted.send(peer).await.is_err() {
                             tracing::debug!("a peer connected while this process stops");
                         }
                     }
@@ -98,11 +105,89 @@ impl Mesh {
             });
         }
     }
+
+    async fn receive(&self, mut connection: Connection, mut is_full: watch::Receiver<bool>) -> Result<Accepted, Error> {
+        let gives_way = async {
+            sleep(GREETS_WITHIN).await;
+            // An error means that nothing is accepted any more, which is as good a reason.
+            drop(is_full.wait_for(|is_full| *is_full).await);
+        };
+        let (from, purpose) = tokio::select! {
+            biased;
+            received = self.belonging.receive(&mut connection) => received?,
+            () = gives_way => return Err(Error::TimedOut),
+        };
+        Ok(Accepted { from, purpose, connection })
+    }
 }
 
 impl Peers for Mesh {
     fn connect(&self, to: &ReplicaName, channel: Channel) -> BoxFuture<'_, io::Result<Connection>> {
         let to = to.clone();
         Box::pin(async move { self.dial(&to, Purpose::Raft(channel)).await })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::Mutex;
+
+    use super::*;
+
+    /// Who dials waits in its queue until it accepts.
+    struct Port(mpsc::Sender<Connection>, Mutex<mpsc::Receiver<Connection>>);
+
+    impl Wire for Port {
+        fn dial(&self, _: &ReplicaName) -> BoxFuture<'_, io::Result<Connection>> {
+            let (there, back) = (mpsc::channel(4), mpsc::channel(4));
+            self.0.try_send(Connection { outgoing: back.0, incoming: there.1 }).unwrap();
+            Box::pin(async { Ok(Connection { outgoing: there.0, incoming: back.1 }) })
+        }
+
+        fn accept(&self) -> BoxFuture<'_, io::Result<Connection>> {
+            Box::pin(async { Ok(self.1.lock().await.recv().await.unwrap()) })
+        }
+    }
+
+    /// It calls itself.
+    fn mesh() -> (Arc<Mesh>, ReplicaName) {
+        let (dialled, waiting) = mpsc::channel(4_096);
+        let (cluster, cell, incarnation) = ("local".parse().unwrap(), "c0".parse().unwrap(), Incarnation::new(1));
+        let replica = ReplicaName::in_cell(&cell, 0);
+        let belonging = Belonging { cluster, cell, incarnation, replica: replica.clone(), token: "secret".into() };
+        (Mesh::new(Arc::new(Port(dialled, Mutex::new(waiting))), belonging), replica)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_peer_gets_through_behind_a_thousand_who_say_nothing() {
+        let (mesh, name) = mesh();
+        let mut accepted = mesh.listen();
+        let _silent: Vec<_> = futures_util::future::join_all((0..1_000).map(|_| mesh.wire().dial(&name))).await;
+        mesh.dial(&name, Purpose::Gossip).await.unwrap();
+        assert_eq!(accepted.recv().await.unwrap().from, name);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_crowd_of_peers_waits_for_a_busy_process_and_none_is_dropped() {
+        let (mesh, name) = mesh();
+        let mut accepted = mesh.listen();
+        let dialling = futures_util::future::try_join_all((0..1_000).map(|_| mesh.dial(&name, Purpose::Gossip)));
+        let taking = async {
+            sleep(10 * GREETS_WITHIN).await;
+            for _ in 0..1_000 {
+                accepted.recv().await.unwrap();
+            }
+        };
+        let both = tokio::time::timeout(Duration::from_secs(9), async { tokio::join!(dialling, taking) });
+        both.await.expect("some were dropped").0.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_peer_is_waited_for_while_there_is_room() {
+        let (mesh, name) = mesh();
+        let _accepted = mesh.listen();
+        let mut connection = mesh.wire().dial(&name).await.unwrap();
+        sleep(10 * GREETS_WITHIN).await;
+        mesh.belonging.introduce(&mut connection, (&name, None), Purpose::Gossip).await.unwrap();
     }
 }
