@@ -19,6 +19,16 @@ use crate::view::Message;
 /// Entries per bucket on average: 2.3 KB, so that most buckets fit a page.
 const BUCKET_ENTRIES: u64 = 192;
 
+/// Whoever knows the hash can choose ids that fall together, and each of them would cost every later search a block of messages.
+/// Among ten million random ones, a new one meets so many once in 10^12 times.
+const SAME_PRINT_MAX: usize = 4;
+
+/// The same for ids of one bucket, which is searched and written whole: 200 KB. No bucket gets a tenth of them by chance.
+const BUCKET_ENTRIES_MAX: usize = 16_384;
+
+/// Who has fewer entries in all has not filled a bucket, and does not pay for it.
+const SENDER_ENTRIES_FEW: u64 = 1_024;
+
 type Dedupe = Table<BucketKey, Bucket>;
 
 /// A message that was sent before.
@@ -28,25 +38,37 @@ pub(crate) struct First {
     pub(crate) hash: BodyHash,
 }
 
-/// This sender's message, if it was sent within the window.
+/// What is known of a sender's message id.
+pub(crate) enum Lookup {
+    /// It was sent within the window.
+    Known(First),
+    New,
+    /// New, and too many others are like it: it must not be inserted.
+    Crowded,
+}
+
+/// Reads one bucket, and a message for each entry with the same print.
 pub(crate) fn find(
     tables: &Tables,
     id: ConversationId,
     conversation: &Conversation,
     sender: usize,
     mid: MessageId,
-) -> Result<Option<First>, Error> {
+) -> Result<Lookup, Error> {
     let print = print(id, sender, mid);
-    let Some(bucket) = tables.dedupe.get(&bucket_key(id, conversation.buckets, print))? else { return Ok(None) };
+    let Some(bucket) = tables.dedupe.get(&bucket_key(id, conversation.buckets, print))? else { return Ok(Lookup::New) };
+    let (sender, mut alike) = (&conversation.participants[sender], 0);
     for cseq in bucket.find(print) {
         let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
         let message = expect_row(block.get(cseq), "message")?;
-        if message.mid == Some(mid) && message.sender == conversation.participants[sender].user {
+        if message.mid == Some(mid) && message.sender == sender.user {
             let hash = *expect_row(block.hash(cseq), "message")?;
-            return Ok(Some(First { message: Arc::clone(message), hash }));
+            return Ok(Lookup::Known(First { message: Arc::clone(message), hash }));
         }
+        alike += 1;
     }
-    Ok(None)
+    let is_full = bucket.len() >= BUCKET_ENTRIES_MAX && sender.entries >= SENDER_ENTRIES_FEW;
+    Ok(if alike >= SAME_PRINT_MAX || is_full { Lookup::Crowded } else { Lookup::New })
 }
 
 /// Remembers a message that is not there yet.
@@ -131,9 +153,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::record::SendMessage;
     use crate::row::MessageBlock;
     use crate::store::Disk;
-    use crate::test_cell::Memory;
+    use crate::test_cell::{Memory, TestCell, direct, sent, sent_again};
+    use crate::{Command, Rejection, Reply};
 
     struct Known {
         id: ConversationId,
@@ -178,9 +202,13 @@ mod tests {
             forget(&mut self.tables.dedupe, self.id, &mut self.conversation, sender, sent).unwrap();
         }
 
+        fn look_up(&self, sender: usize, mid: u128) -> Lookup {
+            find(&self.tables, self.id, &self.conversation, sender, MessageId::from_u128(mid)).unwrap()
+        }
+
         fn find(&self, sender: usize, mid: u128) -> Option<Cseq> {
-            let first = find(&self.tables, self.id, &self.conversation, sender, MessageId::from_u128(mid)).unwrap();
-            first.map(|first| first.message.cseq)
+            let Lookup::Known(first) = self.look_up(sender, mid) else { return None };
+            Some(first.message.cseq)
         }
 
         fn bucket_lens(&self) -> Vec<usize> {
@@ -199,6 +227,39 @@ mod tests {
         let lens = known.bucket_lens();
         assert_eq!(lens.iter().sum::<usize>(), 10_000);
         assert!(known.conversation.buckets >= 50 && *lens.iter().max().unwrap() < 500, "{lens:?}");
+    }
+
+    #[test]
+    fn ids_that_were_chosen_to_have_one_print_are_refused_and_their_repeats_are_not() {
+        let mut cell = TestCell::new();
+        let seed = u64::from_be_bytes(crate::store::key::take(&direct("alice", "bob").to_bytes()[17..]));
+        // It cancels the second word of XXH3's secret, and with that a product that has the upper half in it.
+        let lower = 0x1cad_21f7_2c81_017c_u64.wrapping_sub(seed).swap_bytes();
+        let mut send = |from, to, upper: u128| {
+            let mid = MessageId::from_u128(upper << 64 | u128::from(lower));
+            let send = SendMessage { mid, ..cell.message(from, to, "hello") };
+            cell.apply(Command::Send(send))
+        };
+        for cseq in 1..=4 {
+            assert_eq!(sent(cseq), send("alice", "bob", cseq.into()));
+        }
+        assert!(matches!(send("alice", "bob", 5), Reply::Rejected(Rejection::LimitReached(_))));
+        assert_eq!(sent_again(1), send("alice", "bob", 1));
+        assert_eq!(sent(5), send("bob", "alice", 5));
+    }
+
+    #[test]
+    fn who_fills_one_bucket_is_stopped_and_nobody_else() {
+        let mut known = Known::new();
+        let id = known.id;
+        let of_first_bucket =
+            |sender| (0..).filter(move |mid| print(id, sender, MessageId::from_u128(*mid)).is_multiple_of(128));
+        let mut mids = of_first_bucket(0);
+        for mid in mids.by_ref().take(BUCKET_ENTRIES_MAX) {
+            known.insert(0, mid);
+        }
+        assert!(matches!(known.look_up(0, mids.next().unwrap()), Lookup::Crowded));
+        assert!(matches!(known.look_up(1, of_first_bucket(1).next().unwrap()), Lookup::New));
     }
 
     proptest! {

@@ -10,12 +10,13 @@ use super::change_members::push_event;
 use super::fan_out::{Happened, adds_to_backlog, give_all, lacks_room};
 use super::mark_read::tell_read;
 use super::remove_ended::note_end;
+use crate::dedupe::{self, Lookup};
 use crate::record::{Recipient, SendMessage};
 use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlock, MessageBlockKey};
 use crate::store::Entity;
 use crate::tables::{Tables, expect_row};
 use crate::view::{Lineage, MailboxEntry, MailboxKind, Message};
-use crate::{Effect, Error, Rejection, Reply, dedupe};
+use crate::{Effect, Error, Rejection, Reply};
 
 /// A client that saw no answer may send again; the message id makes that harmless.
 pub(super) fn send(tables: &mut Tables, effects: &mut Vec<Effect>, send: &SendMessage) -> Result<Reply, Error> {
@@ -48,9 +49,13 @@ fn refuse_or_repeat(
 ) -> Result<Option<Reply>, Error> {
     let conversation = tables.conversations.get(&id)?;
     let place = conversation.as_deref().and_then(|conversation| conversation.place_of(&send.sender));
+    let look_up = |mid| match (conversation.as_deref(), place) {
+        (Some(conversation), Some(place)) => dedupe::find(tables, id, conversation, place, mid),
+        _ => Ok(Lookup::New),
+    };
+    let own = look_up(send.mid)?;
     // Before every other check: what was committed once is answered alike for ever, whatever has changed since.
-    if let (Some(conversation), Some(place)) = (conversation.as_deref(), place)
-        && let Some(first) = dedupe::find(tables, id, conversation, place, send.mid)?
+    if let Lookup::Known(first) = &own
         && !(is_planted(Planted::RepeatStoredAgain) && send.after.is_some())
     {
         return Ok(Some(if first.hash == *hash || first.hash == ERASED {
@@ -77,11 +82,12 @@ fn refuse_or_repeat(
     if send.re.is_some_and(|re| re == Cseq::ZERO || conversation.as_deref().is_none_or(|known| re > known.head)) {
         return Ok(Some(Reply::Rejected(Rejection::NoSuchMessage)));
     }
+    if matches!(own, Lookup::Crowded) {
+        let what = "message ids that are alike: take random ones";
+        return Ok(Some(Reply::Rejected(Rejection::LimitReached(what))));
+    }
     let Some(after) = send.after.filter(|_| !is_planted(Planted::AfterIgnored)) else { return Ok(None) };
-    let is_there = match (conversation.as_deref(), place) {
-        (Some(conversation), Some(place)) => dedupe::find(tables, id, conversation, place, after)?.is_some(),
-        _ => false,
-    };
+    let is_there = matches!(look_up(after)?, Lookup::Known(_));
     Ok((!is_there).then_some(Reply::Rejected(Rejection::OutOfOrder)))
 }
 

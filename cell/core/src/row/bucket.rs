@@ -56,7 +56,6 @@ impl Bucket {
         self.0.is_empty()
     }
 
-    #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.0.len() / ENTRY_LEN
     }
