@@ -64,12 +64,24 @@ fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn
 fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq>, Error> {
     let member = expect_row(tables.members.get(&at)?, "member")?;
     let mut blocks = Blocks::of(&tables.mailboxes);
-    for useq in member.recents.iter().rev() {
-        // What was trimmed is not shown.
-        let Some(block) = blocks.get(MailboxBlockKey::of(at.user, *useq))? else { break };
-        let Some(MailboxKind::Message { message, .. }) = block.get(*useq).map(|entry| &entry.kind) else { continue };
-        if message.cseq <= cseq {
-            return Ok((message.cseq == cseq).then_some(*useq));
+    // What was trimmed is not shown.
+    let mut message_at = |useq: Useq| {
+        let entry = blocks.get(MailboxBlockKey::of(at.user, useq))?.and_then(|block| block.get(useq));
+        let Some(MailboxKind::Message { message, .. }) = entry.map(|entry| &entry.kind) else { return Ok(None) };
+        Ok::<_, Error>(Some(message.cseq))
+    };
+    // They ascend, and mostly without gaps. Each may be in a block of its own, for every member of a group: so this one is tried first.
+    let newer = usize::try_from(member.head.get().saturating_sub(cseq.get())).unwrap_or(usize::MAX);
+    let likely = member.recents.len().saturating_sub(1).saturating_sub(newer);
+    let Some(&useq) = member.recents.get(likely) else { return Ok(None) };
+    match message_at(useq)? {
+        Some(found) if found == cseq => return Ok(Some(useq)),
+        Some(found) if found > cseq && likely == 0 => return Ok(None),
+        _ => {}
+    }
+    for &useq in member.recents.iter().rev() {
+        if let Some(found) = message_at(useq)?.filter(|found| *found <= cseq) {
+            return Ok((found == cseq).then_some(useq));
         }
     }
     Ok(None)
@@ -156,6 +168,8 @@ impl User {
 
 #[cfg(test)]
 mod tests {
+    use cell_types::MemberChange;
+
     use super::*;
 
     use crate::record::{Amend, AmendKind};
@@ -173,6 +187,20 @@ mod tests {
             searched.push((1..50).filter(|n| row(*n).withdrawn.is_empty()).count());
         }
         assert!(searched.iter().sum::<usize>() >= 49 && searched.iter().all(|count| *count < 10), "{searched:?}");
+    }
+
+    #[test]
+    fn a_recent_message_is_found_also_before_a_gap() {
+        let mut cell = TestCell::new();
+        let conversation = cell.group_of(2);
+        cell.say(conversation, "alice", "before");
+        cell.apply(members("alice", conversation, MemberChange::Remove, &["u1"]));
+        (0..20).for_each(|_| drop(cell.say(conversation, "alice", "meanwhile")));
+        cell.apply(members("alice", conversation, MemberChange::Add, &["u1"]));
+        cell.say(conversation, "alice", "after");
+        let at = MemberKey { user: user("u1").key(), conversation };
+        let found = [1, 2, 21, 22, 23].map(|cseq| find_recent(&cell.state.tables, at, Cseq::new(cseq)).unwrap());
+        assert_eq!(found.map(|useq| useq.is_some()), [true, false, false, true, false]);
     }
 
     /// Bob's messages whose bodies are stored, whatever a replay shows.
