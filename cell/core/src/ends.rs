@@ -63,6 +63,11 @@ impl EndIndex {
         }
     }
 
+    /// When the next body of an entity ends, as it was after the last entry.
+    pub(crate) fn get(&self, entity: Entity) -> Option<Timestamp> {
+        self.next_of.get(&entity).copied()
+    }
+
     /// The earliest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Timestamp, Entity)> {
         self.by_time.iter().map(|NextEnd(at, entity)| (*at, *entity))

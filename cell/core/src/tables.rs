@@ -1,9 +1,9 @@
 //! Everything that commands read and write, and nothing else.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cell_types::{ConversationId, ConversationKind, PlacementKey, UserId, UserKey};
+use cell_types::{ConversationId, ConversationKind, PlacementKey, Timestamp, UserId, UserKey};
 
 use crate::cell::{Cell, Position};
 use crate::due::{DueIndex, DueKey};
@@ -180,14 +180,14 @@ impl Tables {
             indexed.extend(table.is_indexed().then_some(key));
         });
         self.changes = changes;
-        let (mut due, mut ending) = (BTreeSet::new(), BTreeSet::new());
+        let (mut due, mut ending) = (BTreeSet::new(), BTreeMap::new());
         for key in indexed {
             if let Some(user) = PushKey::from_bytes(key.as_slice()) {
                 self.push_users.set(&user, self.pushes.get(&user)?.is_some());
                 continue;
             }
             if let Some(end) = EndKey::from_bytes(key.as_slice()) {
-                ending.insert(end.entity);
+                ending.entry(end.entity).and_modify(|at| *at = end.at.min(*at)).or_insert(end.at);
                 continue;
             }
             let is_due = [
@@ -205,8 +205,9 @@ impl Tables {
                 due.insert(key);
             }
         }
-        for entity in ending {
-            let Some((first, last)) = EndKey::bounds(entity) else { continue };
+        for (entity, touched) in ending {
+            let from = self.end_index.get(entity).map_or(touched, |known| known.min(touched));
+            let (first, last) = EndKey::between(entity, from, Timestamp::MAX);
             let next = self.ends.range(first, last)?.next().transpose()?;
             self.end_index.set(entity, next.map(|(key, _)| key.at));
         }

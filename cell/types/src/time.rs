@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct Timestamp(u64);
 
 impl Timestamp {
+    /// Later than everything.
+    pub const MAX: Self = Self(u64::MAX);
+
     pub const fn from_millis(millis: u64) -> Self {
         Self(millis)
     }

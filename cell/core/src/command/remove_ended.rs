@@ -34,11 +34,14 @@ pub(super) fn note_end(
 /// The earliest first. Whoever finds nothing more in [`State::next_end`] is done.
 pub(super) fn remove_ended(tables: &mut Tables) -> Result<Reply, Error> {
     let now = tables.position.log_time;
-    let ended = tables.end_index.iter().take_while(|(at, _)| *at <= now).map(|(_, entity)| entity);
-    let entities: Vec<_> = ended.filter(|entity| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
+    let ended = tables.end_index.iter().take_while(|(at, _)| *at <= now);
+    let entities: Vec<_> =
+        ended.filter(|(_, entity)| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
     let mut budget = Budget(BLOCKS_MAX);
-    for entity in entities {
-        let (first, last) = EndKey::upto(entity, now);
+    // The index does not know yet what this entry has brought.
+    let brought = tables.ends.touched().iter().map(|key| key.at).min().unwrap_or(now);
+    for (at, entity) in entities {
+        let (first, last) = EndKey::between(entity, at.min(brought), now);
         let found = tables.ends.range(first, last)?.take(budget.0 as usize).map(|row| row.map(|(key, _)| key));
         for key in found.collect::<Result<Vec<_>, _>>()? {
             if budget.spend() {

@@ -20,9 +20,10 @@ pub(crate) struct EndKey {
 }
 
 impl EndKey {
-    /// Everything of an entity that ends up to a moment, as bounds of a range.
-    pub(crate) fn upto(entity: Entity, at: Timestamp) -> (Self, Self) {
-        (Self { entity, at: Timestamp::from_millis(0), block: 0 }, Self { entity, at, block: u64::MAX })
+    /// Everything of an entity that ends between two moments, both included, as bounds of a range. Rows that were removed are passed
+    /// one by one until the next checkpoint: so a search begins as late as it can.
+    pub(crate) fn between(entity: Entity, from: Timestamp, upto: Timestamp) -> (Self, Self) {
+        (Self { entity, at: from, block: 0 }, Self { entity, at: upto, block: u64::MAX })
     }
 }
 
@@ -45,6 +46,6 @@ impl RowKey for EndKey {
     }
 
     fn bounds(entity: Entity) -> Option<(Self, Self)> {
-        (!entity.is_cluster()).then(|| Self::upto(entity, Timestamp::from_millis(u64::MAX)))
+        (!entity.is_cluster()).then(|| Self::between(entity, Timestamp::default(), Timestamp::MAX))
     }
 }

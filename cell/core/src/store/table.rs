@@ -63,6 +63,11 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         self.touched.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
+    /// The same, and they stay noted.
+    pub(crate) fn touched(&self) -> &[K] {
+        self.touched.as_deref().unwrap_or_default()
+    }
+
     /// Bytes beyond the usual in rows that were taken up to be changed since the last call. All of such a row stays in memory, and is
     /// written again. Depends on when checkpoints began, so it differs between replicas.
     pub(crate) fn take_carried(&mut self) -> u64 {
