@@ -58,6 +58,11 @@ impl Message {
         self.exp.filter(|_| self.body.is_some())
     }
 
+    /// The timer under which it was sent.
+    pub(crate) fn ttl(&self) -> Option<Ttl> {
+        Ttl::try_from(self.exp?.as_millis().saturating_sub(self.ts.as_millis())).ok()
+    }
+
     /// Whether its body is one that nobody may see any more.
     pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
         self.end().is_some_and(|end| end <= now)

@@ -10,7 +10,7 @@ use super::rewind::rewind;
 use super::{arrange, personal, withdrawn};
 use crate::row::{ActivityKey, GroupView, GroupViewKey, Member, MemberKey, PersonalViewKey};
 use crate::tables::{Tables, expect_row};
-use crate::view::{MailboxEntry, MailboxKind};
+use crate::view::{Lineage, MailboxEntry, MailboxKind};
 use crate::{Effect, Error};
 
 /// Whether a delivery was taken.
@@ -61,7 +61,7 @@ pub(super) fn deliver(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: 
     note_activity(tables, effects, id, at, (useq, &entry.kind))?;
     follow_group(tables, id, at, &entry.kind)?;
     follow_heads(tables, at, &entry.kind)?;
-    follow_timer(tables, at, &entry.kind)?;
+    follow_timer(tables, at, lineage, &entry.kind)?;
     if let MailboxKind::Amended { cseq, revision, amendment, .. } = &entry.kind {
         withdrawn::follow(tables, at, (*cseq, *revision), amendment)?;
     }
@@ -112,7 +112,7 @@ fn introduce(
     delivery: &Delivery<'_>,
     is_new: bool,
 ) -> Result<(), Error> {
-    let Delivery { conversation, to: Addressee { user: id, key, since }, introduction, entry, .. } = *delivery;
+    let Delivery { conversation, lineage, to: Addressee { user: id, key, since }, introduction, entry, .. } = *delivery;
     if let MailboxKind::Group { name, members, .. } = introduction {
         let at = GroupViewKey { user: key, conversation };
         if let Some(view) = tables.group_views.get(&at)? {
@@ -121,14 +121,14 @@ fn introduce(
                 if view.members != *members {
                     expect_row(tables.group_views.get_mut(&at)?, "group view")?.members = *members;
                 }
-                follow_timer(tables, MemberKey { user: key, conversation }, introduction)?;
+                follow_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
             }
             return Ok(());
         }
         let back_after = if is_new { None } else { tables.users.get(&key)?.map(|user| user.head) };
         let view = GroupView { back_after: back_after.unwrap_or(Useq::ZERO), ..GroupView::new(name.clone(), *members) };
         tables.group_views.insert_new(at, view);
-        follow_timer(tables, MemberKey { user: key, conversation }, introduction)?;
+        follow_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
     } else if !is_new {
         return Ok(());
     }
@@ -186,10 +186,15 @@ fn follow_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Resu
 }
 
 /// Keeps what the member's own home shows of a conversation's timer up to date.
-fn follow_timer(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
-    let (MailboxKind::Timer { ttl, .. } | MailboxKind::Group { ttl, .. }) = event else { return Ok(()) };
-    if expect_row(tables.members.get(&at)?, "member")?.ttl != *ttl {
-        expect_row(tables.members.get_mut(&at)?, "member")?.ttl = *ttl;
+fn follow_timer(tables: &mut Tables, at: MemberKey, lineage: Lineage, event: &MailboxKind) -> Result<(), Error> {
+    let ttl = match event {
+        MailboxKind::Timer { ttl, .. } | MailboxKind::Group { ttl, .. } => *ttl,
+        // A recovery may have lost the timer that was told last. Each message shows the one that counts.
+        MailboxKind::Message { message, .. } if lineage != Lineage::FIRST => message.ttl(),
+        _ => return Ok(()),
+    };
+    if expect_row(tables.members.get(&at)?, "member")?.ttl != ttl {
+        expect_row(tables.members.get_mut(&at)?, "member")?.ttl = ttl;
     }
     Ok(())
 }
@@ -215,7 +220,6 @@ fn new_member(incarnation: u32, eseq: Eseq, with: &UserId) -> Member {
 mod tests {
     use super::*;
     use crate::test_cell::*;
-    use crate::view::Lineage;
 
     /// Bob's mailbox has everything up to event 2.
     fn delivered() -> TestCell {

@@ -31,6 +31,26 @@ fn members_elsewhere_forget_what_a_recovered_cell_has_lost() {
 }
 
 #[test]
+fn members_elsewhere_are_shown_the_timer_that_counts_and_not_one_that_was_lost() {
+    for (kept, lost) in [(0, 60_000), (60_000, 0), (60_000, 5_000)] {
+        let mut two = Two::new();
+        let (near, far) = apart(&two);
+        let conversation = direct(near, far);
+        let set = |millis| SetTimer { by: user(near), conversation, ttl: Ttl::try_from(millis).ok() };
+        two.send(near, far, "one");
+        two.home(conversation.home()).apply(set(kept));
+        let entries = two.home(conversation.home()).log.len();
+        two.home(conversation.home()).apply(set(lost));
+        two.deliver(0);
+        recover(two.home(conversation.home()), entries);
+        two.send(near, far, "two");
+        two.deliver(0);
+        let Opening::Fresh { snapshot, .. } = two.home(user(far).placement()).open(far, None) else { panic!() };
+        assert_eq!(snapshot.conversations[0].ttl, set(kept).ttl);
+    }
+}
+
+#[test]
 fn members_elsewhere_notice_nothing_where_nothing_was_lost() {
     let mut two = Two::new();
     let (near, far) = apart(&two);
