@@ -1,7 +1,7 @@
 //! `ChatCluster`: what a person wants of a whole cluster. Only fields that mean something in this version exist.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use cell_types::{CellName, ClusterId, KeepDays, Origin, ReplicaCount};
@@ -34,6 +34,10 @@ pub struct ChatCluster {
 pub struct Metadata {
     /// The cluster's id.
     pub name: ClusterId,
+    /// These three are taken so that one file serves Kubernetes and a local cluster; they mean nothing to the latter.
+    pub namespace: Option<String>,
+    pub labels: Option<BTreeMap<String, String>>,
+    pub annotations: Option<BTreeMap<String, String>>,
 }
 
 /// A chat cluster: how many cells share its users, and how each of them runs. Every field may be left out.

@@ -106,7 +106,13 @@ mod tests {
         assert!(text.starts_with("spec.limits.connections: unknown field `connections`"), "{text}");
         assert!(text.contains("connectionsMax") && text.contains("line 7"), "{text}");
         assert!(error_in("status: {}\n").starts_with("status: unknown field"), "{}", error_in("status: {}\n"));
-        assert!(error_in("  labels: {}\n").starts_with("metadata.labels: unknown field"));
+        assert!(error_in("  label: {}\n").starts_with("metadata.label: unknown field"));
+    }
+
+    #[test]
+    fn a_file_for_kubernetes_may_keep_its_metadata() {
+        let metadata = "{ name: demo, namespace: chat, labels: { team: a }, annotations: { a.b/c: d } }";
+        from_yaml(&format!("apiVersion: {API_VERSION}\nkind: {KIND}\nmetadata: {metadata}\n")).unwrap();
     }
 
     #[test]
