@@ -131,7 +131,8 @@ impl DataDir {
                 Ok(mut files) => volumes.extend(files.next().map(|_| slot)),
                 // It may have been taken away since it was listed.
                 Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
-                Err(error) => return Err(failed(error)),
+                // Not known to be lost. Its replica fails over it and says why, and the others go on.
+                Err(_) => volumes.push(slot),
             }
         }
         volumes.sort();
@@ -162,6 +163,15 @@ mod tests {
         std::fs::write(dir.root().join("c0-3"), "a file").unwrap();
         let names: Vec<String> = dir.volumes().unwrap().iter().map(ToString::to_string).collect();
         assert_eq!(names, ["c0-0", "c0-1"]);
+    }
+
+    #[test]
+    fn a_volume_that_cannot_be_read_is_neither_lost_nor_a_reason_to_stop_the_others() {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = DataDir::create(temp.path()).unwrap();
+        // Permissions would not hold root back.
+        std::os::unix::fs::symlink("c0-1", dir.root().join("c0-1")).unwrap();
+        assert_eq!(dir.volumes().unwrap(), ["c0-1".parse().unwrap()]);
     }
 
     #[test]
