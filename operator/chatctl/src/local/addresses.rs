@@ -125,7 +125,13 @@ pub(crate) fn add(
 
 /// Where in the range of own ports to begin: elsewhere for every process, so that two clusters seldom try the same.
 pub(crate) fn seed() -> u16 {
-    u16::try_from(std::process::id() % 0x1_0000).expect("a remainder below 2^16").wrapping_mul(61)
+    seed_of(std::process::id())
+}
+
+/// A step of the range's golden section (Fibonacci hashing) keeps processes that were started together farthest apart.
+fn seed_of(pid: u32) -> u16 {
+    let ports = u64::from(OWN_PORTS.end - OWN_PORTS.start);
+    u16::try_from(u64::from(pid) * 7_417 % ports).expect("there are fewer ports")
 }
 
 struct Search<F> {
@@ -232,6 +238,13 @@ mod tests {
     fn port_zero_takes_free_ones_below_those_of_outgoing_connections() {
         let chosen = first_start(3, 0, &[20_006]).unwrap();
         assert!(chosen.replicas.values().all(|addresses| OWN_PORTS.contains(&addresses.client.port())));
+    }
+
+    #[test]
+    fn clusters_that_are_started_together_begin_far_apart() {
+        let mut seeds: Vec<u16> = (70_000..70_030).map(seed_of).collect();
+        seeds.sort_unstable();
+        assert!(seeds.windows(2).all(|pair| pair[1] - pair[0] >= 200), "{seeds:?}");
     }
 
     #[test]
