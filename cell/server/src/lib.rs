@@ -27,4 +27,4 @@ pub mod user_token;
 mod users;
 
 pub use options::{LogFormat, Options, PeerAddress};
-pub use run::run;
+pub use run::{check, run};

@@ -56,6 +56,12 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     result
 }
 
+/// Whether a replica could start with this log filter and this file of push settings; errors as [`run`] would. For whoever starts many.
+pub fn check(log: Option<&str>, push: Option<&Path>) -> anyhow::Result<()> {
+    log.map(logs::parse).transpose()?;
+    push.map(pusher).transpose().map(drop)
+}
+
 /// Threads that run tasks: one core is for what waits for disks, which has threads of its own. With one more on a small machine, every
 /// little task would wake it.
 fn workers() -> usize {

@@ -83,6 +83,20 @@ async fn a_replica_that_is_killed_is_started_again() {
 }
 
 #[tokio::test]
+async fn being_asked_to_stop_twice_is_no_reason_for_force() {
+    let folder = Folder::new();
+    let mut up = folder.up(ONE_REPLICA).await;
+    let replica = pid_of(&replicas(&folder.status().await.1)[0]);
+    // So that the stop lasts until both have asked.
+    signal(replica, Signal::STOP);
+    signal(up.pid(), Signal::TERM);
+    up.line_with("stopping").await;
+    signal(up.pid(), Signal::TERM);
+    signal(replica, Signal::CONT);
+    assert_eq!(up.ended().await, Some(0));
+}
+
+#[tokio::test]
 async fn under_nohup_a_cluster_outlives_its_terminal() {
     let folder = Folder::new();
     let mut nohup = tokio::process::Command::new("nohup");
@@ -237,6 +251,19 @@ async fn a_file_with_an_unknown_field_is_refused_and_nothing_is_started() {
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(error.contains("spec.replica: unknown field") && error.contains("line 4"), "{error}");
     assert!(!folder.path().exists());
+}
+
+#[tokio::test]
+async fn what_no_replica_could_start_with_is_refused_and_not_remembered() {
+    let (folder, file) = (Folder::new(), tempfile::NamedTempFile::new().unwrap());
+    for (flag, value, why) in
+        [("--log", "cell_raft=verbose", "log filter"), ("--push", file.path().to_str().unwrap(), "push settings")]
+    {
+        let output = folder.run(&["up", "--listen", "127.0.0.1:0", flag, value]).await;
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(1) && error.contains(why) && error.contains(value), "{error}");
+        assert!(!folder.path().join("cluster.json").exists());
+    }
 }
 
 #[tokio::test]

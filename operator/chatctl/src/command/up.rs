@@ -89,7 +89,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
     };
     drop((call, control));
     if let Ok(name) = &ended {
-        report.line(&format!("{name}: stopping; once more forces"));
+        report.line(&format!("{name}: stopping; Ctrl-C forces"));
     }
     let forced = stop(&mut reconciler.executor.processes, &mut asked, &mut report).await;
     RunFile::remove(&dir)?;
@@ -199,10 +199,9 @@ impl AskedToStop {
         }
     }
 
-    /// A terminal that closes may say so twice, and means no haste by it.
+    /// Only Ctrl-C means haste. A terminal that closes may say so twice, and a script may ask for `down` after its SIGTERM.
     async fn again(&mut self) {
-        self.hangup = None;
-        self.next().await;
+        self.interrupt.recv().await;
     }
 }
 
