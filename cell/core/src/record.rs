@@ -70,7 +70,7 @@ impl Batch {
 const GROUP_EFFORT: usize = 16;
 
 impl Command {
-    /// Roughly its bytes in the log.
+    /// Roughly its bytes in the log. Entries are filled by it: one that is thirty times as large would reach no peer.
     pub fn weight(&self) -> u64 {
         let bytes = match self {
             Self::Send(send) => 64 + send.sender.as_str().len() + send.body.as_bytes().len(),
@@ -79,7 +79,10 @@ impl Command {
             Self::StageRows(stage) => stage.rows.iter().map(weigh).sum(),
             Self::TakeParcels(take) => {
                 let parcels = take.parcels.iter().map(Parcel::weight).sum::<usize>();
-                parcels + take.contents.iter().map(content_len).sum::<usize>()
+                // A message comes as it is now.
+                let reactions = take.contents.iter().flat_map(MailboxKind::reactions);
+                let reactions = reactions.map(|(user, reaction)| 2 + user.as_str().len() + reaction.as_str().len());
+                parcels + take.contents.iter().map(content_len).chain(reactions).sum::<usize>()
             }
             Self::SettleParcels(settle) => 80 * settle.taken.len(),
             Self::RegisterPush(register) => 64 + register.registration.as_ref().map_or(0, |new| new.token.len()),

@@ -233,6 +233,11 @@ pub enum MailboxKind {
 }
 
 impl MailboxKind {
+    /// Those that a message bears.
+    pub(crate) fn reactions(&self) -> &[(UserId, Reaction)] {
+        if let Self::Message { message, .. } = self { &message.reactions } else { &[] }
+    }
+
     /// Whether it says what somebody wrote.
     pub(crate) fn has_body(&self) -> bool {
         self.body_len().is_some()

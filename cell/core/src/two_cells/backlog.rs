@@ -62,3 +62,18 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
         cell.crash_and_replay();
     }
 }
+
+#[test]
+fn what_has_waited_weighs_about_its_bytes_with_the_reactions_that_it_got_meanwhile() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    let conversation = direct(near, far);
+    two.send(near, far, "hello");
+    for number in 0..32 {
+        let change = AmendKind::React { reaction: format!("{number:064}").parse().unwrap(), on: true };
+        two.home(conversation.home()).apply(Amend { by: user(near), conversation, cseq: Cseq::new(1), change });
+    }
+    let command = Command::from(pack(&two.home(conversation.home()).state).1);
+    let (weight, bytes) = (command.weight(), postcard::to_stdvec(&command).unwrap().len() as u64);
+    assert!(bytes > 2_000 && weight > bytes / 2, "{bytes} bytes weigh {weight}: many make an entry that no peer takes");
+}

@@ -116,6 +116,10 @@ async fn write_frames(
     let mut batch = Vec::new();
     while frames.recv_many(&mut batch, FRAMES_PER_FLUSH_MAX).await > 0 {
         for frame in batch.drain(..) {
+            if frame.len() > PEER_FRAME_LEN_MAX {
+                tracing::error!(len = frame.len(), "a frame is too large for a peer; that is a bug, please report it");
+                return;
+            }
             if let Err(error) = sink.feed(frame).await {
                 tracing::debug!(%error, "a connection to a peer broke while writing");
                 return;
