@@ -17,6 +17,9 @@ use crate::{Effect, Error, Rejection, Reply};
 /// Reactions on a message: they travel with it in every page.
 const REACTIONS_MAX: usize = 256;
 
+/// Of one user: who could place all would leave the others none, and have each member's mailbox keep 50 KB for a message.
+const OWN_REACTIONS_MAX: usize = 32;
+
 /// What is so already is answered as if it had been done now.
 pub(super) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amend) -> Result<Reply, Error> {
     let id = amend.conversation;
@@ -91,10 +94,13 @@ fn judge(
         AmendKind::React { reaction, on } => {
             let (user, reaction, on) = (amend.by.clone(), reaction.clone(), *on);
             let is_there = message.reactions.iter().any(|(by, known)| (by, known) == (&user, &reaction));
+            let own = message.reactions.iter().filter(|(by, _)| *by == user).count();
             if is_there == on {
                 Err(unchanged)
             } else if on && message.reactions.len() == REACTIONS_MAX {
                 Err(Reply::Rejected(Rejection::LimitReached("reactions on a message")))
+            } else if on && own >= OWN_REACTIONS_MAX {
+                Err(Reply::Rejected(Rejection::LimitReached("one user's reactions on a message")))
             } else {
                 Ok(Amendment::Reacted { user, reaction, on })
             }
@@ -267,6 +273,20 @@ mod tests {
         assert_eq!(reactions(&cell), 1);
         assert_eq!(amend(&mut cell, "bob", 1, react(false)), revised(0));
         assert_eq!((reactions(&cell), cell.take_effects().len()), (0, 2));
+    }
+
+    #[test]
+    fn a_message_bears_so_many_reactions_and_one_user_has_only_a_share_of_them() {
+        let mut cell = TestCell::new();
+        let conversation = cell.group_of(10);
+        cell.say(conversation, "alice", "hello");
+        let mut react = |by: u32, key: u32, on| {
+            let change = AmendKind::React { reaction: key.to_string().parse().unwrap(), on };
+            cell.apply(Amend { by: user(&format!("u{by}")), conversation, cseq: Cseq::new(1), change }) == revised(0)
+        };
+        let taken = (1..10).map(|by| (0..40).filter(|key| react(by, *key, true)).count());
+        assert_eq!(taken.collect::<Vec<_>>(), [32, 32, 32, 32, 32, 32, 32, 32, 0]);
+        assert!(react(1, 0, true) && react(1, 0, false) && react(9, 0, true));
     }
 
     #[test]
