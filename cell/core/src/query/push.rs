@@ -23,10 +23,15 @@ impl State {
         users.into_iter().map(|PushKey(user)| user).collect()
     }
 
+    /// Whether the user has such a device. Needs no disk.
+    pub fn is_push_user(&self, user: UserKey) -> bool {
+        self.tables.push_users.has(&PushKey(user))
+    }
+
     /// What some device of the user is to be told; `None` if there is nothing.
     pub fn pushes_due(&self, user: UserKey) -> Result<Option<PushesDue>, Error> {
         // Most users who are asked for have none, and the index knows without the disk.
-        if !self.tables.owns(user.placement) || !self.tables.push_users.has(&PushKey(user)) {
+        if !self.tables.owns(user.placement) || !self.is_push_user(user) {
             return Ok(None);
         }
         let Some(row) = self.tables.pushes.get(&PushKey(user))? else { return Ok(None) };

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_core::Command;
 use cell_core::record::{SettlePushes, SettledPush};
 use cell_core::view::{DeadPush, PushDevice, PushNews, PushesDue};
+use cell_core::{Command, State};
 use cell_push::{Notification, Outcome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Replica, Role};
@@ -138,7 +138,7 @@ impl Pushes {
                 continue;
             }
             self.settle().await;
-            let users = self.lock().waiting.take(Instant::now(), LOOKS_MAX);
+            let users = self.replica.read(|state| self.take_due(state)).unwrap_or_default();
             // A scan gets what is left of a round: it must not make others late.
             let room = LOOKS_MAX - users.len();
             users.into_iter().for_each(|user| self.look(user));
@@ -146,6 +146,14 @@ impl Pushes {
                 self.replica.read(|state| self.lock().scans.next(room, |after| state.push_users(after, room)));
             self.note(scanned.unwrap_or_default());
         }
+    }
+
+    /// Whom to look at now.
+    fn take_due(&self, state: &State) -> Vec<UserKey> {
+        let mut inner = self.lock();
+        let (users, passed) = inner.waiting.take(Instant::now(), LOOKS_MAX, |user| state.is_push_user(user));
+        passed.into_iter().for_each(|user| inner.forget(user, |_, trying| !trying.is_under_way));
+        users
     }
 
     /// Tells the state what has become of pushes.

@@ -5,6 +5,10 @@ use std::collections::{BTreeSet, HashMap};
 use cell_types::UserKey;
 use tokio::time::Instant;
 
+/// Users without a device of one round, at a fraction of a microsecond each: more than a cell gives messages to in that time. Members of
+/// groups need not exist, so these must not take the turns of others.
+const PASSED_MAX: usize = 20_000;
+
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     order: BTreeSet<(Instant, UserKey)>,
@@ -23,14 +27,24 @@ impl Waiting {
         self.order.insert((at, user));
     }
 
-    /// Those whose time has come, so many at most.
-    pub(super) fn take(&mut self, now: Instant, count_max: usize) -> Vec<UserKey> {
-        let due: Vec<_> = self.order.iter().take_while(|(at, _)| *at <= now).take(count_max).copied().collect();
-        for place @ (_, user) in &due {
-            self.order.remove(place);
-            self.users.remove(user);
+    /// Those whose time has come and who have a device, so many at most; and those before them who have none.
+    pub(super) fn take(
+        &mut self,
+        now: Instant,
+        count_max: usize,
+        has_device: impl Fn(UserKey) -> bool,
+    ) -> (Vec<UserKey>, Vec<UserKey>) {
+        let (mut taken, mut passed) = (Vec::new(), Vec::new());
+        while let Some(&(at, user)) = self.order.first()
+            && at <= now
+            && taken.len() < count_max
+            && passed.len() < PASSED_MAX
+        {
+            self.order.pop_first();
+            self.users.remove(&user);
+            if has_device(user) { taken.push(user) } else { passed.push(user) }
         }
-        due.into_iter().map(|(_, user)| user).collect()
+        (taken, passed)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -53,8 +67,19 @@ mod tests {
         waiting.note(alice, at(9));
         waiting.note(bob, at(9));
         waiting.note(bob, at(3));
-        assert_eq!((waiting.len(), waiting.take(at(2), 9)), (2, vec![]));
-        assert_eq!(waiting.take(at(9), 1), [bob]);
-        assert_eq!((waiting.take(at(9), 9), waiting.len()), (vec![alice], 0));
+        assert_eq!((waiting.len(), waiting.take(at(2), 9, |_| true).0), (2, vec![]));
+        assert_eq!(waiting.take(at(9), 1, |_| true).0, [bob]);
+        assert_eq!((waiting.take(at(9), 9, |_| true).0, waiting.len()), (vec![alice], 0));
+    }
+
+    #[test]
+    fn a_crowd_without_devices_takes_nobodys_turn() {
+        let (now, mut waiting) = (Instant::now(), Waiting::default());
+        let key = |number: usize| format!("u{number}").parse::<cell_types::UserId>().unwrap().key();
+        (1..=PASSED_MAX + 5).for_each(|number| waiting.note(key(number), now));
+        let (bob, later) = (key(0), now + Duration::from_secs(1));
+        waiting.note(bob, later);
+        let rounds = [(); 2].map(|()| waiting.take(later, 1, |user| user == bob));
+        assert_eq!(rounds.map(|(taken, passed)| (taken, passed.len())), [(vec![], PASSED_MAX), (vec![bob], 5)]);
     }
 }
