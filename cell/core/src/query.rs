@@ -26,6 +26,9 @@ pub use said::Said;
 /// What surrounds a body in a frame: names of fields, ids, numbers.
 const MESSAGE_OVERHEAD: usize = 256;
 
+/// Read from disk for one parcel or page, or under one lock: a few milliseconds.
+const DECODED_BYTES_MAX: usize = 4 << 20;
+
 /// Bytes of a message in a frame, rather too many than too few (a quote in a user id or a reaction is escaped).
 fn frame_bytes(message: &Message) -> usize {
     let body = message.body.as_ref().map_or(0, |body| body.as_bytes().len());

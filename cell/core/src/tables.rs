@@ -215,9 +215,10 @@ impl Tables {
         Ok(())
     }
 
-    /// See [`Table::take_carried`]; of the tables that have blocks of bodies.
+    /// See [`Table::take_carried`]; of the tables whose rows can be large.
     pub(crate) fn take_carried(&mut self) -> u64 {
-        self.messages.take_carried() + self.mailboxes.take_carried()
+        let blocks = self.messages.take_carried() + self.mailboxes.take_carried();
+        blocks + self.groups.take_carried() + self.conversations.take_carried()
     }
 
     /// A row as it is stored; `None` if there is none, as of a kind that only a newer program knows.

@@ -13,7 +13,7 @@ const COPIES: u64 = 3;
 const NEIGHBOURS: u64 = 15;
 
 /// (commands, bytes) of as many messages between two as make the same work. A short command may be much more than one of them: it
-/// removes rows, fills the mailboxes of a whole group, or changes a block whose `carried` bytes are written again.
+/// removes rows, fills the mailboxes of a whole group, or changes a row whose `carried` bytes are written again.
 pub(crate) fn of(command: &Command, effects: &[Effect], carried: u64) -> (u64, u64) {
     let weight = match command {
         Command::ForgetRows(forget) => u64::from(forget.rows_max) * ROW_BYTES,
@@ -28,10 +28,10 @@ pub(crate) fn of(command: &Command, effects: &[Effect], carried: u64) -> (u64, u
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Cseq, Epoch, KeyRange};
+    use cell_types::{Cseq, Epoch, KeyRange, MemberChange, MessageId};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, ForgetRows, Recipient, SendMessage};
+    use crate::record::{Amend, AmendKind, ChangeMembers, ForgetRows, Recipient, SendMessage};
     use crate::test_cell::*;
 
     fn work(cell: &mut TestCell, command: Command) -> (u64, u64) {
@@ -63,6 +63,29 @@ mod tests {
         cell.send("alice", "bob", &text);
         let alike = Command::Send(cell.message("alice", "bob", &text));
         assert!(work(&mut cell, alike).1 < 61_000);
+    }
+
+    #[test]
+    fn a_change_that_changes_nothing_counts_for_the_members_that_it_keeps_in_memory() {
+        let mut cell = TestCell::new();
+        let group = cell.group_of(5_000);
+        let remove = members("alice", group, MemberChange::Remove, &["nobody"]);
+        let (_, bytes) = work(&mut cell, ChangeMembers { mid: Some(MessageId::from_u128(9)), ..remove }.into());
+        assert!(bytes * COPIES > 500_000, "{bytes}");
+    }
+
+    #[test]
+    fn a_reaction_counts_for_those_that_every_mailbox_has_already() {
+        let mut cell = TestCell::new();
+        let conversation = cell.group_of(100);
+        cell.say(conversation, "alice", "hello");
+        let react = |number: u32| {
+            let change = AmendKind::React { reaction: "+".parse().unwrap(), on: true };
+            Amend { by: user(&format!("u{number}")), conversation, cseq: Cseq::new(1), change }
+        };
+        (1..99).for_each(|number| drop(cell.apply(react(number))));
+        let (_, bytes) = work(&mut cell, react(99).into());
+        assert!(bytes * COPIES > 500_000, "{bytes}");
     }
 
     #[test]

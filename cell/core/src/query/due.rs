@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, UserId};
 
 use super::events::Events;
-use super::{MESSAGE_OVERHEAD, entry_bytes};
+use super::{DECODED_BYTES_MAX, MESSAGE_OVERHEAD, entry_bytes};
 use crate::command::{
     WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, introduction_now, last_in_full,
     round_begins_with,
@@ -25,9 +25,6 @@ const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
 
 /// Bytes of a body that a group's member gets with each edit that waits, as it is now.
 const REPEATED_LEN_MAX: usize = 1 << 10;
-
-/// Read from disk for one parcel, or under one lock: a few milliseconds.
-const DECODED_BYTES_MAX: usize = 4 << 20;
 
 /// A blank for an edit whose long body `comes` with a later one: else each of many short edits would copy the last one's to every member.
 fn event_for(

@@ -96,7 +96,7 @@ impl<'a> Events<'a> {
 
     /// `None` for one that retention has removed.
     fn message(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
-        let count = |block: &MessageBlock| self.decoded_bytes += block.content_len();
+        let count = |block: &MessageBlock| self.decoded_bytes += block.decoded_len();
         let Some(block) = self.messages.get_noting(MessageBlockKey::of(self.id, cseq), count)? else {
             return expect_row((cseq <= self.conversation.floor.cseq).then_some(None), "message");
         };

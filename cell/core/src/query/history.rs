@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, UserId};
 
-use super::frame_bytes;
+use super::{DECODED_BYTES_MAX, frame_bytes};
 use crate::row::{
     Conversation, Event, EventBlockKey, GroupMember, MessageBlock, MessageBlockKey, Personal, PersonalKey,
 };
-use crate::store::Blocks;
+use crate::store::{Blocks, Row};
 use crate::tables::{Tables, expect_row};
 use crate::view::{History, HistoryPage, Message};
 use crate::{Error, Rejection, State};
@@ -43,10 +43,10 @@ impl State {
             return Ok(Err(Rejection::NoSuchConversation));
         };
         let head = conversation.head;
-        let (taken, limit) = (0, limit.max(1));
+        let (taken, limit, bytes_left, decoded_bytes) = (0, limit.max(1), bytes_max, 0);
         let personal = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
         let blocks = Blocks::of(&self.tables.messages);
-        let mut pager = Pager { state: self, id, floor, personal, blocks, taken, limit, bytes_left: bytes_max };
+        let mut pager = Pager { state: self, id, floor, personal, blocks, taken, limit, bytes_left, decoded_bytes };
         let messages = match page {
             HistoryPage::Newest => pager.backward(head)?,
             HistoryPage::Before(before) => pager.backward(head.min(Cseq::new(before.get().saturating_sub(1))))?,
@@ -97,6 +97,8 @@ struct Pager<'a> {
     taken: usize,
     limit: usize,
     bytes_left: usize,
+    /// Of the blocks that were read for it.
+    decoded_bytes: usize,
 }
 
 impl Pager<'_> {
@@ -148,7 +150,8 @@ impl Pager<'_> {
         let mut messages = Vec::new();
         let mut eseq = since.max(conversation.floor.eseq).min(conversation.eseq);
         let last = conversation.eseq.min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX));
-        while eseq < last {
+        // Each of these messages may be a short one among long ones.
+        while eseq < last && self.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
                 Event::Message(cseq) | Event::Revised(cseq, _) | Event::Reacted { cseq, .. } => Some(*cseq),
@@ -170,7 +173,8 @@ impl Pager<'_> {
 
     /// A message, unless the page is full.
     fn take(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
-        let block = expect_row(self.blocks.get(MessageBlockKey::of(self.id, cseq))?, "message")?;
+        let count = |block: &MessageBlock| self.decoded_bytes += block.decoded_len();
+        let block = expect_row(self.blocks.get_noting(MessageBlockKey::of(self.id, cseq), count)?, "message")?;
         let mut message = Message::clone(expect_row(block.get(cseq), "message")?);
         if self.personal.as_ref().is_some_and(|personal| personal.hidden.contains(cseq)) {
             message.hide();
@@ -189,6 +193,7 @@ impl Pager<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::{Amend, AmendKind};
     use crate::test_cell::*;
 
     /// First, last, more before, more after.
@@ -243,6 +248,23 @@ mod tests {
         assert_eq!(since(70, 70), ((71, 100, true, false), 100));
         assert_eq!(since(100, 70).1, 100);
         assert_eq!(since(u64::MAX, 70).1, 100);
+    }
+
+    #[test]
+    fn a_page_of_changes_ends_early_when_much_was_read_for_little() {
+        let (mut cell, long) = (TestCell::new(), "x".repeat(60_000));
+        let conversation = direct("alice", "alice");
+        for number in 0..10 * 16 {
+            cell.send("alice", "alice", if number % 16 == 0 { "short" } else { &long });
+        }
+        for cseq in (1..160).step_by(16).map(Cseq::new) {
+            cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
+        }
+        cell.checkpoint();
+        cell.checkpoint();
+        let first = cell.page("alice", "alice", HistoryPage::Since(Eseq::new(160)), 100);
+        let second = cell.page("alice", "alice", HistoryPage::Since(first.eseq), 100);
+        assert_eq!([first, second].map(|page| (page.messages.len(), page.more_after)), [(5, true), (5, false)]);
     }
 
     #[test]

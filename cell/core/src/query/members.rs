@@ -66,7 +66,7 @@ impl State {
             return Ok(Vec::new());
         }
         let others: Vec<UserId> = match self.tables.group(id)? {
-            Some(group) => group.present().map(|member| member.user.clone()).collect(),
+            Some(group) => group.present().take(COMPANY_MAX + 1).map(|member| member.user.clone()).collect(),
             None => {
                 let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
                 // Whoever blocks the other one, or is blocked, writes for nobody.

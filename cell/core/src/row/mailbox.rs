@@ -56,6 +56,10 @@ impl Row for MailboxBlock {
     fn content_len(&self) -> usize {
         self.entries.iter().map(|entry| content_len(&entry.kind)).sum()
     }
+
+    fn reactions(&self) -> usize {
+        self.entries.iter().map(|entry| entry.kind.reactions().len()).sum()
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -121,6 +121,10 @@ impl Row for MessageBlock {
     fn content_len(&self) -> usize {
         self.messages.iter().filter_map(|message| message.body.as_ref()).map(|body| body.as_bytes().len()).sum()
     }
+
+    fn reactions(&self) -> usize {
+        self.messages.iter().map(|message| message.reactions.len()).sum()
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

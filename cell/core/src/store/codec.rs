@@ -16,6 +16,9 @@ const BLOCK_HEADER: [u8; 5] = [0; 5];
 /// redb checks its own sums only when it repairs a file: this one finds a flipped bit when the row is read.
 const CHECKSUM_LEN: usize = 4;
 
+/// Of a user in a list, with what is said of them.
+const LISTED_LEN: usize = 150;
+
 /// A value of the state file.
 pub(crate) trait Row: Sized {
     /// For messages about corrupt rows.
@@ -38,6 +41,16 @@ pub(crate) trait Row: Sized {
     /// About the bytes of the bodies that it has, if a short command can change it and leave them.
     fn content_len(&self) -> usize {
         0
+    }
+
+    /// How many reactions its messages bear.
+    fn reactions(&self) -> usize {
+        0
+    }
+
+    /// About the bytes that reading it makes, of all that has no fixed size.
+    fn decoded_len(&self) -> usize {
+        self.content_len() + (self.items() + self.reactions()) * LISTED_LEN
     }
 }
 

@@ -237,7 +237,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 }
 
 fn carry<V: Row>(row: Arc<V>, carried: &mut u64) -> Value<V> {
-    *carried += row.content_len().saturating_sub(CONTENT_LEN_USUAL) as u64;
+    *carried += row.decoded_len().saturating_sub(CONTENT_LEN_USUAL) as u64;
     Value::Decoded(row)
 }
 
