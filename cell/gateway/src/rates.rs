@@ -43,7 +43,7 @@ impl<K: Eq + Hash> Rates<K> {
         self.take_many(key, 1, now_ms)
     }
 
-    /// The same for several, all or none; no more than a bucket holds.
+    /// The same for several, all or none. More than a bucket holds take a full one, and what is lacking is owed.
     ///
     /// # Errors
     /// As for [`Self::take`].
@@ -56,7 +56,7 @@ impl<K: Eq + Hash> Rates<K> {
         }
         let full_at = buckets.full_at_us.entry(key).or_insert(now);
         let then = (*full_at).max(now) + tokens * self.interval_us;
-        let early = then.saturating_sub(now + BURST_S * 1_000_000);
+        let early = then.saturating_sub(now + BURST_S * 1_000_000).min(full_at.saturating_sub(now));
         if early > 0 {
             return Err(early.div_ceil(1_000));
         }

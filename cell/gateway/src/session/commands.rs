@@ -14,10 +14,13 @@ use crate::home::{
     HomeCommand, HomeError, HomePage, HomeTarget, RequestId, ToHome, TraceId, parse_conversations_cursor,
 };
 
+/// At 20 commands a second, filling and emptying groups of 256 then makes 10,000 mailbox entries a second: twice what messages to them do.
+const USERS_PER_TOKEN: usize = 4;
+
 impl Session {
     pub(super) fn command(&mut self, turn: &mut Turn<'_>, id: u32, command: Command) {
         if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer)
-            && let Err(wait_ms) = rates.take(peer.user().clone(), turn.ms())
+            && let Err(wait_ms) = rates.take_many(peer.user().clone(), tokens(&command), turn.ms())
         {
             let message = "you ask too much: the limit of this server is for everybody".to_owned();
             return self.refuse(turn, id, kind(&command), ErrorCode::SlowDown, Some(wait_ms), message);
@@ -148,6 +151,16 @@ impl Session {
     ) {
         turn.counters().command(kind, Some(code));
         self.say(turn, ServerFrame::Error(ErrorFrame { id: Some(id), code, retry_ms, message }));
+    }
+}
+
+/// How many commands it counts as. Each user who comes or goes is an event for all members, like a message.
+fn tokens(command: &Command) -> u64 {
+    match command {
+        Command::AddMembers { users, .. } | Command::RemoveMembers { users, .. } => {
+            users.len().div_ceil(USERS_PER_TOKEN).max(1) as u64
+        }
+        _ => 1,
     }
 }
 

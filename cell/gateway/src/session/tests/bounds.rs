@@ -128,6 +128,21 @@ fn a_user_who_asks_too_much_is_told_when_to_go_on() {
 }
 
 #[test]
+fn a_change_of_many_members_counts_as_many_commands_and_still_gets_through() {
+    let mut rig = Rig::live_at(0);
+    rig.environment.user_rates = Some(crate::Rates::new(std::num::NonZeroU32::MIN));
+    let group = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1));
+    let users: Vec<_> = (0..256).map(|number| format!("u{number}")).collect();
+    let mid = "00000000-0000-4000-8000-000000000001";
+    let add = json!({ "t": "add", "id": 1, "mid": mid, "conv": group.to_string(), "users": users }).to_string();
+    rig.text(&add);
+    assert_eq!((rig.raw_frames().len(), rig.home_messages().len()), (0, 1));
+    rig.text(&add);
+    let refused = rig.raw_frames().remove(0);
+    assert_eq!((&refused["code"], &refused["retry_ms"]), (&429.into(), &64_000.into()));
+}
+
+#[test]
 fn a_user_with_too_many_connections_gets_no_further_one() {
     let mut rig = Rig::opening();
     rig.home(FromHome::Crowded { session: ID });
