@@ -23,6 +23,9 @@ const DEVICES_PER_ROUND_MAX: usize = 2_000;
 /// Devices that are worth an entry of their own.
 const WORTH_AN_ENTRY: usize = 200;
 
+/// Half a minute of rounds. Connections are fewer; but whoever acks without one names devices as they like.
+const DEVICES_MAX: usize = 240_000;
+
 /// Cumulative acks that no entry carries yet.
 #[derive(Debug, Default)]
 pub(super) struct PendingAcks {
@@ -76,6 +79,10 @@ impl PendingAcks {
         for DeviceAck { user, device, acked } in devices {
             self.note(&user, &device, acked);
         }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.len() >= DEVICES_MAX
     }
 
     pub(super) fn clear(&mut self) {

@@ -276,6 +276,9 @@ impl Home {
         let mut inner = self.lock();
         let Inner { table, acks, missed, .. } = &mut *inner;
         let Some((place, connection)) = table.connection_of(&key, device) else {
+            if word.acked.is_some() && acks.is_full() {
+                return Err(unavailable(&Unavailable::Overloaded));
+            }
             // The log takes no more than the mailbox has. It follows its user, for whoever does not wait for the answer.
             word.acked.inspect(|upto| acks.note(user, device, *upto));
             if !is_here {
