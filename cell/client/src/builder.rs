@@ -2,7 +2,6 @@
 
 use std::future::Future;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use cell_types::{DeviceId, UserId};
@@ -15,13 +14,7 @@ use crate::events::Events;
 use crate::session::{Config, Session};
 use crate::shell::{self, Trust};
 use crate::store::{FileStore, MemoryStore, Store};
-
-/// Why a token provider gave no token; shown to the application, and tried again after a while.
-pub type TokenError = Box<dyn std::error::Error + Send + Sync>;
-
-/// Asks for a fresh JWT.
-pub(crate) type TokenProvider = Arc<dyn Fn() -> TokenFuture + Send + Sync>;
-pub(crate) type TokenFuture = Pin<Box<dyn Future<Output = Result<String, TokenError>> + Send>>;
+use crate::token::{TokenError, TokenProvider};
 
 /// Collects what a client needs; ends with [`Builder::connect`].
 #[must_use]
@@ -144,6 +137,7 @@ impl Builder {
             None => StdRng::try_from_rng(&mut SysRng).expect("the operating system gives random bytes"),
         };
         let session = Session::new(config, store.load(), rng);
-        Ok(shell::start(session, store, tokens, trust))
+        let (requests, events) = shell::start(session, store, tokens, trust);
+        Ok((Client::new(requests), events))
     }
 }

@@ -28,9 +28,10 @@ pub mod session;
 mod shell;
 pub mod store;
 mod target;
+mod token;
 
 pub use body::{from_body, parse_body, to_body};
-pub use builder::{Builder, TokenError};
+pub use builder::Builder;
 pub use cell_protocol::limits::CONVERSATIONS_LIMIT_MAX;
 pub use cell_protocol::{
     ConversationView, ErrorCode, ErrorFrame, MemberView, MessageView, Page, PageMore, PresenceView, ReceiptView,
@@ -48,3 +49,4 @@ pub use groups::{MembersPage, ReceiptsPage};
 pub use session::Sent;
 pub use shell::dial::dial;
 pub use target::SendTarget;
+pub use token::TokenError;

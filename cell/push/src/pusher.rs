@@ -32,7 +32,7 @@ pub struct Pusher {
 }
 
 /// Those providers that are configured.
-pub(crate) struct Senders {
+struct Senders {
     fcm: Option<Fcm>,
     apns: Option<Apns>,
     web_push: Option<WebPush>,
@@ -99,8 +99,18 @@ impl fmt::Debug for Pusher {
     }
 }
 
+impl Settings {
+    /// Checks everything that can be checked without asking a provider.
+    ///
+    /// # Errors
+    /// The first setting that cannot work.
+    pub fn validate(&self) -> Result<(), settings::Error> {
+        Senders::new(self).map(drop)
+    }
+}
+
 impl Senders {
-    pub(crate) fn new(settings: &Settings) -> Result<Self, settings::Error> {
+    fn new(settings: &Settings) -> Result<Self, settings::Error> {
         let Settings { fcm, apns, web_push, webhook } = settings;
         Ok(Self {
             fcm: fcm.as_ref().map(Fcm::new).transpose()?,

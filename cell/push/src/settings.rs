@@ -3,8 +3,6 @@
 use secrecy::SecretString;
 use serde::Deserialize;
 
-use crate::pusher::Senders;
-
 /// A provider that is absent is not used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -111,16 +109,6 @@ pub struct Error {
     pub field: &'static str,
     /// What it has to be.
     pub expected: &'static str,
-}
-
-impl Settings {
-    /// Checks everything that can be checked without asking a provider.
-    ///
-    /// # Errors
-    /// The first setting that cannot work.
-    pub fn validate(&self) -> Result<(), Error> {
-        Senders::new(self).map(drop)
-    }
 }
 
 /// What was made of a field, or an error that names it.

@@ -3,7 +3,9 @@
 //! Everything outside comes through the four seams in [`seams`]: messages, storage, runtime, randomness (and the clock).
 
 mod codec;
+mod error;
 mod fault;
+mod founding;
 pub mod leisure;
 mod lifecycle;
 mod log;
@@ -14,15 +16,19 @@ mod pace;
 mod pending;
 mod propose;
 mod read;
-pub mod replica;
+mod replica;
 pub mod runtime;
 pub mod seams;
 pub mod status;
 mod types;
 mod volume;
 
+pub use error::{Error, Unavailable};
+pub use founding::FoundingRecord;
+pub use machine::EffectSink;
 pub use options::Options;
-pub use replica::{EffectSink, Error, FoundingRecord, Replica, Seams, Unavailable};
+pub use replica::Replica;
+pub use seams::Seams;
 pub use status::{Holdings, Lifecycle, MemberStatus, Role, Status};
 pub use volume::open_database;
 

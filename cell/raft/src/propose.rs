@@ -20,10 +20,10 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use crate::error::Unavailable;
 use crate::machine::Machine;
 use crate::pace::Pace;
 use crate::pending::{ENTRY_BYTES_MAX, ENTRY_EFFORT_MAX, Pending};
-use crate::replica::Unavailable;
 use crate::types::{Record, TypeConfig};
 
 /// Entries in flight: enough to keep disk and network busy at once, few enough that load makes larger entries.

@@ -8,8 +8,8 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use crate::error::Unavailable;
 use crate::machine::Machine;
-use crate::replica::Unavailable;
 use crate::types::TypeConfig;
 
 /// A read index that is not applied by then may not be for long: a leader that was deposed before its first entry was committed waits

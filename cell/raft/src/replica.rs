@@ -1,103 +1,28 @@
 //! A running replica's handle: start, found, serve, propose, read, hand over, shut down.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::{Command, Effect, Reply, State};
-use cell_types::{CellName, ClusterId, Epoch, Incarnation, KeyRange, NodeId, ReplicaName, Timestamp, VolumeId};
-use serde::{Deserialize, Serialize};
+use cell_core::{Command, Reply, State};
+use cell_types::{ReplicaName, Timestamp};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
-use crate::lifecycle::{self, Base, FoundOrder, Running};
-use crate::network::{self, Links};
+use crate::error::{Error, Unavailable};
+use crate::founding::FoundingRecord;
+use crate::lifecycle::{self, FoundOrder, Inner};
+use crate::machine::EffectSink;
+use crate::network;
 use crate::options::Options;
 use crate::runtime::spawn;
-use crate::seams::{Channel, Clock, Connection, Entropy, Peers, Volume};
+use crate::seams::{Channel, Connection, Seams};
 use crate::status::{Holdings, Lifecycle, Status};
-use crate::types::Metrics;
-
-/// A command without an answer by then has an unknown outcome; longer than any election.
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A leader that cannot confirm itself by then has lost its quorum.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// One election.
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
-const HAND_OVER_ATTEMPTS: usize = 2;
-
 /// Orders that wait while the lifecycle is between two runs.
 const ORDERS_MAX: usize = 16;
-
-/// Why a replica did not start, or refused an order.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("failed to open the volume: {0}")]
-    Volume(String),
-    #[error("the founding record does not list this volume")]
-    NotListed,
-    #[error("the founding record does not list its founders in the order of their slots, each once")]
-    NotInOrder,
-    #[error("this volume was founded as another cell")]
-    FoundedOtherwise,
-    #[error("bad timing options: {0}")]
-    Options(String),
-    #[error("the replica has stopped: {0}")]
-    Stopped(String),
-}
-
-/// Why a command or a read has no answer.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unavailable {
-    /// Nothing happened: ask the leader.
-    #[error("not the leader")]
-    NotLeader { leader: Option<ReplicaName> },
-    /// Nothing happened: too many commands wait already, or this one has waited for too long.
-    #[error("too many commands wait")]
-    Overloaded,
-    /// It may or may not be applied: leadership was lost or the time is up.
-    #[error("the outcome is unknown")]
-    Unknown,
-}
-
-/// The founding of a cell, made once by compare-and-swap by whoever plans it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundingRecord {
-    pub cluster: ClusterId,
-    pub cell: CellName,
-    pub incarnation: Incarnation,
-    /// Slots and volumes in the order of the slots' names; the node ids are 1, 2 … in this order.
-    pub founders: Vec<(ReplicaName, VolumeId)>,
-    /// How many voters the cell is to have.
-    pub voters: u32,
-    /// What the cell owns from the start: the first cell everything at epoch 1, every later one nothing.
-    pub ranges: Vec<(KeyRange, Epoch)>,
-}
-
-impl FoundingRecord {
-    /// The volume that a founder began with; nothing for nodes that joined later.
-    pub(crate) fn volume_of(&self, node: NodeId) -> Option<VolumeId> {
-        let place = usize::try_from(node.get()).ok()?.checked_sub(1)?;
-        self.founders.get(place).map(|(_, volume)| *volume)
-    }
-}
-
-/// Everything a replica has of its machine.
-#[derive(Clone)]
-pub struct Seams {
-    pub volume: Arc<dyn Volume>,
-    pub peers: Arc<dyn Peers>,
-    pub clock: Arc<dyn Clock>,
-    pub entropy: Arc<dyn Entropy>,
-}
-
-/// Takes what applied entries leave to be done. Called on every replica, right after each applied entry and without
-/// any lock held, from one task at a time; it must not block.
-pub trait EffectSink: Send + Sync + 'static {
-    fn applied(&self, effects: Vec<Effect>);
-}
 
 /// A cheap handle to this process' replica.
 #[derive(Clone)]
@@ -124,17 +49,7 @@ impl Replica {
     /// be compiled once more in each.
     fn launch(options: Options, seams: Seams, sink: Arc<dyn EffectSink>) -> Result<Self, Error> {
         options.raft_config().map_err(|e| Error::Options(e.to_string()))?;
-        let inner = Arc::new(Inner {
-            links: Links::new(seams.peers.clone()),
-            options,
-            seams,
-            sink,
-            status: watch::Sender::new(Status::default()),
-            base: Mutex::new(None),
-            running: Mutex::new(None),
-            time: Mutex::new(None),
-            notes: Mutex::default(),
-        });
+        let inner = Arc::new(Inner::new(options, seams, sink));
         let (orders, waiting) = mpsc::channel(ORDERS_MAX);
         let (stop, stopped) = watch::channel(false);
         spawn(lifecycle::run(inner.clone(), waiting, stopped));
@@ -183,16 +98,7 @@ impl Replica {
 
     /// As [`Self::propose`], in the order of [`Self::submit`], with one answer each; all in flight at once.
     pub async fn propose_many(&self, commands: Vec<Command>) -> Vec<Result<Reply, Unavailable>> {
-        let submitted: Vec<_> = commands.into_iter().map(|command| self.inner.ask(command)).collect();
-        let deadline = Instant::now() + PROPOSE_TIMEOUT;
-        let mut answers = Vec::with_capacity(submitted.len());
-        for waiting in submitted {
-            answers.push(match waiting {
-                Ok(waiting) => answered(waiting, deadline).await,
-                Err(error) => Err(error),
-            });
-        }
-        answers
+        self.inner.propose_many(commands).await
     }
 
     /// Keeps entries small for the next seconds. A saturated process then does fewer commands, and its other tasks have their turns
@@ -277,120 +183,5 @@ impl Replica {
     #[cfg(test)]
     pub(crate) fn tamper<T>(&self, tamper: impl FnOnce(&mut State) -> T) -> Option<T> {
         self.inner.running().map(|running| running.machine.tamper(tamper))
-    }
-}
-
-/// What a replica's parts share.
-pub(crate) struct Inner {
-    pub(crate) options: Options,
-    pub(crate) seams: Seams,
-    pub(crate) sink: Arc<dyn EffectSink>,
-    pub(crate) links: Links,
-    pub(crate) status: watch::Sender<Status>,
-    /// Set while the volume is open.
-    base: Mutex<Option<Arc<Base>>>,
-    /// Set while the replica takes part in Raft.
-    running: Mutex<Option<Arc<Running>>>,
-    /// The cell's time as of the last tick.
-    time: Mutex<Option<(Instant, Timestamp)>>,
-    /// Sentences that people should read until the replica is whole again.
-    notes: Mutex<Vec<String>>,
-}
-
-impl Inner {
-    pub(crate) fn base(&self) -> Option<Arc<Base>> {
-        self.base.lock().expect("no panic under this lock").clone()
-    }
-
-    pub(crate) fn set_base(&self, base: Option<Arc<Base>>) {
-        *self.base.lock().expect("no panic under this lock") = base;
-    }
-
-    pub(crate) fn running(&self) -> Option<Arc<Running>> {
-        self.running.lock().expect("no panic under this lock").clone()
-    }
-
-    pub(crate) fn set_running(&self, running: Option<Arc<Running>>) {
-        *self.running.lock().expect("no panic under this lock") = running;
-    }
-
-    pub(crate) fn time(&self) -> Timestamp {
-        let told = *self.time.lock().expect("no panic under this lock");
-        told.map_or_else(|| self.seams.clock.now(), |(at, time)| time.plus(at.elapsed()))
-    }
-
-    pub(crate) fn set_time(&self, time: Timestamp) {
-        *self.time.lock().expect("no panic under this lock") = Some((Instant::now(), time));
-    }
-
-    pub(crate) fn notes(&self) -> Vec<String> {
-        self.notes.lock().expect("no panic under this lock").clone()
-    }
-
-    pub(crate) fn note(&self, sentence: String) {
-        self.notes.lock().expect("no panic under this lock").push(sentence);
-    }
-
-    pub(crate) fn clear_notes(&self) {
-        self.notes.lock().expect("no panic under this lock").clear();
-    }
-
-    pub(crate) fn was_voter(&self) -> bool {
-        self.status.borrow().voter
-    }
-
-    fn ask(&self, command: Command) -> Result<oneshot::Receiver<Result<Reply, Unavailable>>, Unavailable> {
-        let running = self.running().ok_or(Unavailable::NotLeader { leader: None })?;
-        Ok(running.proposals.ask(command))
-    }
-
-    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Unavailable> {
-        answered(self.ask(command)?, Instant::now() + PROPOSE_TIMEOUT).await
-    }
-
-    pub(crate) async fn hand_over(&self, to: Option<&ReplicaName>) -> Result<(), Unavailable> {
-        let Some(running) = self.running() else { return Ok(()) };
-        let (own, mut tried) = (running.node.get(), None);
-        for _ in 0..HAND_OVER_ATTEMPTS {
-            let term = running.metrics().current_term;
-            let Some(next) = heir(&running, to, tried) else { return Ok(()) };
-            tried = Some(next);
-            if running.raft.trigger().transfer_leader(next).await.is_err() {
-                return Err(Unavailable::Unknown);
-            }
-            // If nobody takes it up, this replica may be elected again.
-            let is_over = |now: &Metrics| now.current_leader.is_some_and(|id| id != own || now.current_term > term);
-            let over = running.raft.wait(Some(HAND_OVER_TIMEOUT)).metrics(is_over, "a leader is elected").await;
-            if over.is_ok_and(|now| now.current_leader != Some(own)) {
-                return Ok(());
-            }
-        }
-        Err(Unavailable::Unknown)
-    }
-}
-
-/// The voter to lead next: the one that was named, or else another than was `tried`, the most caught-up one. In a quiet cell a dead
-/// one has everything, too: so of these the one that answered last.
-fn heir(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Option<u64> {
-    let metrics = running.metrics();
-    let replication = metrics.replication.as_ref().filter(|_| running.is_leader())?;
-    let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
-    if let Some(to) = to {
-        let mut members = metrics.membership_config.nodes();
-        return members.find(|(id, member)| member.replica == *to && voters.contains(id)).map(|(id, _)| *id);
-    }
-    let answered = |id| metrics.heartbeat.as_ref().and_then(|answers| answers.get(id).copied().flatten());
-    let others = replication.iter().filter(|(id, _)| voters.contains(id) && **id != metrics.id);
-    let best = others.max_by_key(|(id, matched)| (tried != Some(**id), matched.map(|at| at.index), answered(*id)));
-    best.map(|(id, _)| *id)
-}
-
-async fn answered(
-    waiting: oneshot::Receiver<Result<Reply, Unavailable>>,
-    deadline: Instant,
-) -> Result<Reply, Unavailable> {
-    match timeout_at(deadline, waiting).await {
-        Ok(Ok(answer)) => answer,
-        Ok(Err(_)) | Err(_) => Err(Unavailable::Unknown),
     }
 }

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cell_types::{ReplicaName, Space, Timestamp};
@@ -17,6 +18,15 @@ pub const PEER_FRAME_LEN_MAX: usize = 8 << 20;
 
 /// Frames that wait in one direction of a connection before its sender waits.
 pub const PEER_FRAMES_QUEUED_MAX: usize = 256;
+
+/// Everything a replica has of its machine.
+#[derive(Clone)]
+pub struct Seams {
+    pub volume: Arc<dyn Volume>,
+    pub peers: Arc<dyn Peers>,
+    pub clock: Arc<dyn Clock>,
+    pub entropy: Arc<dyn Entropy>,
+}
 
 /// An ordered, reliable-or-broken stream of frames in both directions. Dropping either half closes it; a closed
 /// channel means that the connection broke, and says nothing of what the other side got.

@@ -11,13 +11,12 @@ use cell_protocol::{Answer, Command};
 use cell_types::{Body, Cseq, MessageId};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::builder::TokenProvider;
-use crate::client::Client;
 use crate::error::Error;
 use crate::events::Events;
 use crate::session::{Sent, Session};
 use crate::store::Store;
 use crate::target::SendTarget;
+use crate::token::TokenProvider;
 
 pub(crate) use tls::Trust;
 
@@ -53,11 +52,16 @@ pub(crate) enum Request {
 }
 
 /// Starts the task.
-pub(crate) fn start(session: Session, store: Box<dyn Store>, tokens: TokenProvider, trust: Trust) -> (Client, Events) {
+pub(crate) fn start(
+    session: Session,
+    store: Box<dyn Store>,
+    tokens: TokenProvider,
+    trust: Trust,
+) -> (mpsc::Sender<Request>, Events) {
     let (requests, incoming) = mpsc::channel(REQUESTS_LEN);
     let (outgoing, events) = mpsc::channel(EVENTS_LEN);
     let (taken, taken_count) = watch::channel(0);
     let task = task::Task::new(session, store, tokens, trust, incoming, outgoing, taken_count);
     tokio::spawn(task.run());
-    (Client::new(requests), Events::new(events, taken))
+    (requests, Events::new(events, taken))
 }

@@ -12,12 +12,12 @@ use tokio::time::sleep_until;
 use super::Request;
 use super::socket::{self, Incoming, Socket};
 use super::tls::Trust;
-use crate::builder::{TokenFuture, TokenProvider};
 use crate::clock::Clock;
 use crate::error::Error;
 use crate::event::ClientEvent;
 use crate::session::{Input, RequestId, Sent, Session};
 use crate::store::Store;
+use crate::token::{TokenFuture, TokenProvider};
 
 /// Requests that one write to the store serves.
 const REQUESTS_AT_ONCE: usize = 256;

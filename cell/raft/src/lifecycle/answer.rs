@@ -5,10 +5,10 @@ use cell_core::view::Registered;
 use cell_core::{Command, Rejection, Reply};
 use cell_types::{NodeId, ReplicaName, VolumeId};
 
-use super::{Base, Running, boot, ticks};
+use super::{Base, Inner, Running, boot, ticks};
+use crate::error::Unavailable;
 use crate::machine::{Snapshot, snapshot_meta};
 use crate::network::{BootAnswer, Handler, JoinAnswer, Refusal, Request, Response};
-use crate::replica::{Inner, Unavailable};
 use crate::types::{TypeConfig, Vote};
 use crate::volume::KnownBoot;
 

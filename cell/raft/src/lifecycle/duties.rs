@@ -14,9 +14,9 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::membership::{Seen, Step, View, next_step};
 use super::peers::VERSION;
-use super::{Base, Running, clock};
+use super::{Base, Inner, Running, clock};
+use crate::founding::FoundingRecord;
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
-use crate::replica::{FoundingRecord, Inner};
 use crate::types::{Member, Metrics};
 
 const PERIOD: Duration = Duration::from_millis(200);

@@ -7,9 +7,10 @@ use cell_types::{NodeId, ReplicaName};
 use tokio::sync::{mpsc, oneshot};
 
 use super::Base;
+use crate::error::Error;
+use crate::founding::FoundingRecord;
 use crate::network::{ASK_TIMEOUT, JoinAnswer, Links, Request, Response};
 use crate::options::Options;
-use crate::replica::{Error, FoundingRecord};
 use crate::runtime::run_blocking;
 use crate::seams::Entropy;
 

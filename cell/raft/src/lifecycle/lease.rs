@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::Running;
-use crate::replica::Inner;
+use super::{Inner, Running};
 
 const PERIOD: Duration = Duration::from_millis(200);
 

@@ -10,9 +10,8 @@ use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
 use super::peers::Heard;
-use super::{Base, Running};
+use super::{Base, Inner, Running};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
-use crate::replica::Inner;
 use crate::runtime::run_blocking;
 use crate::status::{Lifecycle, MemberStatus, Role, Status};
 use crate::types::{Metrics, TypeConfig};

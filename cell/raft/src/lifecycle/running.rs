@@ -10,14 +10,14 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::peers::PeersHeard;
-use super::{Base, clock};
+use super::{Base, Inner, clock};
 use crate::fault::{Fault, Faults};
+use crate::founding::FoundingRecord;
 use crate::log::Log;
 use crate::machine::Machine;
 use crate::network::{Network, RunEnd, SnapshotReceiver};
 use crate::propose::Proposals;
 use crate::read::Reads;
-use crate::replica::{FoundingRecord, Inner};
 use crate::types::{Member, Metrics, TypeConfig};
 use crate::{propose, read};
 

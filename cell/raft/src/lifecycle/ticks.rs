@@ -11,10 +11,9 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::clock::median;
 use super::peers::VERSION;
-use super::{Base, Running, answer};
+use super::{Base, Inner, Running, answer};
 use crate::fault::Fault;
 use crate::network::{ASK_TIMEOUT, BootAnswer, Refusal, Request, Response, Tick};
-use crate::replica::Inner;
 use crate::runtime::run_blocking;
 use crate::volume::KnownBoot;
 

@@ -11,16 +11,21 @@ mod trailing;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use cell_core::State;
+use cell_core::{Effect, State};
 use tokio::sync::Notify;
 
 use crate::fault::{Fault, Faults};
-use crate::replica::EffectSink;
 use crate::seams::Volume;
 use crate::types::LogId;
 pub(crate) use checkpoint::{Limits, run as run_checkpoints};
 pub(crate) use snapshot::{Incoming, Snapshot, meta as snapshot_meta};
 use throttle::Throttle;
+
+/// Takes what applied entries leave to be done. Called on every replica, right after each applied entry and without
+/// any lock held, from one task at a time; it must not block.
+pub trait EffectSink: Send + Sync + 'static {
+    fn applied(&self, effects: Vec<Effect>);
+}
 
 /// openraft's state machine: a cheap handle.
 #[derive(Clone)]

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::entries::{EXTENTS, Entries};
 use super::{FORMAT, format_1, storage_error};
 use crate::codec::{decode_row, encode_row};
+use crate::founding::FoundingRecord;
 use crate::options::Options;
-use crate::replica::FoundingRecord;
 use crate::seams::Volume;
 use crate::types::{Entry, LogId, Membership, Vote};
 

@@ -1,0 +1,34 @@
+//! What a replica answers when it cannot do what is asked.
+
+use cell_types::ReplicaName;
+
+/// Why a replica did not start, or refused an order.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("failed to open the volume: {0}")]
+    Volume(String),
+    #[error("the founding record does not list this volume")]
+    NotListed,
+    #[error("the founding record does not list its founders in the order of their slots, each once")]
+    NotInOrder,
+    #[error("this volume was founded as another cell")]
+    FoundedOtherwise,
+    #[error("bad timing options: {0}")]
+    Options(String),
+    #[error("the replica has stopped: {0}")]
+    Stopped(String),
+}
+
+/// Why a command or a read has no answer.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Unavailable {
+    /// Nothing happened: ask the leader.
+    #[error("not the leader")]
+    NotLeader { leader: Option<ReplicaName> },
+    /// Nothing happened: too many commands wait already, or this one has waited for too long.
+    #[error("too many commands wait")]
+    Overloaded,
+    /// It may or may not be applied: leadership was lost or the time is up.
+    #[error("the outcome is unknown")]
+    Unknown,
+}

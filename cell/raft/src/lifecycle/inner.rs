@@ -1,0 +1,168 @@
+//! What outlives a replica's runs: its handle and its tasks find the current one here.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use cell_core::{Command, Reply};
+use cell_types::{ReplicaName, Timestamp};
+use tokio::sync::{oneshot, watch};
+use tokio::time::{Instant, timeout_at};
+
+use super::{Base, Running};
+use crate::error::Unavailable;
+use crate::machine::EffectSink;
+use crate::network::Links;
+use crate::options::Options;
+use crate::seams::Seams;
+use crate::status::Status;
+use crate::types::Metrics;
+
+/// A command without an answer by then has an unknown outcome; longer than any election.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// One election.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
+const HAND_OVER_ATTEMPTS: usize = 2;
+
+/// What a replica's parts share.
+pub(crate) struct Inner {
+    pub(crate) options: Options,
+    pub(crate) seams: Seams,
+    pub(crate) sink: Arc<dyn EffectSink>,
+    pub(crate) links: Links,
+    pub(crate) status: watch::Sender<Status>,
+    /// Set while the volume is open.
+    base: Mutex<Option<Arc<Base>>>,
+    /// Set while the replica takes part in Raft.
+    running: Mutex<Option<Arc<Running>>>,
+    /// The cell's time as of the last tick.
+    time: Mutex<Option<(Instant, Timestamp)>>,
+    /// Sentences that people should read until the replica is whole again.
+    notes: Mutex<Vec<String>>,
+}
+
+impl Inner {
+    pub(crate) fn new(options: Options, seams: Seams, sink: Arc<dyn EffectSink>) -> Self {
+        Self {
+            links: Links::new(seams.peers.clone()),
+            options,
+            seams,
+            sink,
+            status: watch::Sender::new(Status::default()),
+            base: Mutex::new(None),
+            running: Mutex::new(None),
+            time: Mutex::new(None),
+            notes: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn base(&self) -> Option<Arc<Base>> {
+        self.base.lock().expect("no panic under this lock").clone()
+    }
+
+    pub(crate) fn set_base(&self, base: Option<Arc<Base>>) {
+        *self.base.lock().expect("no panic under this lock") = base;
+    }
+
+    pub(crate) fn running(&self) -> Option<Arc<Running>> {
+        self.running.lock().expect("no panic under this lock").clone()
+    }
+
+    pub(crate) fn set_running(&self, running: Option<Arc<Running>>) {
+        *self.running.lock().expect("no panic under this lock") = running;
+    }
+
+    pub(crate) fn time(&self) -> Timestamp {
+        let told = *self.time.lock().expect("no panic under this lock");
+        told.map_or_else(|| self.seams.clock.now(), |(at, time)| time.plus(at.elapsed()))
+    }
+
+    pub(crate) fn set_time(&self, time: Timestamp) {
+        *self.time.lock().expect("no panic under this lock") = Some((Instant::now(), time));
+    }
+
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.notes.lock().expect("no panic under this lock").clone()
+    }
+
+    pub(crate) fn note(&self, sentence: String) {
+        self.notes.lock().expect("no panic under this lock").push(sentence);
+    }
+
+    pub(crate) fn clear_notes(&self) {
+        self.notes.lock().expect("no panic under this lock").clear();
+    }
+
+    pub(crate) fn was_voter(&self) -> bool {
+        self.status.borrow().voter
+    }
+
+    fn ask(&self, command: Command) -> Result<oneshot::Receiver<Result<Reply, Unavailable>>, Unavailable> {
+        let running = self.running().ok_or(Unavailable::NotLeader { leader: None })?;
+        Ok(running.proposals.ask(command))
+    }
+
+    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Unavailable> {
+        answered(self.ask(command)?, Instant::now() + PROPOSE_TIMEOUT).await
+    }
+
+    pub(crate) async fn propose_many(&self, commands: Vec<Command>) -> Vec<Result<Reply, Unavailable>> {
+        let submitted: Vec<_> = commands.into_iter().map(|command| self.ask(command)).collect();
+        let deadline = Instant::now() + PROPOSE_TIMEOUT;
+        let mut answers = Vec::with_capacity(submitted.len());
+        for waiting in submitted {
+            answers.push(match waiting {
+                Ok(waiting) => answered(waiting, deadline).await,
+                Err(error) => Err(error),
+            });
+        }
+        answers
+    }
+
+    pub(crate) async fn hand_over(&self, to: Option<&ReplicaName>) -> Result<(), Unavailable> {
+        let Some(running) = self.running() else { return Ok(()) };
+        let (own, mut tried) = (running.node.get(), None);
+        for _ in 0..HAND_OVER_ATTEMPTS {
+            let term = running.metrics().current_term;
+            let Some(next) = heir(&running, to, tried) else { return Ok(()) };
+            tried = Some(next);
+            if running.raft.trigger().transfer_leader(next).await.is_err() {
+                return Err(Unavailable::Unknown);
+            }
+            // If nobody takes it up, this replica may be elected again.
+            let is_over = |now: &Metrics| now.current_leader.is_some_and(|id| id != own || now.current_term > term);
+            let over = running.raft.wait(Some(HAND_OVER_TIMEOUT)).metrics(is_over, "a leader is elected").await;
+            if over.is_ok_and(|now| now.current_leader != Some(own)) {
+                return Ok(());
+            }
+        }
+        Err(Unavailable::Unknown)
+    }
+}
+
+/// The voter to lead next: the one that was named, or else another than was `tried`, the most caught-up one. In a quiet cell a dead
+/// one has everything, too: so of these the one that answered last.
+fn heir(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Option<u64> {
+    let metrics = running.metrics();
+    let replication = metrics.replication.as_ref().filter(|_| running.is_leader())?;
+    let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
+    if let Some(to) = to {
+        let mut members = metrics.membership_config.nodes();
+        return members.find(|(id, member)| member.replica == *to && voters.contains(id)).map(|(id, _)| *id);
+    }
+    let answered = |id| metrics.heartbeat.as_ref().and_then(|answers| answers.get(id).copied().flatten());
+    let others = replication.iter().filter(|(id, _)| voters.contains(id) && **id != metrics.id);
+    let best = others.max_by_key(|(id, matched)| (tried != Some(**id), matched.map(|at| at.index), answered(*id)));
+    best.map(|(id, _)| *id)
+}
+
+async fn answered(
+    waiting: oneshot::Receiver<Result<Reply, Unavailable>>,
+    deadline: Instant,
+) -> Result<Reply, Unavailable> {
+    match timeout_at(deadline, waiting).await {
+        Ok(Ok(answer)) => answer,
+        Ok(Err(_)) | Err(_) => Err(Unavailable::Unknown),
+    }
+}
