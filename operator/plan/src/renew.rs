@@ -82,8 +82,9 @@ fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
     let [replica] = unwell[..] else { return None };
     let slot = cell.slot(replica);
     let is_proven = renewed(cell).any(|other| cell.serves(other)) && keyless(cell, false).is_empty();
-    let is_due = outdated(cell) == unwell || (updates == Policy::Automatic && is_proven);
-    (is_due && outdated(cell).contains(&replica) && slot.status.is_some() && !slot.ending).then(|| {
+    let outdated = outdated(cell);
+    let is_due = outdated == unwell || (updates == Policy::Automatic && is_proven);
+    (is_due && outdated.contains(&replica) && slot.status.is_some() && !slot.ending).then(|| {
         let why = format!("{replica} does not serve, and another does with the settings and the image that are wished");
         restart(replica, Restart::WhenSpared, why)
     })
