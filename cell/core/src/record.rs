@@ -75,6 +75,9 @@ impl Command {
         let bytes = match self {
             Self::Send(send) => 64 + send.sender.as_str().len() + send.body.as_bytes().len(),
             Self::Amend(amend) => 64 + amend.change.body().map_or(0, |body| body.as_bytes().len()),
+            Self::MakeGroup(MakeGroup { users, .. }) | Self::ChangeMembers(ChangeMembers { users, .. }) => {
+                64 + users.iter().map(|user| 32 + user.as_str().len()).sum::<usize>()
+            }
             Self::Acknowledge(acks) => 48 * acks.devices.len(),
             Self::StageRows(stage) => stage.rows.iter().map(weigh).sum(),
             Self::TakeParcels(take) => {

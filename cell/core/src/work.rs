@@ -75,6 +75,15 @@ mod tests {
     }
 
     #[test]
+    fn a_list_of_users_counts_for_what_it_takes_of_the_log() {
+        let mut cell = TestCell::new();
+        let users = (0..256).map(|number| user(&format!("{number:0128}"))).collect();
+        let remove = ChangeMembers { users, ..members("alice", cell.group_of(2), MemberChange::Remove, &[]) };
+        let len = postcard::to_stdvec(&remove).unwrap().len() as u64;
+        assert!(work(&mut cell, remove.into()).1 >= len);
+    }
+
+    #[test]
     fn a_reaction_counts_for_those_that_every_mailbox_has_already() {
         let mut cell = TestCell::new();
         let conversation = cell.group_of(100);

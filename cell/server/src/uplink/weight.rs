@@ -2,9 +2,13 @@
 
 use cell_gateway::home::{FromHome, HomeCommand, Opened, ToHome};
 use cell_protocol::{Answer, ConversationView, Event, EventKind, MessageView};
+use cell_types::UserId;
 
 /// Ids, numbers and names of a message without its body.
 const ENVELOPE_LEN: usize = 256;
+
+/// What a short text takes beside its bytes.
+const TEXT_LEN: usize = 32;
 
 /// What a queue has to know of an item.
 pub(super) trait Weigh {
@@ -26,6 +30,14 @@ impl Weigh for ToHome {
             Self::Command { command: HomeCommand::Send { body, .. } | HomeCommand::Edit { body, .. }, .. } => {
                 body.as_bytes().len()
             }
+            Self::Command {
+                command:
+                    HomeCommand::MakeGroup { users, .. }
+                    | HomeCommand::AddMembers { users, .. }
+                    | HomeCommand::RemoveMembers { users, .. }
+                    | HomeCommand::WatchAs { users, .. },
+                ..
+            } => names(users),
             Self::Open(open) => size_of_val(&open.unacked[..]),
             _ => 0,
         };
@@ -46,10 +58,15 @@ impl Weigh for FromHome {
             Self::Answered { result: Ok(Answer::Conversations { conversations: all, .. }), .. } => conversations(all),
             Self::Answered { result: Ok(Answer::Members { members, .. }), .. } => ENVELOPE_LEN * members.len(),
             Self::Answered { result: Ok(Answer::Receipts { receipts, .. }), .. } => ENVELOPE_LEN * receipts.len(),
+            Self::Watch { users, .. } => names(users),
             _ => 0,
         };
         ENVELOPE_LEN + content
     }
+}
+
+fn names(users: &[UserId]) -> usize {
+    users.iter().map(|user| TEXT_LEN + user.as_str().len()).sum()
 }
 
 fn event(event: &Event) -> usize {
@@ -61,7 +78,7 @@ fn event(event: &Event) -> usize {
 }
 
 fn message(message: &MessageView) -> usize {
-    let reactions = message.reactions.iter().map(|(user, key)| user.as_str().len() + key.as_str().len());
+    let reactions = message.reactions.iter().map(|(user, key)| 2 * TEXT_LEN + user.as_str().len() + key.as_str().len());
     ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len()) + reactions.sum::<usize>()
 }
 
