@@ -215,10 +215,10 @@ impl Tables {
         Ok(())
     }
 
-    /// See [`Table::take_carried`]; of the tables whose rows can be large.
+    /// See [`Table::take_carried`]; of blocks and groups. Not of conversations, which grow only by those who take part: every message changes
+    /// one, and some hundred busy large groups would have checkpoints follow each other without a pause.
     pub(crate) fn take_carried(&mut self) -> u64 {
-        let blocks = self.messages.take_carried() + self.mailboxes.take_carried();
-        blocks + self.groups.take_carried() + self.conversations.take_carried()
+        self.messages.take_carried() + self.mailboxes.take_carried() + self.groups.take_carried()
     }
 
     /// A row as it is stored; `None` if there is none, as of a kind that only a newer program knows.
