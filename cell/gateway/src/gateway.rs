@@ -6,7 +6,7 @@ use std::future::Future;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use crate::home::{FromHome, Homes, SessionId, ToHome};
 use crate::mailbox::{Mailbox, Signal};
 use crate::origins::Origins;
 use crate::rates::Rates;
+use crate::session::limits::WATCHED_PER_S;
 use crate::session::{Admitted, Environment, Now};
 use crate::site::Site;
 use crate::token::Verifier;
@@ -37,6 +38,9 @@ pub struct Options {
     pub handshakes_max: usize,
     /// Connections of both kinds together, each of which is an open file; more are dropped.
     pub sockets_max: usize,
+    /// Bytes of last answers that wait for their clients, of all connections together. Beyond it one with a long answer is dropped:
+    /// requests have no session by which a user's could be counted.
+    pub unread_bytes_max: usize,
     /// What is served beside WebSockets, if anything.
     pub site: Option<Arc<dyn Site>>,
     /// Whose pages may connect.
@@ -55,6 +59,7 @@ impl Default for Options {
             connections_max: cell_types::replica::CONNECTIONS_MAX as usize,
             handshakes_max: 10_000,
             sockets_max: usize::MAX,
+            unread_bytes_max: 128 << 20,
             site: None,
             origins: Origins::Any,
             vapid: None,
@@ -97,6 +102,7 @@ pub(crate) struct Shared {
     is_draining: AtomicBool,
     sessions: Mutex<BTreeMap<SessionId, Arc<Mailbox>>>,
     last_session: AtomicU64,
+    unread_bytes: AtomicUsize,
     address_rates: Option<Rates<IpAddr>>,
     became_empty: Notify,
 }
@@ -116,6 +122,7 @@ impl Gateway {
                 admitted: Admitted::default(),
                 vapid: options.vapid.clone(),
                 user_rates: options.user_rate.map(Rates::new),
+                watch_rates: Rates::new(WATCHED_PER_S),
             },
             homes,
             wheel,
@@ -126,6 +133,7 @@ impl Gateway {
             is_draining: AtomicBool::new(false),
             sessions: Mutex::default(),
             last_session: AtomicU64::new(0),
+            unread_bytes: AtomicUsize::new(0),
             became_empty: Notify::new(),
         };
         Self { shared: Arc::new(shared), spawn }
@@ -282,6 +290,12 @@ impl Shared {
         } else {
             Ok(())
         }
+    }
+
+    /// A connection had so many bytes of a last answer, and has so many now. False if all together have too many.
+    pub(crate) fn note_unread(&self, before: usize, now: usize) -> bool {
+        let change = now.wrapping_sub(before);
+        self.unread_bytes.fetch_add(change, Ordering::Relaxed).wrapping_add(change) <= self.options.unread_bytes_max
     }
 
     /// Enters a new session, which [`Self::leave`] takes out again.

@@ -20,12 +20,19 @@ const USERS_PER_TOKEN: usize = 4;
 impl Session {
     pub(super) fn command(&mut self, turn: &mut Turn<'_>, id: u32, command: Command) {
         if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer)
-            && let Err(wait_ms) = rates.take_many(peer.user().clone(), tokens(&command), turn.ms())
+            && let Err(wait_ms) = rates.take_many(peer.user().clone(), tokens(members_changed(&command)), turn.ms())
         {
             let message = "you ask too much: the limit of this server is for everybody".to_owned();
             return self.refuse(turn, id, kind(&command), ErrorCode::SlowDown, Some(wait_ms), message);
         }
         if let Command::Watch { users } = command {
+            if let Some(peer) = &self.peer
+                && let Err(wait_ms) =
+                    turn.environment.watch_rates.take_many(peer.user().clone(), users.len() as u64, turn.ms())
+            {
+                let message = "you change too often whom you watch".to_owned();
+                return self.refuse(turn, id, CommandKind::Watch, ErrorCode::SlowDown, Some(wait_ms), message);
+            }
             turn.counters().command(CommandKind::Watch, None);
             return self.watch(turn, id, users);
         }
@@ -133,7 +140,11 @@ impl Session {
                 return self.unavailable(turn);
             }
             if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer) {
-                rates.give_back(peer.user(), 1);
+                let users = match &pending.command {
+                    HomeCommand::AddMembers { users, .. } | HomeCommand::RemoveMembers { users, .. } => users.len(),
+                    _ => 0,
+                };
+                rates.give_back(peer.user(), tokens(users));
             }
             let message = "its home does not answer: whether it was done is unknown".to_owned();
             self.refuse(turn, pending.id, pending.kind(), ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS), message);
@@ -154,13 +165,15 @@ impl Session {
     }
 }
 
-/// How many commands it counts as. Each user who comes or goes is an event for all members, like a message.
-fn tokens(command: &Command) -> u64 {
+/// How many commands one counts as by which so many users come or go: each of them is an event for all members, like a message.
+fn tokens(users: usize) -> u64 {
+    users.div_ceil(USERS_PER_TOKEN).max(1) as u64
+}
+
+const fn members_changed(command: &Command) -> usize {
     match command {
-        Command::AddMembers { users, .. } | Command::RemoveMembers { users, .. } => {
-            users.len().div_ceil(USERS_PER_TOKEN).max(1) as u64
-        }
-        _ => 1,
+        Command::AddMembers { users, .. } | Command::RemoveMembers { users, .. } => users.len(),
+        _ => 0,
     }
 }
 

@@ -144,8 +144,17 @@ impl Session {
         if lines.peek().is_none() && matches!(self.phase, Phase::Hello { .. }) {
             return self.malformed(turn, "the first message must be a hello");
         }
+        self.lines(turn, lines);
+    }
+
+    /// Nothing can hold a client back between lines that have come together, and an error is much longer than a bad line.
+    fn lines(&mut self, turn: &mut Turn<'_>, lines: impl IntoIterator<Item = impl AsRef<str>>) {
+        let len_max = turn.out.frames.len() + limits::BACKLOG_MAX;
         for line in lines {
-            self.line(turn, line);
+            if turn.out.frames.len() > len_max && !self.is_closed() {
+                return self.close(turn, CloseCode::Overload);
+            }
+            self.line(turn, line.as_ref());
         }
     }
 

@@ -222,9 +222,7 @@ impl Session {
             self.say(turn, ServerFrame::Snapshot(snapshot));
         }
         self.announce_live(turn);
-        for line in held {
-            self.line(turn, &line);
-        }
+        self.lines(turn, held);
         self.carry_out_held(turn);
     }
 

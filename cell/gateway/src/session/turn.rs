@@ -25,6 +25,8 @@ pub struct Environment {
     pub vapid: Option<String>,
     /// See [`crate::Options::user_rate`].
     pub user_rates: Option<Rates<UserId>>,
+    /// See [`super::limits::WATCHED_PER_S`].
+    pub watch_rates: Rates<UserId>,
 }
 
 impl fmt::Debug for Environment {

@@ -40,6 +40,9 @@ const DISCARDED_MAX: usize = 4 * cell_protocol::limits::FRAME_LEN_MAX;
 /// A head and its body.
 const REQUEST_LEN_MAX: usize = http::HEAD_LEN_MAX + cell_protocol::limits::FRAME_LEN_MAX;
 
+/// An answer of up to so many bytes is kept whatever others wait: [`crate::Options::handshakes_max`] of them are 160 MiB.
+const SHORT_ANSWER_MAX: usize = 16 << 10;
+
 /// Reads in a row before other connections get their turn.
 const READS_MAX: u32 = 8;
 
@@ -60,6 +63,8 @@ pub(crate) struct Connection<S> {
     resting: Option<Box<Talk>>,
     /// When the wheel wakes this task; `u64::MAX`: not at all.
     armed_ms: u64,
+    /// What it counts for in [`crate::Options::unread_bytes_max`].
+    unread: usize,
 }
 
 enum Stage {
@@ -96,6 +101,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             session: None,
             resting: None,
             armed_ms: u64::MAX,
+            unread: 0,
         }
     }
 
@@ -253,6 +259,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.mailbox.register(cx.waker());
     }
 
+    /// Gives the connection up if its long answer is one too many. What waits while it talks is bounded by its session.
+    fn count_unread(&mut self) {
+        let unread = if matches!(self.stage, Stage::Open(_)) { 0 } else { self.outgoing.held() };
+        let before = std::mem::replace(&mut self.unread, unread);
+        if unread != before && !self.shared.note_unread(before, unread) && unread > before.max(SHORT_ANSWER_MAX) {
+            tracing::debug!(peer = %self.peer, unread, "too many answers are not read; this one is dropped");
+            self.stage = Stage::Done;
+        }
+    }
+
     fn done(&mut self) -> bool {
         self.stage = Stage::Done;
         false
@@ -386,6 +402,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
                 break;
             }
         }
+        self.count_unread();
         if matches!(self.stage, Stage::Done) {
             self.end_rest(cx, now);
             return Poll::Ready(());
@@ -397,6 +414,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
 
 impl<S> Drop for Connection<S> {
     fn drop(&mut self) {
+        self.shared.note_unread(self.unread, 0);
         let counters = self.shared.counters();
         match self.session {
             None => discount(&counters.handshakes),

@@ -44,6 +44,11 @@ impl Outgoing {
         self.wire.len() - self.written
     }
 
+    /// Bytes that are kept until the last of them is written.
+    pub(super) fn held(&self) -> usize {
+        if self.len() == 0 { 0 } else { self.wire.len() }
+    }
+
     pub(super) fn set_pong(&mut self, payload: Vec<u8>) {
         self.pong = Some(payload);
     }

@@ -143,6 +143,27 @@ fn a_change_of_many_members_counts_as_many_commands_and_still_gets_through() {
 }
 
 #[test]
+fn a_message_of_many_short_bad_lines_gets_no_more_errors_than_may_wait() {
+    let mut rig = Rig::live_at(0);
+    // The good line begins the count of malformed ones anew.
+    rig.text(&"1\n1\n1\n1\n1\n1\n1\n1\n1\n{}\n".repeat(6_000));
+    assert_eq!(rig.closed(), Some(CloseCode::Overload));
+    assert!(rig.raw_frames().len() < 10_000);
+}
+
+#[test]
+fn nobody_watches_other_users_all_the_time() {
+    let mut rig = Rig::live_at(0);
+    for round in 0..200 {
+        let users: Vec<_> = (0..200).map(|number| format!("u{round}-{number}")).collect();
+        rig.text(&json!({ "t": "watch", "id": round + 1, "users": users }).to_string());
+    }
+    assert!(rig.home_messages().len() <= 40_000);
+    let refused = rig.raw_frames().pop().unwrap();
+    assert_eq!((&refused["code"], &refused["retry_ms"]), (&429.into(), &100.into()));
+}
+
+#[test]
 fn a_user_with_too_many_connections_gets_no_further_one() {
     let mut rig = Rig::opening();
     rig.home(FromHome::Crowded { session: ID });

@@ -55,6 +55,7 @@ fn environment(keyring: Keyring) -> Environment {
         admitted: Default::default(),
         vapid: None,
         user_rates: None,
+        watch_rates: crate::Rates::new(crate::session::limits::WATCHED_PER_S),
     }
 }
 

@@ -175,6 +175,26 @@ async fn the_last_answer_of_a_connection_takes_as_long_as_it_is_read() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn long_answers_that_nobody_reads_do_not_pile_up() {
+    let world = World::with(Options { unread_bytes_max: 1_000_000, ..Options::default() }, keyring(), 300_000);
+    for _ in 0..2 {
+        let mut browsers = Vec::new();
+        for _ in 0..10 {
+            let mut browser = Browser { socket: world.dial(1_024), received: Vec::new() };
+            browser.write(&page_request("")).await;
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            browsers.push(browser);
+        }
+        assert_eq!(world.gateway.counters().handshakes, 3);
+        let mut other = Browser { socket: world.dial(16), received: Vec::new() };
+        let (_, answer) = other.post("/v1/cmd?dev=phone", &json!({"cmds": [{"t": "ping", "id": 3}]})).await;
+        assert_eq!(answer["frames"][0]["t"], "pong");
+        // One is read and the others go: both make room.
+        assert_eq!(kinds(&browsers[0].answer().await), ["page"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn requests_are_read_no_faster_than_they_are_answered() {
     const REQUEST: &str = "OPTIONS /v1/cmd HTTP/1.1\r\n\r\n";
     let world = World::new();
