@@ -233,6 +233,7 @@ pub(crate) async fn run(mut command: Command, line: &str, input: &str) -> anyhow
     drop(stdin);
     let output = child.wait_with_output().await?;
     let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "`{line}` failed: {}", said.trim());
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    ensure!(output.status.success(), "`{line}` failed: {}", if said.is_empty() { &printed } else { &said[..] }.trim());
+    Ok(printed)
 }

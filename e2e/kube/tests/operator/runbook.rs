@@ -109,7 +109,8 @@ pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> 
     wish(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
     let why = says_of(cluster, "demo", "Progressing", "Failing").await?;
     ensure!(why.matches("exceeded quota").count() == 1, "the API server's words are not there once");
-    ensure!(cluster.chatctl("status").await.is_err(), "the cluster counts as ready");
+    let status = cluster.chatctl("status").await;
+    ensure!(status.as_ref().is_err_and(|said| said.to_string().contains("not ready: ")), "its status is {status:?}");
     cluster.kubectl("delete quota/ports").await?;
     settles(cluster).await?;
     wish(cluster, r#"{"gateway":null}"#).await?;
