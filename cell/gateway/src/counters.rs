@@ -34,8 +34,17 @@ pub const COMMAND_KINDS: [&str; 25] = [
 ];
 
 /// Why a connection did not become a WebSocket, as metric labels.
-pub const REFUSALS: [&str; 8] =
-    ["handshakes_max", "connections_max", "not_ready", "draining", "bad_request", "timeout", "gone", "address_rate"];
+pub const REFUSALS: [&str; 9] = [
+    "handshakes_max",
+    "connections_max",
+    "not_ready",
+    "draining",
+    "bad_request",
+    "timeout",
+    "gone",
+    "address_rate",
+    "unread",
+];
 
 /// `ok` and every error.
 const OUTCOMES: usize = 1 + ErrorCode::ALL.len();
@@ -86,6 +95,7 @@ pub enum Refusal {
     TimedOut,
     Gone,
     AddressRate,
+    Unread,
 }
 
 /// Running totals (and two gauges) of one gateway.

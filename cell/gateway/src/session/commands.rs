@@ -28,7 +28,7 @@ impl Session {
         if let Command::Watch { users } = command {
             if let Some(peer) = &self.peer
                 && let Err(wait_ms) =
-                    turn.environment.watch_rates.take_many(peer.user().clone(), users.len() as u64, turn.ms())
+                    turn.environment.watch_rates.take_many(peer.user().clone(), self.unwatched(&users), turn.ms())
             {
                 let message = "you change too often whom you watch".to_owned();
                 return self.refuse(turn, id, CommandKind::Watch, ErrorCode::SlowDown, Some(wait_ms), message);

@@ -48,7 +48,7 @@ pub const PAGE_OVERDUE_MS: u64 = 250;
 /// Outstanding pages, the overdue ones included: their answers may all come at once.
 pub const PAGES_WITH_OVERDUE_MAX: usize = 16;
 
-/// Users whom one user's `watch`es name in a second, at one gateway: each may be two messages to a home, on a link that all sessions
+/// Users whom one user begins to watch in a second, at one gateway: each may be two messages to a home, on a link that all sessions
 /// share. A burst has room for a hundred full lists.
 pub const WATCHED_PER_S: std::num::NonZeroU32 = std::num::NonZeroU32::new(2_000).expect("it is not zero");
 

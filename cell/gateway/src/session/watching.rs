@@ -79,6 +79,12 @@ impl Session {
         self.watch_these(turn, users, Some(id));
     }
 
+    /// How many of these the connection does not watch yet.
+    pub(super) fn unwatched(&self, users: &[UserId]) -> u64 {
+        let is_watched = |user| self.watching.as_ref().is_some_and(|watching| watching.users.contains_key(user));
+        users.iter().filter(|user| !is_watched(*user)).count() as u64
+    }
+
     /// Without an `id` nothing is answered: all that is heard is news.
     pub(super) fn watch_these(&mut self, turn: &mut Turn<'_>, users: Vec<UserId>, id: Option<u32>) {
         // Its home may have said this just before: nobody would end these watches.

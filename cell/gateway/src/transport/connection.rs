@@ -261,11 +261,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Gives the connection up if its long answer is one too many. What waits while it talks is bounded by its session.
     fn count_unread(&mut self) {
-        let unread = if matches!(self.stage, Stage::Open(_)) { 0 } else { self.outgoing.held() };
+        let is_talk = matches!(self.stage, Stage::Open(_) | Stage::Closing { .. } if self.session.is_some());
+        let unread = if is_talk { 0 } else { self.outgoing.held() };
         let before = std::mem::replace(&mut self.unread, unread);
         if unread != before && !self.shared.note_unread(before, unread) && unread > before.max(SHORT_ANSWER_MAX) {
-            tracing::debug!(peer = %self.peer, unread, "too many answers are not read; this one is dropped");
-            self.stage = Stage::Done;
+            self.refused(Refusal::Unread);
         }
     }
 

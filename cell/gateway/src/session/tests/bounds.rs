@@ -161,6 +161,14 @@ fn nobody_watches_other_users_all_the_time() {
     assert!(rig.home_messages().len() <= 40_000);
     let refused = rig.raw_frames().pop().unwrap();
     assert_eq!((&refused["code"], &refused["retry_ms"]), (&429.into(), &100.into()));
+
+    // A list that changes by one at a time costs one.
+    rig.pass(1_000);
+    for first in 0..300 {
+        let users: Vec<_> = (first..first + 200).map(|number| format!("u{number}")).collect();
+        rig.text(&json!({ "t": "watch", "id": first + 1, "users": users }).to_string());
+    }
+    assert!(rig.raw_frames().iter().all(|frame| frame["t"] != "err"));
 }
 
 #[test]

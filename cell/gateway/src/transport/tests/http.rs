@@ -192,6 +192,7 @@ async fn long_answers_that_nobody_reads_do_not_pile_up() {
         // One is read and the others go: both make room.
         assert_eq!(kinds(&browsers[0].answer().await), ["page"]);
     }
+    assert!(world.gateway.counters().refusals.contains(&("unread", 14)));
 }
 
 #[tokio::test(start_paused = true)]
