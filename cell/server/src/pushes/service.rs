@@ -57,6 +57,11 @@ struct Inner {
 }
 
 impl Inner {
+    /// Nothing is due for the user: what has failed does not count against the next push.
+    fn forget_failures(&mut self, user: UserKey) {
+        self.forget(user, |_, trying| !trying.is_under_way);
+    }
+
     fn forget(&mut self, user: UserKey, is_over: impl Fn(&DeviceId, &Trying) -> bool) {
         let Some(devices) = self.devices.get_mut(&user) else { return };
         devices.retain(|device, trying| !is_over(device, trying));
@@ -152,7 +157,7 @@ impl Pushes {
     fn take_due(&self, state: &State) -> Vec<UserKey> {
         let mut inner = self.lock();
         let (users, passed) = inner.waiting.take(Instant::now(), LOOKS_MAX, |user| state.is_push_user(user));
-        passed.into_iter().for_each(|user| inner.forget(user, |_, trying| !trying.is_under_way));
+        passed.into_iter().for_each(|user| inner.forget_failures(user));
         users
     }
 
@@ -179,8 +184,8 @@ impl Pushes {
 
     fn look(self: &Arc<Self>, user: UserKey) {
         let Some(Some(due)) = self.replica.query(|state| state.pushes_due(user)) else {
-            // Acked meanwhile, or moved: what has failed does not count against the next push.
-            return self.lock().forget(user, |_, trying| !trying.is_under_way);
+            // Acked meanwhile, or moved.
+            return self.lock().forget_failures(user);
         };
         if let Some(left) = grace_left(&due, self.replica.time()) {
             return self.lock().waiting.note(user, Instant::now() + left);
