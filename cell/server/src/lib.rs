@@ -27,4 +27,4 @@ pub mod user_token;
 mod users;
 
 pub use options::{LogFormat, Options, PeerAddress};
-pub use run::{check, run};
+pub use run::{check_push, run};

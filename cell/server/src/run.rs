@@ -8,7 +8,7 @@ use anyhow::Context;
 use cell_admin::{CellIdentity, Token};
 use cell_gateway::Origins;
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
-use cell_push::Pusher;
+use cell_push::{Pusher, Settings, SettingsError};
 use cell_raft::runtime::spawn;
 use cell_raft::seams::Clock;
 use futures_util::StreamExt;
@@ -56,10 +56,9 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     result
 }
 
-/// Whether a replica could start with this log filter and this file of push settings; errors as [`run`] would. For whoever starts many.
-pub fn check(log: Option<&str>, push: Option<&Path>) -> anyhow::Result<()> {
-    log.map(logs::parse).transpose()?;
-    push.map(pusher).transpose().map(drop)
+/// Whether a replica could start with this file of push settings; errors as [`run`] would. For whoever starts many.
+pub fn check_push(file: &Path) -> anyhow::Result<()> {
+    with_push_settings(file, |settings| settings.validate())
 }
 
 /// Threads that run tasks: one core is for what waits for disks, which has threads of its own. With one more on a small machine, every
@@ -244,11 +243,16 @@ fn serve_admin(
     tonic::transport::Server::builder().add_service(service).add_service(users).serve_with_incoming(incoming)
 }
 
-fn pusher(settings: &Path) -> anyhow::Result<Pusher> {
-    let what = || format!("the push settings {}", settings.display());
-    let text = std::fs::read_to_string(settings).with_context(|| format!("failed to read {}", what()))?;
+fn pusher(file: &Path) -> anyhow::Result<Pusher> {
+    with_push_settings(file, |settings| Pusher::new(settings, Arc::new(|| SystemClock.now())))
+}
+
+/// Every error names the file.
+fn with_push_settings<T>(file: &Path, make: impl FnOnce(Settings) -> Result<T, SettingsError>) -> anyhow::Result<T> {
+    let what = || format!("the push settings {}", file.display());
+    let text = std::fs::read_to_string(file).with_context(|| format!("failed to read {}", what()))?;
     let settings = serde_json::from_str(&text).with_context(|| format!("{} are no good", what()))?;
-    Pusher::new(settings, Arc::new(|| SystemClock.now())).with_context(|| format!("{} cannot work", what()))
+    make(settings).with_context(|| format!("{} cannot work", what()))
 }
 
 /// A side port that fails is said, and does not end chat.

@@ -18,7 +18,8 @@ pub fn start(filter: &str, format: LogFormat) -> io::Result<()> {
     started.map_err(io::Error::other)
 }
 
-pub(crate) fn parse(filter: &str) -> io::Result<EnvFilter> {
+/// Errors as [`start`] would.
+pub fn parse(filter: &str) -> io::Result<EnvFilter> {
     EnvFilter::try_new(filter).map_err(|error| {
         io::Error::new(io::ErrorKind::InvalidInput, format!("the log filter `{filter}` is wrong: {error}"))
     })

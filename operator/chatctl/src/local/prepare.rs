@@ -39,7 +39,7 @@ pub(crate) enum Error {
     #[error("this folder holds the cluster `{has}`, the file describes `{asked}`; choose another folder with --data")]
     OtherCluster { has: String, asked: String },
     #[error("{0}; --log takes a level, as in warn or cell_raft=debug")]
-    Log(anyhow::Error),
+    Log(std::io::Error),
     #[error("{0:#}; name others with --push, or go on without by `push: {{}}` in a file for -f")]
     Push(anyhow::Error),
     #[error(transparent)]
@@ -74,8 +74,8 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     if last.as_ref().is_none_or(|last| last.spec != Spec::from(&desired)) {
         capacity::check(desired.cells(), desired.replicas, capacity::cores())?;
     }
-    cell_server::check(ask.log.as_deref(), None).map_err(Error::Log)?;
-    cell_server::check(None, desired.push_file.as_deref().map(Path::new)).map_err(Error::Push)?;
+    ask.log.as_deref().map(cell_server::ops::logs::parse).transpose().map_err(Error::Log)?;
+    desired.push_file.as_deref().map(Path::new).map(cell_server::check_push).transpose().map_err(Error::Push)?;
     secrets::ensure(&dir.token_key())?;
     let token: Token = secrets::ensure(&dir.peer_token())?.parse()?;
     let observed = nothing_runs(&dir, last.as_ref())?;
