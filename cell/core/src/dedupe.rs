@@ -29,6 +29,9 @@ const BUCKET_ENTRIES_MAX: usize = 16_384;
 /// Who has fewer entries in all has not filled a bucket, and does not pay for it.
 const SENDER_ENTRIES_FEW: u64 = 1_024;
 
+/// Unless over a hundred such senders have filled it together: with 1.6 MB a move can still take it.
+const BUCKET_ENTRIES_OF_ALL_MAX: usize = 8 * BUCKET_ENTRIES_MAX;
+
 type Dedupe = Table<BucketKey, Bucket>;
 
 /// A message that was sent before.
@@ -67,8 +70,8 @@ pub(crate) fn find(
         }
         alike += 1;
     }
-    let is_full = bucket.len() >= BUCKET_ENTRIES_MAX && sender.entries >= SENDER_ENTRIES_FEW;
-    Ok(if alike >= SAME_PRINT_MAX || is_full { Lookup::Crowded } else { Lookup::New })
+    let len_max = if sender.entries < SENDER_ENTRIES_FEW { BUCKET_ENTRIES_OF_ALL_MAX } else { BUCKET_ENTRIES_MAX };
+    Ok(if alike >= SAME_PRINT_MAX || bucket.len() >= len_max { Lookup::Crowded } else { Lookup::New })
 }
 
 /// Remembers a message that is not there yet.
@@ -260,6 +263,15 @@ mod tests {
         }
         assert!(matches!(known.look_up(0, mids.next().unwrap()), Lookup::Crowded));
         assert!(matches!(known.look_up(1, of_first_bucket(1).next().unwrap()), Lookup::New));
+    }
+
+    #[test]
+    fn many_senders_together_do_not_make_a_bucket_too_long_to_be_moved() {
+        let mut known = Known::new();
+        let key = BucketKey { conversation: known.id, bucket: 0 };
+        let bucket = known.tables.dedupe.get_mut_or(&key, Bucket::default).unwrap();
+        (1..=131_072).for_each(|number| bucket.push(Sent { print: number, cseq: Cseq::new(number.into()) }));
+        assert!(matches!(known.look_up(0, 1), Lookup::Crowded));
     }
 
     proptest! {

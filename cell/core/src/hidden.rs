@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// Runs of neighbours that one set may have: its row is written again with each change, and has some 12 KB then.
 const RUNS_MAX: usize = 2_000;
 
-/// A set that only grows. Neighbours take no more room than one.
+/// A set that only grows, as long as its messages are there. Neighbours take no more room than one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HiddenMessages {
     /// First and last of each run, ascending, with a gap before the next.
@@ -83,6 +83,11 @@ impl HiddenMessages {
             before.1 = runs.remove(0).1;
         }
         self.runs.append(&mut runs);
+    }
+
+    /// Forgets the runs that end with this message or before it.
+    pub(crate) fn forget_upto(&mut self, last: Cseq) {
+        self.runs.retain(|run| run.1 > last);
     }
 
     /// Forgets those after a message.

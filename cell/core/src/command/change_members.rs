@@ -147,8 +147,9 @@ fn check(group: &Group, change: &ChangeMembers, now: Timestamp) -> Result<(), Re
     match change.change {
         MemberChange::Leave => Ok(()),
         MemberChange::Add => {
-            let comes_back_too_often =
-                |user: &UserId| group.known(user.key()).is_some_and(|known| known.stays.len() >= STAYS_MAX);
+            let comes_back_too_often = |user: &UserId| {
+                group.known(user.key()).is_some_and(|known| !known.is_in() && known.stays.len() >= STAYS_MAX)
+            };
             let coming = count(&|user| group.member(user.key()).is_none());
             let unknown = count(&|user| group.known(user.key()).is_none());
             let stays: usize = group.members.iter().map(|member| member.stays.len()).sum();
@@ -202,8 +203,14 @@ fn apply(
     let key = user.key();
     let mut heir = None;
     let role = match change.change {
-        MemberChange::Add if !group.enter(user, MemberRole::Member, (eseq, head)) => return Ok(()),
-        MemberChange::Add => Some(MemberRole::Member),
+        MemberChange::Add => {
+            // All may have left since the first part.
+            let role = if group.present().next().is_some() { MemberRole::Member } else { MemberRole::Owner };
+            if !group.enter(user, role, (eseq, head)) {
+                return Ok(());
+            }
+            Some(role)
+        }
         MemberChange::Role => {
             let Some(member) = group.member_mut(key).filter(|member| Some(member.role) != change.role) else {
                 return Ok(());
@@ -231,7 +238,7 @@ fn apply(
     }
     let (kind, by, ts) = (change.change, change.by.clone(), tables.position.log_time);
     record(tables, effects, id, Change { user: user.clone(), change: kind, role, by, ts })?;
-    // The owner's role goes to the one who is there longest, admins first.
+    // The owner's role goes to the one who is there longest, admins first; of those who came together, to the first by name.
     if let Some(heir) = heir {
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
         if let Some(member) = group.member_mut(heir.key()) {
@@ -245,7 +252,7 @@ fn apply(
 
 fn heir_of(group: &Group) -> Option<UserId> {
     let since = |member: &crate::row::GroupMember| member.stays.last().map_or(Eseq::ZERO, |(from, _)| *from);
-    let next = group.present().min_by_key(|member| (std::cmp::Reverse(member.role), since(member), member.key));
+    let next = group.present().min_by_key(|member| (std::cmp::Reverse(member.role), since(member), &member.user));
     next.map(|member| member.user.clone())
 }
 

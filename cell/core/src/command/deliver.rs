@@ -55,7 +55,8 @@ pub(super) fn deliver(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: 
         let member = new_member(lineage.incarnation, eseq, with);
         tables.members.insert_new(at, Member { has_personal_view: has_view, ..member });
     }
-    introduce(tables, effects, delivery, is_new || was_erased)?;
+    let is_new = is_new || was_erased;
+    introduce(tables, effects, delivery, is_new)?;
     let entry = &if has_view { personal::shown(tables, effects, delivery, is_new)? } else { Arc::clone(entry) };
     let useq = append(tables, effects, key, id, Arc::clone(entry))?;
     note_activity(tables, effects, id, at, (useq, &entry.kind))?;

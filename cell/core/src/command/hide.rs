@@ -1,6 +1,7 @@
 //! Deleting a message for oneself: the others still see it.
 
 use super::personal::{decide, has_room, tell};
+use crate::hidden::Full;
 use crate::record::Hide;
 use crate::row::PersonalKey;
 use crate::tables::Tables;
@@ -23,7 +24,12 @@ pub(super) fn hide(tables: &mut Tables, effects: &mut Vec<Effect>, hide: &Hide) 
     }
     let mut hidden = tables.personal.get(&key)?.map(|personal| personal.hidden.clone()).unwrap_or_default();
     if !hidden.contains(*cseq) {
-        if hidden.insert(*cseq).is_err() {
+        // Only when there is no other room: a mailbox may still have what its conversation has not.
+        let inserted = hidden.insert(*cseq).or_else(|Full| {
+            hidden.forget_upto(conversation.floor.cseq);
+            hidden.insert(*cseq)
+        });
+        if inserted.is_err() {
             return Ok(Reply::Rejected(Rejection::LimitReached("messages that one hides in a conversation")));
         }
         decide(tables, key, by)?.hidden = hidden;
@@ -68,6 +74,19 @@ mod tests {
         let Opening::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
         let last = &snapshot.conversations[0].last;
         assert_eq!(last.iter().map(|message| message.hidden).collect::<Vec<_>>(), [false, true, false]);
+    }
+
+    #[test]
+    fn hidden_messages_that_are_past_retention_make_room_for_others() {
+        let mut cell = TestCell::new();
+        cell.send_many("alice", "bob", 4_016);
+        (1..=2_000).for_each(|run| assert_eq!(hide(&mut cell, "bob", 2 * run), Reply::Done));
+        assert!(matches!(hide(&mut cell, "bob", 4_016), Reply::Rejected(Rejection::LimitReached(_))));
+        cell.wait(DAY * 2_000);
+        cell.send_many("alice", "bob", 2);
+        cell.sweep();
+        assert_eq!(hide(&mut cell, "bob", 4_018), Reply::Done);
+        assert_eq!(words(cell.page("bob", "alice", HistoryPage::Newest, 2)), [(4_017, false), (4_018, true)]);
     }
 
     #[test]

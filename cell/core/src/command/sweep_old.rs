@@ -128,6 +128,9 @@ mod tests {
             cell.sweep();
             assert_eq!(page(&cell, HistoryPage::Newest), (0, 0, false, false));
             assert!(!cell.dump().iter().any(|(_, row)| row.windows(6).any(|part| part == b"secret")));
+            let last = MessageBlockKey::of(direct("alice", "bob"), Cseq::new(count));
+            let block = cell.state.tables.messages.get(&last).unwrap();
+            assert!(block.is_none_or(|block| block.is_hash_erased(Cseq::new(count))), "it would tell what was said");
             assert_eq!(sent(count + 1), cell.send("bob", "alice", "anybody there?"));
             assert_eq!(cell.messages("alice", "bob"), [format!("{} anybody there?", count + 1)]);
             cell.wait(DAY * 1_900);

@@ -87,7 +87,9 @@ impl Recents<'_> {
             Some(group) => With::Group { name: group.name.clone(), members: group.members },
             None => With::User(with.clone()),
         };
-        Ok(ConversationSummary { id, with, head: *head, read: *read, peer, own, last, ttl: *ttl })
+        // One's own message is read at once, and the head that tells of it comes with the next round.
+        let head = if is_outdated { *head.max(read) } else { *head };
+        Ok(ConversationSummary { id, with, head, read: *read, peer, own, last, ttl: *ttl })
     }
 
     /// The newest messages that are still there and fit, oldest first. One may take more than its conversation's share.

@@ -39,9 +39,9 @@ impl ChangeMembers {
         self.users.chunks(PART_LEN).nth(self.part as usize).unwrap_or_default()
     }
 
-    /// How many parts the whole change has.
+    /// How many parts the whole change has: one at least.
     pub(crate) fn parts(&self) -> u32 {
-        u32::try_from(self.users.len().div_ceil(PART_LEN)).unwrap_or(u32::MAX)
+        u32::try_from(self.users.len().div_ceil(PART_LEN).max(1)).unwrap_or(u32::MAX)
     }
 
     /// What is to follow when this part is done.

@@ -86,8 +86,9 @@ impl MessageBlock {
         self.remove_where(|message| message.has_ended(now));
     }
 
-    /// Takes out every body.
+    /// Takes out every body, and its hash: no repeat is compared with it any more.
     pub(crate) fn remove_bodies(&mut self) {
+        self.hashes.fill(ERASED);
         self.remove_where(|message| message.body.is_some());
     }
 

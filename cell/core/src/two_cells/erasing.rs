@@ -268,3 +268,18 @@ fn a_block_of_somebody_from_before_an_erasure_goes_with_the_next_one() {
     assert_eq!(person(&mut two, "alice").conversations, []);
     assert!(matches!(two.send("bob", "alice", "am I blocked?"), Reply::Sent { .. }));
 }
+
+#[test]
+fn a_block_after_an_erasure_is_told_again_when_the_conversation_is_introduced_anew() {
+    let mut two = Two::new();
+    two.send("alice", "bob", "hello");
+    erase(&mut two, "alice");
+    two.home(direct("alice", "bob").home()).apply(Block { by: user("alice"), user: user("bob"), on: true });
+    two.deliver(0);
+    two.deliver(1);
+    two.send("alice", "bob", "go away");
+    two.deliver(0);
+    two.deliver(1);
+    let heard = mailbox(&mut two, "alice");
+    assert!(heard.len() == 4 && heard[0] == heard[2], "block, conversation, block, message: {heard:?}");
+}

@@ -135,6 +135,53 @@ fn adds_whose_parts_take_turns_do_not_pass_the_limit_together() {
 }
 
 #[test]
+fn a_change_of_nobody_keeps_no_places() {
+    let mut cell = TestCell::new();
+    let id = cell.group_of(MEMBERS_MAX - 1);
+    assert_eq!(cell.apply(many("alice", id, MemberChange::Add, ("a", 0))), Reply::Done);
+    assert_eq!(cell.apply(many("alice", id, MemberChange::Add, ("a", 1))), Reply::Done);
+}
+
+#[test]
+fn of_those_who_came_together_the_first_by_name_inherits() {
+    let mut cell = TestCell::new();
+    let id = cell.group_of(9);
+    change(&mut cell, id, "alice", MemberChange::Add, "bob");
+    for (owner, heir) in [("alice", "u1"), ("u1", "u2"), ("u2", "u3")] {
+        cell.take_effects();
+        change(&mut cell, id, owner, MemberChange::Leave, owner);
+        let heard = heard_by(&mut cell, "bob");
+        assert!(heard[1].ends_with(&format!("Role {heir} by {owner}")), "{heard:?}");
+    }
+}
+
+#[test]
+fn who_is_added_after_everybody_has_left_owns_the_group() {
+    let mut cell = TestCell::new();
+    let id = cell.group_of(1);
+    let users = [vec![user("alice"); 16], vec![user("bob"), user("carol")]].concat();
+    let add = ChangeMembers { users, ..many("alice", id, MemberChange::Add, ("", 0)) };
+    assert_eq!(cell.apply(add.clone()), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Leave, "alice");
+    assert_eq!(cell.apply(add.next_part().unwrap()), Reply::Done);
+    assert_eq!(change(&mut cell, id, "carol", MemberChange::Add, "dave"), rejected(Rejection::RoleForbids));
+    assert_eq!(change(&mut cell, id, "bob", MemberChange::Role, "carol"), Reply::Done);
+}
+
+#[test]
+fn who_cannot_come_back_any_more_may_be_named_while_they_are_there() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    for _ in 1..STAYS_MAX {
+        change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+        change(&mut cell, id, "alice", MemberChange::Add, "bob");
+    }
+    assert_eq!(cell.apply(members("alice", id, MemberChange::Add, &["bob", "carol"])), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    assert!(matches!(change(&mut cell, id, "alice", MemberChange::Add, "bob"), Reply::Rejected(_)));
+}
+
+#[test]
 fn who_inherits_a_group_between_two_parts_is_not_removed() {
     let mut cell = TestCell::new();
     let id = cell.group_of(18);
@@ -317,6 +364,15 @@ fn who_has_just_left_a_big_group_is_not_counted() {
     tell(&mut cell, id);
     let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
     assert_eq!(page.conversations[0].with, With::Group { name: "town".to_owned(), members: 301 });
+}
+
+#[test]
+fn ones_own_message_to_a_big_group_is_within_its_head_before_that_is_told() {
+    let mut cell = TestCell::new();
+    let id = town(&mut cell);
+    cell.say(id, "bob", "one");
+    let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
+    assert_eq!((page.conversations[0].head.get(), page.conversations[0].read.get()), (1, 1));
 }
 
 #[test]
