@@ -92,9 +92,9 @@ impl State {
         let first_effect = effects.len();
         let mut replies = Vec::with_capacity(batch.commands.len());
         for command in &batch.commands {
-            let before = effects.len();
+            let (before, rows) = (effects.len(), work::rows_before(command, &self.tables));
             replies.push(command::run(&mut self.tables, &self.digests, command, effects)?);
-            let (commands, bytes) = work::of(command, &effects[before..], self.tables.take_carried());
+            let (commands, bytes) = work::of(command, &effects[before..], &mut self.tables, rows);
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.settle(effects)?;

@@ -1,6 +1,7 @@
 //! What a command leaves to the next checkpoint, and to a replay after a crash: that decides when a checkpoint is due.
 
 use crate::record::content_len;
+use crate::tables::Tables;
 use crate::{Command, Effect};
 
 /// Between the small rows of a user and the blocks of a conversation.
@@ -12,12 +13,20 @@ const COPIES: u64 = 3;
 /// A message among others of its length is the usual case. To count them made a cell a fifth slower with messages of 4,000 bytes.
 const NEIGHBOURS: u64 = 15;
 
+/// Rows that have changed since a checkpoint began, before a command of which only these tell how much it does. Else `None`: counting
+/// takes a look at every table.
+pub(crate) fn rows_before(command: &Command, tables: &Tables) -> Option<usize> {
+    matches!(command, Command::Sweep(_)).then(|| tables.rows_in_memory().0)
+}
+
 /// (commands, bytes) of as many messages between two as make the same work. A short command may be much more than one of them: it
-/// removes rows, fills the mailboxes of a whole group, or changes a row whose `carried` bytes are written again.
-pub(crate) fn of(command: &Command, effects: &[Effect], carried: u64) -> (u64, u64) {
+/// removes rows, fills the mailboxes of a whole group, or changes a row whose other bytes are written again.
+pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, rows_before: Option<usize>) -> (u64, u64) {
+    let carried = tables.take_carried();
+    let rows = rows_before.map_or(0, |before| tables.rows_in_memory().0.saturating_sub(before));
     let weight = match command {
         Command::ForgetRows(forget) => u64::from(forget.rows_max) * ROW_BYTES,
-        _ => command.weight(),
+        _ => command.weight() + rows as u64 * ROW_BYTES,
     };
     let (entries, bytes) = effects.iter().fold((0, 0), |(entries, bytes), effect| match effect {
         Effect::Appended { entry, .. } => (entries + 1, bytes + content_len(&entry.kind) as u64),
@@ -31,7 +40,7 @@ mod tests {
     use cell_types::{Cseq, Epoch, KeyRange, MemberChange, MessageId};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, ChangeMembers, ForgetRows, Recipient, SendMessage};
+    use crate::record::{Amend, AmendKind, ChangeMembers, ForgetRows, Recipient, SendMessage, Sweep};
     use crate::test_cell::*;
 
     fn work(cell: &mut TestCell, command: Command) -> (u64, u64) {
@@ -44,6 +53,18 @@ mod tests {
     fn rows_to_be_removed_bring_the_next_checkpoint_nearer() {
         let forget = ForgetRows { range: KeyRange::ALL, epoch: Epoch::new(1), rows_max: 1_024 };
         assert_eq!(work(&mut TestCell::new(), forget.into()), (1, 1 << 20));
+    }
+
+    #[test]
+    fn a_sweep_counts_for_the_rows_that_it_changes_and_not_for_those_that_it_looks_at() {
+        let mut cell = TestCell::new();
+        (0..50).for_each(|number| drop(cell.send("alice", &format!("u{number}"), "hello")));
+        let sweep = || Command::Sweep(Sweep { from: Vec::new(), entities_max: 256 });
+        cell.sweep();
+        assert!(work(&mut cell, sweep()).1 < ROW_BYTES);
+        cell.wait(DAY * 36);
+        let (_, bytes) = work(&mut cell, sweep());
+        assert!(bytes > 100 * ROW_BYTES, "{bytes} for 50 conversations and their buckets");
     }
 
     #[test]

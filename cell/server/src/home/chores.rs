@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{Acknowledge, DeviceAck, Sweep};
+use cell_core::record::{Acknowledge, DeviceAck};
 use cell_core::view::OwnedRange;
 use cell_core::{Command, Reply, State};
 use cell_gateway::home::FromHome;
@@ -16,12 +16,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 use super::keyring::Keys;
 use super::service::Home;
 use super::subscription::Subscription;
-
-/// A sweep of the whole key space begins this often: what it removes is days old.
-const SWEEP_PERIOD: Duration = Duration::from_secs(600);
-
-/// Users and conversations of one entry: a few milliseconds of work in `apply`.
-const SWEEP_ENTITIES_MAX: u32 = 256;
 
 /// How often it is looked whether a message has ended by itself. In a cell where nothing else happens, its body is shown for so long
 /// after its end at most; where nothing is about to end, this costs nothing.
@@ -148,32 +142,6 @@ impl Home {
                 && let Err(error) = self.replica.propose(step).await
             {
                 tracing::debug!(%error, "the keyring was not changed now");
-            }
-        }
-    }
-
-    async fn sweep(self: Arc<Self>) {
-        let mut ticks = interval(SWEEP_PERIOD);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // The first tick comes at once, while the cell has better things to do.
-        ticks.tick().await;
-        // Kept when a sweep ends early: else the last keys of a large cell might never have their turn.
-        let mut from = Vec::new();
-        loop {
-            ticks.tick().await;
-            while self.leads() {
-                let sweep = Command::Sweep(Sweep { from: from.clone(), entities_max: SWEEP_ENTITIES_MAX });
-                match self.replica.propose(sweep).await {
-                    Ok(Reply::Swept { next }) if !next.is_empty() => from = next,
-                    Ok(_) => {
-                        from.clear();
-                        break;
-                    }
-                    Err(error) => {
-                        tracing::debug!(%error, "a sweep ended early");
-                        break;
-                    }
-                }
             }
         }
     }

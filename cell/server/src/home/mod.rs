@@ -16,6 +16,7 @@ mod retention;
 mod revoking;
 mod service;
 mod subscription;
+mod sweeping;
 mod table;
 
 pub use keyring::Keys;

@@ -28,6 +28,7 @@ pub struct Meters {
     events: Counter<u64, AtomicU64>,
     copies_differ: Counter<u64, AtomicU64>,
     moves_given_up: Counter<u64, AtomicU64>,
+    sweeps: Counter<u64, AtomicU64>,
     ranges_contested: Gauge,
     pushes: Family<PushLabels, Counter>,
 }
@@ -46,6 +47,7 @@ impl Default for Meters {
             events: Counter::default(),
             copies_differ: Counter::default(),
             moves_given_up: Counter::default(),
+            sweeps: Counter::default(),
             ranges_contested: Gauge::default(),
             pushes: Family::default(),
         }
@@ -66,6 +68,9 @@ impl Meters {
             "Moves out of this cell that did not get through",
             self.moves_given_up.clone(),
         );
+        let sweeps =
+            "Walks through all users and conversations for what is old, which this replica has ended as leader";
+        registry.register("sweeps", sweeps, self.sweeps.clone());
         let contested = "At the leader: ranges that it serves and another cell claims by a later epoch";
         registry.register("ranges_contested", contested, self.ranges_contested.clone());
         registry.register("pushes", "Push notifications, by what the provider said", self.pushes.clone());
@@ -78,6 +83,11 @@ impl Meters {
 
     pub fn events_sent(&self, events: usize) {
         self.events.inc_by(events as u64);
+    }
+
+    /// A sweep has got to the last key.
+    pub fn swept(&self) {
+        self.sweeps.inc();
     }
 
     /// Another cell refused a range, because what it has of it is not what it should be.
