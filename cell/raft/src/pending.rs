@@ -46,7 +46,7 @@ impl<T> Pending<T> {
 
     /// Whether to call [`Self::overtake`].
     pub(crate) fn may_be_overtaken(&self) -> bool {
-        self.overtaking_bytes < OVERTAKING_BYTES_MAX
+        self.overtaking_bytes < OVERTAKING_BYTES_MAX || self.is_empty()
     }
 
     /// It goes before all that came by [`Self::extend`].
@@ -139,6 +139,19 @@ mod tests {
     #[test]
     fn who_is_overtaken_gets_every_fourth_entry() {
         assert_eq!(entries(20, 8), ["oooo", "oooo", "oooo", "....", "oooo", "oooo", "oooo", "...."]);
+    }
+
+    #[test]
+    fn nobody_waits_for_the_turn_of_those_who_were_refused() {
+        let mut pending = Pending::new();
+        let large = send(ConversationId::direct(&alice(), &alice()), ENTRY_BYTES_MAX as usize);
+        pending.extend(repeat_n((large.clone(), ()), 1));
+        while pending.may_be_overtaken() {
+            pending.overtake((large.clone(), ()));
+            pending.pack(ENTRY_EFFORT_MAX);
+        }
+        assert_eq!(pending.take_stale(|()| true).count(), 1);
+        assert!(pending.may_be_overtaken());
     }
 
     #[test]

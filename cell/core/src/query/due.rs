@@ -75,6 +75,8 @@ struct Known {
     id: ConversationId,
     /// How a big group is introduced now.
     introduction: Option<MailboxKind>,
+    /// How a small group was introduced last, and with which event: counting its members passes all who ever were some.
+    introduced_at: Option<(Eseq, MailboxKind)>,
     /// Of a big group: changes of members after an event.
     changes: Option<(Eseq, Vec<NumberedChange>)>,
     /// Of a big group: its last event as a small one.
@@ -95,7 +97,9 @@ impl Known {
             self.introduction.get_or_insert_with(|| introduction_now(self.id, group, conversation.ttl)).clone()
         } else {
             let first = member.next_event(taken, conversation.eseq).unwrap_or(conversation.eseq);
-            introduction(self.id, group, first, conversation.ttl)
+            self.introduced_at.take_if(|(at, _)| *at != first);
+            let make = || (first, introduction(self.id, group, first, conversation.ttl));
+            self.introduced_at.get_or_insert_with(make).1.clone()
         };
         Ok((member.user.clone(), introduction))
     }
@@ -248,7 +252,7 @@ impl State {
         let id = key.conversation;
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
         if look.group.as_ref().is_none_or(|known| known.id != id) {
-            look.group = Some(Known { id, introduction: None, changes: None, small_upto: None });
+            look.group = Some(Known { id, introduction: None, introduced_at: None, changes: None, small_upto: None });
         }
         let known = look.group.as_mut().expect("it was just set");
         let group = self.tables.group(id)?;

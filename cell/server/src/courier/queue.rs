@@ -114,15 +114,22 @@ impl Queue {
         }
     }
 
-    /// It did not fit into its command, and waits in its lane again: a refused one before those that have had their turn.
-    pub(super) fn leave_out(&mut self, key: DueKey, lane: Lane) {
-        match lane {
-            Lane::Fresh => {
-                self.has_left_out = true;
-                self.back(key, true);
+    /// They did not fit into their command, and keep their places in their lane: at its end, a few with much to bring could go round
+    /// before them for as long as that lasts.
+    pub(super) fn leave_out(&mut self, keys: Vec<DueKey>, lane: Lane) {
+        for key in keys.into_iter().rev() {
+            match lane {
+                Lane::Fresh => {
+                    self.has_left_out = true;
+                    self.on_its_way.remove(&key);
+                    self.again.remove(&key);
+                    if self.is_waiting.insert(key.clone()) {
+                        self.waiting.push_front(key);
+                    }
+                }
+                Lane::Refused if self.on_its_way.contains(&key) => self.refused.push_front(key),
+                Lane::Refused => {}
             }
-            Lane::Refused if self.on_its_way.contains(&key) => self.refused.push_front(key),
-            Lane::Refused => {}
         }
     }
 
@@ -242,10 +249,25 @@ mod tests {
         queue.push(key("a"));
         queue.push(key("b"));
         queue.take(9);
-        queue.leave_out(key("b"), Lane::Fresh);
+        queue.leave_out(vec![key("b")], Lane::Fresh);
         assert_eq!(queue.take(9), [key("b")]);
         queue.push(key("c"));
         assert!(!queue.may_go(), "that one was not full");
+    }
+
+    #[test]
+    fn what_did_not_fit_keeps_its_place_before_names_that_have_had_their_turn() {
+        let (mut queue, mut served) = (Queue::default(), Vec::new());
+        let names = ["a", "b", "c", "d", "e"].map(key);
+        names.iter().for_each(|name| queue.push(name.clone()));
+        for _ in &names {
+            let mut taken = queue.take(4);
+            queue.leave_out(taken.split_off(1), Lane::Fresh);
+            queue.ends();
+            queue.back(taken[0].clone(), true);
+            served.extend(taken);
+        }
+        assert_eq!(served, names);
     }
 
     #[test]

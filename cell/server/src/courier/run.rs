@@ -371,7 +371,7 @@ impl Courier {
                 break;
             }
         }
-        let mut found = found.into_iter();
+        let (mut found, mut left_out) = (found.into_iter(), Vec::new());
         for key in keys {
             match found.next() {
                 Some(Ok(Some(due))) if self.caller.board.owns(cell, due.to.placement()) => pack.add(key, due),
@@ -380,9 +380,10 @@ impl Courier {
                     self.queue(key, due.to.placement());
                 }
                 Some(Ok(None)) | None => target.queue().back(key, false),
-                Some(Err(())) => target.queue().leave_out(key, lane),
+                Some(Err(())) => left_out.push(key),
             }
         }
+        target.queue().leave_out(left_out, lane);
         pack
     }
 
