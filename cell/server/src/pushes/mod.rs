@@ -8,6 +8,7 @@ mod carrier;
 mod plan;
 mod scans;
 mod service;
+mod turns;
 mod waiting;
 
 pub use carrier::Carrier;

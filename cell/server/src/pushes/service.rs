@@ -1,6 +1,6 @@
 //! The leader's rounds: whom to look at, whom to tell, what came of it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -11,11 +11,13 @@ use cell_push::{Notification, Outcome};
 use cell_raft::runtime::spawn;
 use cell_raft::{Replica, Role};
 use cell_types::{DeviceId, KeyRange, PushRegistration, UserKey};
+use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::carrier::Carrier;
 use super::plan::{GRACE, Plan, grace_left, plan};
 use super::scans::Scans;
+use super::turns::Turns;
 use super::waiting::Waiting;
 use crate::ops::Meters;
 
@@ -24,10 +26,8 @@ const ROUND: Duration = Duration::from_millis(250);
 /// Users that are looked at in one round: some reads each.
 const LOOKS_MAX: usize = 1_000;
 
-/// Pushes under way to one provider. Further devices of its wait a second, and no others with them.
-const UNDER_WAY_MAX: usize = 128;
-
-const BUSY_FOR: Duration = Duration::from_secs(1);
+/// Outcomes in one command, and so in one round: no more users can be looked at after them.
+const SETTLED_MAX: usize = LOOKS_MAX;
 
 /// The first pause after a push that failed; each further one is twice as long.
 const RETRY_FIRST: Duration = Duration::from_secs(5);
@@ -51,9 +51,9 @@ struct Inner {
     /// Devices that are being told, and those that are told again later.
     devices: HashMap<UserKey, HashMap<DeviceId, Trying>>,
     /// By provider.
-    under_way: HashMap<Box<str>, usize>,
+    turns: HashMap<Box<str>, Turns>,
     /// What the state has yet to know, and whether the device is done with.
-    settled: Vec<(SettledPush, bool)>,
+    settled: VecDeque<(SettledPush, bool)>,
 }
 
 impl Inner {
@@ -113,13 +113,20 @@ impl Pushes {
         self.lock().scans.begin(range);
     }
 
-    /// Users who wait to be looked at.
+    /// Users who wait to be looked at, or for their provider.
     pub(crate) fn waiting(&self) -> usize {
-        self.lock().waiting.len()
+        let inner = self.lock();
+        inner.waiting.len() + inner.turns.values().map(Turns::waiting).sum::<usize>()
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().expect("no panic happens under this lock")
+    }
+
+    fn term_led(&self) -> Option<u64> {
+        let status = self.replica.status();
+        let status = status.borrow();
+        (status.role == Role::Leader).then_some(status.term)
     }
 
     async fn run(self: Arc<Self>) {
@@ -128,11 +135,7 @@ impl Pushes {
         let mut term_led = None;
         loop {
             ticks.tick().await;
-            let leads = {
-                let status = self.replica.status();
-                let status = status.borrow();
-                (status.role == Role::Leader).then_some(status.term)
-            };
+            let leads = self.term_led();
             // A follower is told of messages, too, and has nothing to keep.
             if leads != term_led || leads.is_none() {
                 term_led = leads;
@@ -163,22 +166,21 @@ impl Pushes {
 
     /// Tells the state what has become of pushes.
     async fn settle(&self) {
-        let settled = std::mem::take(&mut self.lock().settled);
-        if settled.is_empty() {
+        let pushes: Vec<_> = self.lock().settled.iter().take(SETTLED_MAX).map(|(push, _)| push.clone()).collect();
+        let count = pushes.len();
+        if count == 0 {
             return;
         }
-        let done = settled.iter().filter(|(_, is_done)| *is_done);
-        let done: Vec<_> = done.map(|(settled, _)| (settled.user.key(), settled.device.clone())).collect();
-        let pushes = settled.into_iter().map(|(settled, _)| settled).collect();
         if let Err(error) = self.replica.propose(Command::SettlePushes(SettlePushes { pushes })).await {
-            // Whoever leads then tells them again, under the same names.
-            tracing::debug!(%error, "what became of pushes was not written now");
+            // They stay for the next round: a leader that is cut off would tell their devices the same in each. Another leader does so once.
+            return tracing::debug!(%error, "what became of pushes was not written now");
         }
         let (mut inner, now) = (self.lock(), Instant::now());
-        for (user, device) in done {
+        let done: Vec<_> = inner.settled.drain(..count).filter(|(_, is_done)| *is_done).collect();
+        for (SettledPush { user, device, .. }, _) in done {
             // Its user may have got more meanwhile.
-            inner.waiting.note(user, now);
-            inner.forget(user, |known, _| *known == device);
+            inner.waiting.note(user.key(), now);
+            inner.forget(user.key(), |known, _| *known == device);
         }
     }
 
@@ -217,12 +219,9 @@ impl Pushes {
             inner.waiting.note(user, later);
             return None;
         }
-        let under_way = inner.under_way.entry(device.registration.provider.clone()).or_default();
-        if *under_way >= UNDER_WAY_MAX {
-            inner.waiting.note(user, now + BUSY_FOR);
+        if !inner.turns.entry(device.registration.provider.clone()).or_default().begin(user) {
             return None;
         }
-        *under_way += 1;
         inner.devices.entry(user).or_default().insert(device.device.clone(), Trying { is_under_way: true, ..trying });
         let (name, head) = (due.user.clone(), due.head);
         Some(Job { user, name, device: device.clone(), head, news, failures: trying.failures })
@@ -260,12 +259,24 @@ impl Pushes {
             settled.upto = head;
         }
         self.ended(user, &registration.provider, settled, (later, failures));
+        self.pass_on(&registration.provider).await;
+    }
+
+    /// Gives a place that has come free to the next who still needs it.
+    async fn pass_on(self: &Arc<Self>, provider: &str) {
+        let next = || self.lock().turns.get_mut(provider)?.next();
+        while self.term_led().is_some()
+            && let Some(user) = next()
+        {
+            self.look(user);
+            yield_now().await;
+        }
     }
 
     fn ended(&self, user: UserKey, provider: &str, settled: SettledPush, (later, failures): (Option<Duration>, u32)) {
         let mut inner = self.lock();
-        if let Some(under_way) = inner.under_way.get_mut(provider) {
-            *under_way = under_way.saturating_sub(1);
+        if let Some(turns) = inner.turns.get_mut(provider) {
+            turns.end();
         }
         if let Some(later) = later {
             let at = Instant::now() + later;
@@ -273,7 +284,7 @@ impl Pushes {
             inner.devices.entry(user).or_default().insert(settled.device.clone(), trying);
             inner.waiting.note(user, at);
         }
-        inner.settled.push((settled, later.is_none()));
+        inner.settled.push_back((settled, later.is_none()));
     }
 }
 

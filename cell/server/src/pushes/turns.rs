@@ -1,0 +1,65 @@
+//! Pushes under way to one provider, and who waits for a place among them. Pure.
+
+use std::collections::{HashSet, VecDeque};
+
+use cell_types::UserKey;
+
+/// Pushes under way to one provider. Further devices of its wait, and no others with them.
+const UNDER_WAY_MAX: usize = 128;
+
+#[derive(Debug, Default)]
+pub(super) struct Turns {
+    under_way: usize,
+    /// Nobody looks at them meanwhile: the users of a provider that hangs would take all looks.
+    waiting: VecDeque<UserKey>,
+    is_waiting: HashSet<UserKey>,
+}
+
+impl Turns {
+    /// Whether a push may begin, until [`Self::end`]. If not, its user comes of [`Self::next`].
+    pub(super) fn begin(&mut self, user: UserKey) -> bool {
+        let has_place = self.under_way < UNDER_WAY_MAX;
+        if has_place {
+            self.under_way += 1;
+        } else if self.is_waiting.insert(user) {
+            self.waiting.push_back(user);
+        }
+        has_place
+    }
+
+    /// Perhaps of a push that began before all was forgotten.
+    pub(super) fn end(&mut self) {
+        self.under_way = self.under_way.saturating_sub(1);
+    }
+
+    /// Who has waited longest, while there is a place.
+    pub(super) fn next(&mut self) -> Option<UserKey> {
+        let user = if self.under_way < UNDER_WAY_MAX { self.waiting.pop_front()? } else { return None };
+        self.is_waiting.remove(&user);
+        Some(user)
+    }
+
+    pub(super) fn waiting(&self) -> usize {
+        self.waiting.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::PlacementKey;
+
+    use super::*;
+
+    #[test]
+    fn who_finds_no_place_gets_one_in_order_and_may_pass_it_on() {
+        let user = |key| UserKey { placement: PlacementKey::new(key), tag: 0 };
+        let mut turns = Turns::default();
+        assert!((0..UNDER_WAY_MAX).all(|_| turns.begin(user(0))));
+        assert_eq!([3, 1, 3, 2].map(|key| turns.begin(user(key))), [false; 4]);
+        assert_eq!((turns.waiting(), turns.next()), (3, None));
+        turns.end();
+        assert_eq!([turns.next(), turns.next()], [Some(user(3)), Some(user(1))], "the first has read it meanwhile");
+        assert!(turns.begin(user(1)));
+        assert_eq!((turns.waiting(), turns.next()), (1, None));
+    }
+}
