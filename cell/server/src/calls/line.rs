@@ -10,7 +10,7 @@ use cell_raft::seams::Connection;
 use cell_types::{CellName, ReplicaName};
 use tokio::time::timeout;
 
-use super::{Answer, Postscript, Told};
+use super::{Answer, Call, Postscript, Told};
 use crate::gossip::{Board, Lead};
 use crate::peers::{Mesh, Purpose};
 
@@ -62,10 +62,19 @@ impl Caller {
 impl Line {
     /// Has the cell carry out commands in this order, in which a delivery must be alone; answers each.
     pub(crate) async fn call(&mut self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {
+        self.make(Call { commands, is_awaited: false }).await
+    }
+
+    /// The same while people wait: rows are taken also into a log that is too long.
+    pub(crate) async fn call_awaited(&mut self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {
+        self.make(Call { commands, is_awaited: true }).await
+    }
+
+    async fn make(&mut self, call: Call) -> Result<Vec<Told>, Failed> {
         if self.cell == self.caller.mesh.belonging().cell {
-            return self.call_home(commands).await;
+            return self.call_home(call.commands).await;
         }
-        let frame = Bytes::from(postcard::to_stdvec(&commands).expect("commands are plain data"));
+        let frame = Bytes::from(postcard::to_stdvec(&call).expect("commands are plain data"));
         for _ in 0..HOPS_MAX {
             // Kept only with its answer: who does not wait for it must not leave it to the next call.
             let Some((mut connection, lead)) = self.connect().await? else { continue };

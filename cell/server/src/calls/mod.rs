@@ -7,9 +7,9 @@ mod line;
 mod serve;
 
 use bytes::Bytes;
-use cell_core::Reply;
 use cell_core::record::Receipt;
 use cell_core::transfer::CopyProgress;
+use cell_core::{Command, Reply};
 use cell_types::{Claim, ReplicaName};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,14 @@ pub(crate) enum Told {
     /// By the code of a `Rejection`, and in words.
     Rejected(String, String),
     Acknowledged,
+}
+
+/// One frame to another cell.
+#[derive(Debug, Serialize, Deserialize)]
+struct Call {
+    commands: Vec<Command>,
+    /// It is part of a hand-over: people wait for it.
+    is_awaited: bool,
 }
 
 /// The answer to one frame of commands.

@@ -9,7 +9,7 @@ use cell_raft::{Replica, Unavailable};
 use cell_types::{Claim, ReplicaName};
 
 use super::admit::{Room, keep_own_time};
-use super::{Answer, Postscript, Told};
+use super::{Answer, Call, Postscript, Told};
 use crate::gossip::Board;
 
 /// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait for `room`, and
@@ -23,23 +23,24 @@ pub(crate) async fn serve(
     mut connection: Connection,
 ) {
     while let Some(frame) = connection.incoming.recv().await {
-        let mut commands: Vec<Command> = match postcard::from_bytes(&frame) {
-            Ok(commands) => commands,
+        let mut call: Call = match postcard::from_bytes(&frame) {
+            Ok(call) => call,
             Err(error) => {
                 tracing::error!(%error, %from, "another cell sent commands that cannot be read; is it of another version?");
                 return;
             }
         };
-        if !commands.iter().all(may_come_from_elsewhere) {
+        if !call.commands.iter().all(may_come_from_elsewhere) {
             tracing::error!(%from, "another cell sent a command that is not its business");
             return;
         }
-        keep_own_time(&mut commands, replica.time());
+        keep_own_time(&mut call.commands, replica.time());
+        let are_rows = call.commands.iter().all(|command| matches!(command, Command::StageRows(_)));
         // Nothing else waits for room: at a hand-over, people do.
-        let are_rows = commands.iter().all(|command| matches!(command, Command::StageRows(_)));
-        let is_taken = !are_rows || room.is_there(&replica).await;
+        let is_taken =
+            !are_rows || if call.is_awaited { !room.is_nearly_full() } else { room.is_there(&replica).await };
         let answer = if is_taken {
-            answer(replica.propose_many(commands).await)
+            answer(replica.propose_many(call.commands).await)
         } else {
             tracing::debug!(%from, "rows of a range are not taken now: the log is too long, or the volume nearly full");
             Answer::Unknown
@@ -60,7 +61,7 @@ fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
         return Vec::new();
     }
     // The log has taken the commands; this is seldom, so they are read once more.
-    let commands: Vec<Command> = postcard::from_bytes(asked).expect("they have been read before");
+    let Call { commands, .. } = postcard::from_bytes(asked).expect("they have been read before");
     let [Command::TakeParcels(take)] = &commands[..] else { return Vec::new() };
     let in_vain = take.parcels.iter().zip(receipts).filter(|(_, receipt)| **receipt == Receipt::Elsewhere);
     board.claims_of(in_vain.map(|(parcel, _)| parcel.to.placement()))
@@ -115,7 +116,8 @@ mod tests {
             what: ParcelKind::Read { of: to.clone(), upto: Cseq::new(1) },
         };
         let take = TakeParcels { contents: Vec::new(), parcels: users.iter().map(parcel).collect() };
-        let asked = postcard::to_stdvec(&vec![Command::TakeParcels(take)]).unwrap();
+        let asked =
+            postcard::to_stdvec(&Call { commands: vec![Command::TakeParcels(take)], is_awaited: false }).unwrap();
         let named = |receipts| owners(&board, &asked, &Answer::Told(vec![Told::Taken(receipts)]));
 
         assert_eq!(named(vec![Receipt::Upto(1), Receipt::Elsewhere, Receipt::Elsewhere]), [claim(&users[1])]);

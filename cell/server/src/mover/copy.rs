@@ -94,6 +94,8 @@ impl<'a> Copy<'a> {
 
     pub(super) async fn run(mut self, line: &mut Line) -> Result<Ready, Stop> {
         self.offer(line).await?;
+        // Links to the target take their time, and a light range is frozen within milliseconds of the hint below.
+        self.tools.caller.board.expect(&self.outgoing.to);
         self.sweep(line).await?;
         // Also if an earlier leader has swept.
         self.tools.progress.set(self.outgoing.attempt, 1_000);
@@ -101,7 +103,7 @@ impl<'a> Copy<'a> {
         let digest = self.digest(line).await?;
         // A quiet range has nothing more to send, and frozen it would wait for a target that has gone meanwhile.
         self.sign_of_life(line).await?;
-        // All that can be done before people wait.
+        // Again: after a long copy those links have ended as idle, and other gateways have sessions here.
         self.tools.caller.board.expect(&self.outgoing.to);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
         // Last, since those rounds may take seconds: a load that rises meanwhile would make the target seem light.
@@ -394,9 +396,12 @@ impl<'a> Copy<'a> {
         self.tools.home.growth(self.outgoing.range)
     }
 
-    /// This replica still leads in the same term, and nobody has ended the move.
+    /// This replica still leads in the same term, and nobody has ended the move. Nor has a freeze come through that was given up for
+    /// lost: the range's users would wait until all of it is summed up again.
     fn still_on(&self) -> Result<(), Stop> {
-        let is_on = self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some();
+        let is_served = |outgoing: Outgoing| !outgoing.is_frozen;
+        let is_on =
+            self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some_and(is_served);
         if is_on { Ok(()) } else { Err(Stop::Ended) }
     }
 }

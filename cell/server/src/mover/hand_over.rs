@@ -91,7 +91,7 @@ fn rows_of(command: &Command) -> usize {
 async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>, Failed> {
     let mut told = Vec::new();
     for commands in messages {
-        told = line.call(commands).await?;
+        told = line.call_awaited(commands).await?;
     }
     Ok(told)
 }

@@ -85,8 +85,13 @@ impl Remote {
             ToHome::Acknowledge { .. } | ToHome::Command { .. } | ToHome::Typing { .. } | ToHome::TellTyping { .. } => {
             }
         }
-        self.used = Instant::now();
+        self.keep();
         self.queue.push(message);
+    }
+
+    /// It is not idle now.
+    pub(super) fn keep(&mut self) {
+        self.used = Instant::now();
     }
 
     /// The range has another owner, which is told when its sessions end.

@@ -164,9 +164,16 @@ impl Uplink {
     /// A session has something for a cell that there is no link to, or will have soon. Never dropped: a watch goes again only
     /// when its link opens.
     pub(super) fn want(&self, cell: CellName) {
-        if let Entry::Vacant(place) = self.links().entry(cell) {
-            place.insert(Link::Wanted);
-            self.wanted.notify_one();
+        match self.links().entry(cell) {
+            Entry::Vacant(place) => {
+                place.insert(Link::Wanted);
+                self.wanted.notify_one();
+            }
+            Entry::Occupied(mut link) => {
+                if let Link::Remote(remote) = link.get_mut() {
+                    remote.keep();
+                }
+            }
         }
     }
 
