@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cell_types::ReplicaName;
+use cell_types::{CellName, ReplicaName};
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
@@ -162,7 +162,10 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
         return condition(false, "Unknown", "no cell says what it carries".to_owned());
     };
     let carries = format!("{} carries {}", ledger.carriers[heaviest].cell.name, ledger.times_mean(heaviest));
-    let moves: usize = ledger.carriers.iter().map(|carrier| carrier.status.moves.len()).sum();
+    // One to a cell that is down gets nowhere, and who waits for it is to hear why.
+    let is_served = |cell: &CellName| ledger.carriers.iter().any(|carrier| carrier.cell.name == *cell);
+    let moves =
+        ledger.carriers.iter().flat_map(|carrier| &carrier.status.moves).filter(|one| is_served(&one.to)).count();
     let (drains, moves_wanted) = (drain::give_away(&mut ledger), balance::even_out(&mut ledger, Policy::Automatic));
     let is_silent =
         |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.is_founded() && cell.serving_leader().is_none();

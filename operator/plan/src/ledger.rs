@@ -66,8 +66,11 @@ impl<'a> Ledger<'a> {
             let status = self.carriers[from].status;
             for under_way in &status.moves {
                 self.carriers[from].gives = true;
-                self.moves_left = self.moves_left.saturating_sub(1);
-                let Some(&to) = indices.get(&under_way.to) else { continue };
+                let to = indices.get(&under_way.to).copied();
+                // It copies nothing, and stays frozen for as long as its target is down.
+                let is_stuck = to.is_none() && under_way.phase == MovePhase::HandingOver;
+                self.moves_left = self.moves_left.saturating_sub(usize::from(!is_stuck));
+                let Some(to) = to else { continue };
                 self.carriers[to].takes = true;
                 if under_way.phase == MovePhase::TakingBack {
                     continue;

@@ -6,7 +6,7 @@ mod support;
 use cell_types::{KeyRange, Lifecycle, MovePhase, MoveStatus};
 use operator_plan::{Observed, Policy, Process, Verb, plan};
 use proptest::prelude::*;
-use support::cluster::{Cluster, name, wish};
+use support::cluster::{Cluster, Moving, name, wish};
 use support::example;
 use support::users::Users;
 
@@ -149,6 +149,21 @@ fn a_move_holds_the_next_one_up_only_while_its_source_is_heard() {
     // It may be down for an hour, and the other cell is to be emptied meanwhile.
     cluster.silent = source(&cluster);
     assert!(begins(&mut cluster), "{:?}", cluster.planned());
+}
+
+#[test]
+fn a_range_that_is_frozen_for_a_silent_cell_holds_up_no_move_between_others() {
+    let mut cluster = idle(4);
+    let range = *cluster.cells[&name(0)].ranges.keys().next().unwrap();
+    cluster.desired.offline = [name(2)].into();
+    cluster.silent = Some(name(1));
+    let mut begins = |phase| {
+        cluster.cells.get_mut(&name(0)).unwrap().moves = vec![Moving { range, to: name(1), rounds: 1, phase }];
+        cluster.plan().iter().any(|action| matches!(action.verb, Verb::Move { .. } | Verb::Split { .. }))
+    };
+    assert_eq!([MovePhase::Copying, MovePhase::HandingOver].map(&mut begins), [false, true]);
+    let health = cluster.health();
+    assert!(health.conditions.iter().all(|condition| condition.reason != "Moving"), "{health:?}");
 }
 
 #[test]

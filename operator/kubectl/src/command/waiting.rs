@@ -21,6 +21,9 @@ const BLOCKED_MAX: Duration = Duration::from_secs(15);
 /// The reason of a block that holds up nothing else. It is only given where there is no other.
 const VOLUMES_FIXED: &str = "VolumesFixed";
 
+/// The reason of `Balanced` while ranges are on their way.
+const MOVING: &str = "Moving";
+
 /// How far it is.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum State {
@@ -70,8 +73,10 @@ pub(super) async fn wait_unless_stuck(
     .await
 }
 
+/// A block is of one cell or replica: the others go on with their moves.
 fn why_stuck(cluster: &ChatClusterObject) -> Option<&str> {
-    holding(cluster, "Blocked").filter(|_| !is_for_volumes(cluster, "Blocked"))
+    let is_moving = condition(cluster, "Balanced").is_some_and(|condition| condition.reason == MOVING);
+    holding(cluster, "Blocked").filter(|_| !is_moving && !is_for_volumes(cluster, "Blocked"))
 }
 
 fn is_for_volumes(cluster: &ChatClusterObject, kind: &str) -> bool {
@@ -106,6 +111,14 @@ fn as_wished(cluster: &ChatClusterObject) -> State {
 mod tests {
     use super::*;
     use crate::command::status::tests::cluster;
+
+    #[test]
+    fn a_block_elsewhere_is_no_reason_to_give_up_while_ranges_move() {
+        let mut blocked = cluster(&[("Balanced", "False", "uneven"), ("Blocked", "True", "c7-0 cannot go on")]);
+        assert_eq!(why_stuck(&blocked), Some("c7-0 cannot go on"));
+        blocked.status.as_mut().unwrap().conditions[0].reason = MOVING.into();
+        assert_eq!(why_stuck(&blocked), None);
+    }
 
     #[test]
     fn volumes_that_cannot_grow_neither_end_a_scaling_nor_keep_it_from_being_done() {

@@ -42,8 +42,8 @@ pub(crate) struct ModelCell {
 pub(crate) struct Moving {
     pub(crate) range: KeyRange,
     pub(crate) to: CellName,
-    rounds: u32,
-    phase: MovePhase,
+    pub(crate) rounds: u32,
+    pub(crate) phase: MovePhase,
 }
 
 pub(crate) struct Cluster {
