@@ -87,6 +87,25 @@ mod tests {
     }
 
     #[test]
+    fn an_ack_is_known_when_its_receipts_are_made_and_until_its_device_is_to_be_seen_again() {
+        let mut cell = TestCell::new();
+        let has = |cell: &TestCell, device: &str, upto| {
+            cell.state.has_ack(&user("bob"), &device.parse().unwrap(), cell_types::Useq::new(upto), DAY).unwrap()
+        };
+        cell.send_many("alice", "bob", 1_500);
+        cell.ack("bob", "phone", 1_400);
+        assert!(!has(&cell, "phone", 1_400), "alice knows of a part");
+        cell.ack("bob", "phone", 1_400);
+        assert_eq!(
+            [("phone", 1_400), ("phone", 1_401), ("laptop", 0)].map(|(id, upto)| has(&cell, id, upto)),
+            [true, false, false]
+        );
+        cell.wait(DAY * 2);
+        cell.send("alice", "bob", "later");
+        assert!(!has(&cell, "phone", 1_400));
+    }
+
+    #[test]
     fn an_ack_of_nothing_makes_user_and_device_known() {
         let mut cell = TestCell::new();
         cell.ack("carol", "phone", 0);

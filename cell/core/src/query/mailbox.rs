@@ -1,8 +1,9 @@
 //! Reading a mailbox after a cursor.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use cell_types::{ConversationKind, Useq, UserId, UserKey};
+use cell_types::{ConversationKind, DeviceId, Useq, UserId, UserKey};
 
 use super::entry_bytes;
 use crate::command::{end_body, withhold};
@@ -20,6 +21,14 @@ impl State {
             head: row.head,
             devices: row.devices.iter().map(|device| (device.id.clone(), device.acked)).collect(),
         }))
+    }
+
+    /// Whether this ack would tell nothing: it is written, its senders know, and its device was seen `within` so long.
+    pub fn has_ack(&self, user: &UserId, device: &DeviceId, upto: Useq, within: Duration) -> Result<bool, Error> {
+        let Some(row) = self.tables.users.get(&user.key())? else { return Ok(false) };
+        let known = row.devices.iter().find(|known| known.id == *device);
+        Ok(row.receipted >= row.acked
+            && known.is_some_and(|known| known.acked >= upto && self.log_time() <= known.seen.plus(within)))
     }
 
     /// Entries after `after`, at most so many and about so many bytes (at least one if there is any).

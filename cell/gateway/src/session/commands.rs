@@ -59,6 +59,9 @@ impl Session {
 
     /// Sends to homes what may be sent now.
     pub(super) fn dispatch(&mut self, turn: &mut Turn<'_>) {
+        if self.is_deferred {
+            return;
+        }
         let may_page = self.backlog(turn) <= PAGE_BACKLOG_MAX;
         if !may_page {
             self.refuse_pages(turn);

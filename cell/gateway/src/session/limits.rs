@@ -52,6 +52,25 @@ pub const PAGES_WITH_OVERDUE_MAX: usize = 16;
 /// share. A burst has room for a hundred full lists.
 pub const WATCHED_PER_S: std::num::NonZeroU32 = std::num::NonZeroU32::new(2_000).expect("it is not zero");
 
+/// Quiet sessions that a gateway subscribes in a millisecond at a new home. All at once, those who write would wait behind them.
+pub const REOPENED_PER_MS: u64 = 4;
+
+/// They are spread over no more: their users' messages wait meanwhile, and are pushed after four seconds.
+pub const REOPENED_MAX_MS: u64 = 3_000;
+
+/// A session is quiet when its client has said nothing for so long.
+pub const QUIET_AFTER_MS: u64 = 2_000;
+
+/// What would be spread over less goes at once.
+pub const SPREAD_MIN_MS: u64 = 100;
+
+/// Watches that a gateway repeats in a millisecond for homes that have forgotten them. All at once, a million would keep a new leader
+/// from its heartbeats, and the next one would get them all again (ADR 0047).
+pub const WATCHED_AGAIN_PER_MS: u64 = 5;
+
+/// They are spread over no more: a link that nobody uses for longer is closed, and opening it has them forgotten once more.
+pub const WATCHED_AGAIN_MAX_MS: u64 = 60_000;
+
 /// How long `watch` waits for the homes of all whom it names.
 pub const WATCH_ANSWER_MS: u64 = 1_000;
 

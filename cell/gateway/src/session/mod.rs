@@ -54,6 +54,8 @@ pub struct Session {
     awaits_opened: bool,
     /// When to send `Open` (again) unless something happens before.
     open_at_ms: Option<u64>,
+    /// It did not subscribe at once after a reset, and has no answer yet. Commands wait: its token may have been revoked meanwhile.
+    is_deferred: bool,
     pending: PendingCommands,
     malformed_in_a_row: u32,
     /// When something last came from the client.
@@ -110,6 +112,7 @@ impl Session {
             attempt: 0,
             awaits_opened: false,
             open_at_ms: None,
+            is_deferred: false,
             pending: PendingCommands::default(),
             malformed_in_a_row: 0,
             heard_ms: now.monotonic_ms,
@@ -274,6 +277,9 @@ impl Session {
         {
             let id = if let ClientMessage::Command { id, .. } = frame.message { Some(id) } else { None };
             return self.bad_ack(turn, id, upto);
+        }
+        if self.waits_for_turn() {
+            self.open(turn);
         }
         match frame.message {
             ClientMessage::KeepAlive | ClientMessage::Ack => {}

@@ -7,10 +7,13 @@ use cell_protocol::{CloseCode, ErrorCode, Event, Limits, ServerFrame, Welcome};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{HistoryEpoch, PlacementKey, Useq};
 
-use super::limits::{ANSWER_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS, UNREAD_MAX};
+use super::limits::{
+    ANSWER_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS, QUIET_AFTER_MS, REOPENED_MAX_MS, REOPENED_PER_MS,
+    SPREAD_MIN_MS, UNREAD_MAX,
+};
 use super::manner::Manner;
 use super::{Phase, Session, Turn};
-use crate::counters::count;
+use crate::counters::{count, read};
 use crate::home::{HomeCommand, Open, OpenFrom, Opened, RequestId, Stay, ToHome, TraceId};
 
 /// What is kept from the `hello` to the `welcome`.
@@ -146,17 +149,34 @@ impl Session {
             if matches!(self.phase, Phase::Open(_)) {
                 count(&turn.counters().reopened, 1);
             }
-            self.open(turn);
+            self.open_in_turn(turn);
         }
         self.watch_again(turn, affected);
         self.pending.forget_sent(affected);
         self.dispatch(turn);
     }
 
+    /// At once, unless it is one of many quiet WebSockets. Requests of other transports do not come by their session.
+    fn open_in_turn(&mut self, turn: &mut Turn<'_>) {
+        let within_ms = (read(&turn.counters().connections) / REOPENED_PER_MS).min(REOPENED_MAX_MS);
+        let is_quiet = self.pending.len() == 0 && self.heard_ms + QUIET_AFTER_MS <= turn.ms();
+        let can_wait = matches!((&self.manner, &self.phase), (Manner::Talks, Phase::Open(_)));
+        if within_ms < SPREAD_MIN_MS || !is_quiet || !can_wait {
+            self.open(turn);
+        } else if !self.waits_for_turn() {
+            (self.is_deferred, self.awaits_opened) = (true, false);
+            self.open_at_ms = Some(turn.ms() + turn.random() % within_ms);
+        }
+    }
+
+    pub(super) fn waits_for_turn(&self) -> bool {
+        self.is_deferred && !self.awaits_opened
+    }
+
     /// The home has no subscription of ours. An open session believes it, too: if it is an earlier home's news, asking
     /// once more changes nothing, and silence would last.
     pub(super) fn not_now(&mut self, turn: &mut Turn<'_>) {
-        if matches!(self.phase, Phase::Opening(_) | Phase::Open(_)) {
+        if matches!(self.phase, Phase::Opening(_) | Phase::Open(_)) && !self.waits_for_turn() {
             self.open_at_ms = Some(turn.ms() + HOME_RETRY_MS);
         }
     }
@@ -187,6 +207,9 @@ impl Session {
                     window.stuck_at_ms.get_or_insert(turn.ms() + HEARTBEAT_MS);
                 }
                 self.tell_acked(turn);
+                if std::mem::take(&mut self.is_deferred) {
+                    self.dispatch(turn);
+                }
             }
             Phase::Hello { .. } | Phase::Passing | Phase::Closed => {}
         }

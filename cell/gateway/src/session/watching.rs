@@ -3,14 +3,17 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 
 use cell_protocol::{Answer, ConversationRef, PresenceView, ServerFrame};
 use cell_types::{ConversationId, PlacementKey, Timestamp, UserId};
 
 use super::limits::{
-    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, STRANDED_LOOK_MS, TYPING_MS, WATCH_ANSWER_MS,
+    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, SPREAD_MIN_MS, STRANDED_LOOK_MS, TYPING_MS,
+    WATCH_ANSWER_MS, WATCHED_AGAIN_MAX_MS, WATCHED_AGAIN_PER_MS,
 };
 use super::{Phase, Session, Turn};
+use crate::counters::read;
 use crate::home::{HomeCommand, ToHome};
 
 /// Those who are watched, each at their own home. Taken only by sessions that watch somebody.
@@ -25,6 +28,8 @@ pub(super) struct Watching {
     spent_until_ms: u64,
     /// The client had much to read: it is not told before this.
     held_until_ms: u64,
+    /// When homes are asked again for those whom they have forgotten.
+    again_at_ms: Option<u64>,
 }
 
 /// Small, because most sessions have some twenty of them.
@@ -34,6 +39,8 @@ struct Watched {
     online: Option<bool>,
     /// What the client was told.
     told: Option<bool>,
+    /// Their home does not know of this watch any more. Nothing counts that is said of them until it is asked again.
+    is_forgotten: bool,
     /// Zero: that is not known.
     seen: Timestamp,
 }
@@ -92,6 +99,7 @@ impl Session {
             return;
         }
         self.answer_watch(turn);
+        self.ask_for_forgotten(turn);
         let mut watching = self.watching.take().unwrap_or_default();
         let wanted: BTreeSet<UserId> = users.into_iter().collect();
         let gone: Vec<UserId> = watching.users.keys().filter(|user| !wanted.contains(*user)).cloned().collect();
@@ -110,11 +118,37 @@ impl Session {
         self.answer_watch_if_known(turn);
     }
 
-    /// Homes of these keys have a new leader, who does not know who watches.
+    /// Homes of these keys have a new leader, who does not know who watches. The sessions of a full gateway tell it one after the other.
     pub(super) fn watch_again(&mut self, turn: &mut Turn<'_>, affected: &dyn Fn(PlacementKey) -> bool) {
-        let Some(watching) = &self.watching else { return };
-        let again: Vec<UserId> = watching.users.keys().filter(|user| affected(user.placement())).cloned().collect();
-        again.into_iter().for_each(|user| self.ask_home(turn, user, true));
+        let Some(watching) = &mut self.watching else { return };
+        let (mut is_affected, mut is_awaited) = (false, false);
+        for (_, watched) in watching.users.iter_mut().filter(|(user, _)| affected(user.placement())) {
+            (watched.is_forgotten, is_affected) = (true, true);
+            // Perhaps the way to their home opens only now.
+            is_awaited |= watched.online.is_none();
+        }
+        if !is_affected {
+            return;
+        }
+        // By all whom it watches: where few of them are affected, the home is that of as many more gateways.
+        let watches = read(&turn.counters().connections) * watching.users.len() as u64;
+        let within_ms = (watches / WATCHED_AGAIN_PER_MS).min(WATCHED_AGAIN_MAX_MS);
+        if within_ms < SPREAD_MIN_MS || is_awaited {
+            self.ask_for_forgotten(turn);
+        } else {
+            watching.again_at_ms.get_or_insert_with(|| turn.ms() + turn.random() % within_ms);
+        }
+    }
+
+    fn ask_for_forgotten(&mut self, turn: &mut Turn<'_>) {
+        let Some(watching) = &mut self.watching else { return };
+        watching.again_at_ms = None;
+        let forgotten = watching
+            .users
+            .iter_mut()
+            .filter_map(|(user, watched)| take(&mut watched.is_forgotten).then(|| user.clone()));
+        let forgotten: Vec<UserId> = forgotten.collect();
+        forgotten.into_iter().for_each(|user| self.ask_home(turn, user, true));
     }
 
     pub(super) fn watch_nobody(&mut self, turn: &mut Turn<'_>) {
@@ -129,7 +163,8 @@ impl Session {
 
     /// Who may see a user has changed; their home may have another answer for this one now.
     pub(super) fn audience_changed(&self, turn: &mut Turn<'_>, user: UserId) {
-        if self.watching.as_ref().is_some_and(|watching| watching.users.contains_key(&user)) {
+        let watched = self.watching.as_ref().and_then(|watching| watching.users.get(&user));
+        if watched.is_some_and(|watched| !watched.is_forgotten) {
             self.ask_home(turn, user, true);
         }
     }
@@ -137,7 +172,7 @@ impl Session {
     /// A home says how it is with somebody.
     pub(super) fn presence(&mut self, turn: &mut Turn<'_>, view: PresenceView) {
         let Some(watching) = &mut self.watching else { return };
-        let Some(known) = watching.users.get_mut(&view.user) else { return };
+        let Some(known) = watching.users.get_mut(&view.user).filter(|known| !known.is_forgotten) else { return };
         watching.has_news |= known.told != Some(view.online);
         (known.online, known.seen) = (Some(view.online), view.seen.unwrap_or_default());
         if watching.asked.is_some() {
@@ -192,12 +227,16 @@ impl Session {
         if asked.is_some_and(|(_, deadline_ms)| deadline_ms <= turn.ms()) {
             self.answer_watch(turn);
         }
+        if self.watching.as_ref().and_then(|watching| watching.again_at_ms).is_some_and(|at| at <= turn.ms()) {
+            self.ask_for_forgotten(turn);
+        }
         self.say_presence(turn);
     }
 
     pub(super) fn watch_deadline_ms(&self) -> Option<u64> {
         let watching = self.watching.as_ref()?;
-        watching.asked.map(|(_, deadline_ms)| deadline_ms).or(watching.news_at_ms())
+        let told_at_ms = watching.asked.map(|(_, deadline_ms)| deadline_ms).or(watching.news_at_ms());
+        told_at_ms.into_iter().chain(watching.again_at_ms).min()
     }
 
     /// The client types. Its conversation's home knows who is to hear of it.

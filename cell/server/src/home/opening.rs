@@ -1,6 +1,7 @@
 //! Opening a session: decided on what a quorum has, then the mailbox goes on from the client's place.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cell_core::view::{Opening, Why};
 use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId, Stay};
@@ -15,6 +16,9 @@ use super::outlet::{LinkId, Outlet};
 use super::service::Home;
 use super::subscription::{Subscriber, Subscription};
 use super::table::{Entered, Place};
+
+/// A connected device is marked as seen so often.
+const SEEN_WITHIN: Duration = Duration::from_secs(3_600);
 
 impl Home {
     pub(super) fn open(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, open: Open) {
@@ -94,6 +98,7 @@ impl Home {
                 self.not_now(place, open.attempt)
             }
             Plan::Open { opened, sent, acked } => {
+                let is_known = self.has_ack(&open, acked);
                 {
                     let mut inner = self.lock();
                     let super::service::Inner { table, acks, missed, .. } = &mut *inner;
@@ -109,7 +114,9 @@ impl Home {
                             missed.after(Word { acked: written, watched: None }).tell(open.session, subscription);
                         }
                     }
-                    acks.note(&subscription.user, &subscription.device, subscription.acked());
+                    if !is_known || subscription.acked() > acked {
+                        acks.note(&subscription.user, &subscription.device, subscription.acked());
+                    }
                     subscription.outlet.push(FromHome::Opened(opened));
                 }
                 self.catch_up(place);
@@ -135,6 +142,12 @@ impl Home {
         let devices = self.replica.query(|state| state.mailbox_bounds(&open.user))?.devices;
         let (_, written) = devices.into_iter().find(|(device, _)| *device == open.device)?;
         (acked < written && written <= sent).then_some(written)
+    }
+
+    /// Of a session that goes on from a former home. All of a cell's come at once, and their acks would hold up new ones for many seconds.
+    fn has_ack(&self, open: &Open, acked: Useq) -> bool {
+        matches!(open.from, OpenFrom::Sent { .. })
+            && self.replica.query(|state| state.has_ack(&open.user, &open.device, acked, SEEN_WITHIN)) == Some(true)
     }
 
     /// Gives this opening up; a later one of the same session has its own answer.

@@ -19,9 +19,14 @@ const OFFLINE_AFTER: Duration = Duration::from_secs(30);
 /// Up to so much later, so that a cell that has failed over does not say everything at once.
 const JITTER_MS: u64 = 10_000;
 
+/// Watchers who are sent away at one time. Most have heard of the move by themselves, and all of a range would be more than a link holds.
+const SENT_AWAY_MAX: usize = 5_000;
+
 #[derive(Default)]
 pub(super) struct Presence {
     watched: BTreeMap<UserKey, Watched>,
+    /// Not at home here, and their watchers have yet to hear so; the latest last.
+    gone: Vec<Watched>,
 }
 
 struct Watched {
@@ -158,13 +163,18 @@ impl Presence {
     /// Whoever asked for a user who is not at home here asks again. Their gateway may not hear of the move before the range is back, or
     /// this leader has not applied it yet. A former home sees no session of that user, and would call them offline in the end.
     pub(super) fn send_away(&mut self, is_here: impl Fn(PlacementKey) -> bool) {
-        for (_, watched) in self.watched.extract_if(.., |key, _| !is_here(key.placement)) {
+        self.gone.extend(self.watched.extract_if(.., |key, _| !is_here(key.placement)).map(|(_, watched)| watched));
+        let mut sent = 0;
+        while sent < SENT_AWAY_MAX
+            && let Some(watched) = self.gone.pop()
+        {
             watched.have_all_ask_again();
+            sent += watched.watchers.len() + watched.strangers.len();
         }
     }
 
     pub(super) fn clear(&mut self) {
-        self.watched.clear();
+        *self = Self::default();
     }
 }
 
@@ -264,6 +274,21 @@ mod tests {
         world.presence.send_away(|_| false);
         assert_eq!(world.heard(), ["1 asks for bob again"]);
         assert!(world.pass(60, false).is_empty());
+    }
+
+    #[test]
+    fn the_watchers_of_a_large_range_are_sent_away_some_at_a_time() {
+        let (mut presence, heard) = (Presence::default(), Arc::new(Heard::default()));
+        for number in 0..SENT_AWAY_MAX + 3 {
+            let watcher = ((LinkId(1), SessionId(1)), heard.clone() as Arc<dyn Outlet>);
+            presence.turn_away(watcher, format!("u{number}").parse().unwrap());
+        }
+        let sent_away = [true, false, true, true].map(|is_here| {
+            heard.0.lock().unwrap().clear();
+            presence.send_away(|_| is_here);
+            heard.0.lock().unwrap().len()
+        });
+        assert_eq!(sent_away, [0, SENT_AWAY_MAX, 3, 0], "also if the range is back");
     }
 
     #[test]

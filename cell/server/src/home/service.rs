@@ -25,7 +25,6 @@ use super::pacing::Pacing;
 use super::presence::{Moment, Presence};
 use super::refusal::{elsewhere, unavailable};
 use super::revoking::end_revoked;
-use super::subscription::Subscription;
 use super::table::{Place, Table};
 use crate::courier::Courier;
 use crate::ops::Meters;
@@ -200,8 +199,8 @@ impl Home {
 
     /// A gateway's link has room again: its sessions get what has waited in their mailboxes.
     pub fn catch_up_link(&self, link: LinkId) {
-        let places = self.lock().table.places_where(Subscription::wants_more);
-        places.into_iter().filter(|(of, _)| *of == link).for_each(|place| self.catch_up(place));
+        let places = self.lock().table.behind(link);
+        places.into_iter().filter(|place| self.lock().table.takes_turn(*place)).for_each(|place| self.catch_up(place));
     }
 
     /// This replica does not lead any more: sessions re-subscribe at the new leader.

@@ -27,6 +27,8 @@ pub(super) struct Table {
     users: HashMap<UserKey, Vec<Place>>,
     /// Those who poll count as connected for a while after each look.
     polled: BTreeMap<UserKey, Instant>,
+    /// Of each link the session that was caught up last when the link had room again.
+    turns: BTreeMap<LinkId, Place>,
     /// Subscriptions of one user; any number if none.
     user_max: Option<usize>,
 }
@@ -152,6 +154,25 @@ impl Table {
         for place in places {
             self.remove(place);
         }
+        self.turns.remove(&link);
+    }
+
+    /// Who of a link waits for events, first those after the last who [had a turn](Self::takes_turn): a few can crowd it again.
+    pub(super) fn behind(&self, link: LinkId) -> Vec<Place> {
+        let mut places = self.places_where(Subscription::wants_more);
+        places.retain(|(of, _)| *of == link);
+        let had_a_turn = places.partition_point(|place| Some(place) <= self.turns.get(&link));
+        places.rotate_left(had_a_turn);
+        places
+    }
+
+    /// Whether this one is to be caught up now.
+    pub(super) fn takes_turn(&mut self, place: Place) -> bool {
+        let wants_more = self.subscriptions.get(&place).is_some_and(Subscription::wants_more);
+        if wants_more {
+            self.turns.insert(place.0, place);
+        }
+        wants_more
     }
 
     /// Where those are that are meant.
@@ -180,6 +201,8 @@ impl Table {
 
 #[cfg(test)]
 mod tests {
+    use cell_types::Useq;
+
     use super::*;
     use crate::home::subscription::tests::subscription;
 
@@ -194,6 +217,17 @@ mod tests {
         let Entered::In { replaced } = table.enter(place(2, 1), subscription("phone", 20)) else { panic!("refused") };
         assert_eq!(replaced[0].0, place(1, 1));
         assert_eq!(table.len(), 1);
+    }
+
+    #[test]
+    fn sessions_take_turns_on_a_link_that_has_room_for_one_at_a_time() {
+        let mut table = Table::default();
+        for (link, session, device) in [(1, 1, "a"), (1, 2, "b"), (2, 3, "c"), (1, 4, "d")] {
+            table.enter(place(link, session), subscription(device, 10));
+            table.get_mut(place(link, session)).unwrap().open_at(Useq::ZERO, Useq::ZERO, Useq::new(9), Vec::new());
+        }
+        let mut first = || table.behind(LinkId(1)).into_iter().find(|place| table.takes_turn(*place));
+        assert_eq!([(); 4].map(|()| first().unwrap().1.0), [1, 2, 4, 1]);
     }
 
     #[test]

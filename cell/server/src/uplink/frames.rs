@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
+use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::queue::Queue;
@@ -27,6 +28,9 @@ const AHEAD_OF_LARGE_MAX: usize = 8;
 
 /// Messages of one frame.
 const MESSAGES_PER_FRAME_MAX: usize = 4_096;
+
+/// Messages that are taken in one go, at some ten microseconds each: heartbeats are waiting for the same threads.
+const MESSAGES_PER_TURN: usize = 512;
 
 /// Writes what comes into the queue until the connection breaks, or too much waits.
 pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>) {
@@ -63,9 +67,14 @@ pub(super) async fn say<T: Serialize>(frames: &mpsc::Sender<Bytes>, message: &T)
 
 /// Reads messages until the connection breaks or falls silent.
 pub(super) async fn read<T: DeserializeOwned>(frames: &mut mpsc::Receiver<Bytes>, mut take: impl FnMut(T)) {
+    let mut count = 0_usize;
     while let Ok(Some(frame)) = timeout(SILENCE_MAX, frames.recv()).await {
         let mut rest: &[u8] = &frame;
         while !rest.is_empty() {
+            count += 1;
+            if count.is_multiple_of(MESSAGES_PER_TURN) {
+                yield_now().await;
+            }
             match postcard::take_from_bytes(rest) {
                 Ok((message, left)) => {
                     take(message);

@@ -30,6 +30,35 @@ fn after_a_reset_the_session_goes_on_from_what_it_was_sent() {
 }
 
 #[test]
+fn at_a_full_gateway_a_quiet_session_subscribes_in_its_turn_or_when_its_client_speaks() {
+    let after_reset = |quiet_ms| {
+        let mut rig = Rig::live_at(5);
+        rig.environment.entropy = Arc::new(|| 7_000);
+        crate::counters::count(&rig.environment.counters.connections, 50_000);
+        rig.pass(quiet_ms);
+        rig.reset(&[key("alice")]);
+        rig
+    };
+    assert_eq!(opens(&mut after_reset(1_999)).len(), 1);
+
+    let mut rig = after_reset(2_000);
+    rig.pass(500);
+    rig.act(Session::not_now);
+    rig.reset(&[key("alice")]);
+    rig.pass(499);
+    assert_eq!(opens(&mut rig), []);
+    rig.pass(1);
+    assert_eq!(opens(&mut rig), [(2, sent(5, 5))]);
+
+    let mut rig = after_reset(2_000);
+    (0..2).for_each(|_| rig.text(r#"{"t":"convs","id":1}"#));
+    rig.pass(3_000);
+    assert!(matches!(rig.home_messages()[..], [(_, ToHome::Open(_))]), "its token is judged first");
+    rig.home(resumed(2, 5));
+    assert!(matches!(rig.home_messages()[..], [(_, ToHome::Command { .. }), (_, ToHome::Command { .. })]));
+}
+
+#[test]
 fn an_ack_that_the_old_home_passes_on_reaches_the_new_one() {
     let upto = Useq::new(7);
     let passed_on = || FromHome::Acknowledged { session: ID, upto };

@@ -98,6 +98,34 @@ fn a_later_watch_replaces_the_set_and_the_end_ends_it() {
 }
 
 #[test]
+fn at_a_full_gateway_a_new_leader_hears_of_a_watch_in_its_turn_and_once() {
+    let mut rig = Rig::live_at(0);
+    rig.environment.entropy = Arc::new(|| 7_000);
+    crate::counters::count(&rig.environment.counters.connections, 50_000);
+    rig.text(r#"{"t":"watch","id":3,"users":["bob","carol"]}"#);
+    rig.home_messages();
+    rig.reset(&[key("bob")]);
+    assert_eq!(asked(&mut rig), [("bob".into(), true)], "nothing is known of him yet");
+    rig.home(presence("bob", true));
+    rig.home(presence("carol", true));
+    rig.raw_frames();
+
+    // Within 20 s: 100,000 watches, if all sessions are like this one.
+    rig.reset(&[key("bob")]);
+    rig.pass(6_999);
+    rig.reset(&[key("bob")]);
+    rig.home(FromHome::AudienceChanged { session: ID, user: user("bob") });
+    rig.home(presence("bob", false));
+    assert_eq!((asked(&mut rig), rig.raw_frames()), (vec![], vec![]), "a former home's word does not count");
+    rig.pass(1);
+    assert_eq!(asked(&mut rig), [("bob".into(), true)]);
+    rig.home(presence("bob", false));
+    assert_eq!(rig.raw_frames(), [json!({"t": "pres", "users": [{"user": "bob", "on": false}]})]);
+    rig.pass(10_000);
+    assert_eq!(asked(&mut rig), []);
+}
+
+#[test]
 fn typing_goes_by_the_conversations_home_to_those_of_its_members_and_not_too_often() {
     let mut rig = Rig::live_at(0);
     let typing = json!({"t": "typing", "conv": with_bob().to_string()}).to_string();
