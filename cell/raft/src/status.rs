@@ -109,6 +109,11 @@ pub struct MemberStatus {
 }
 
 impl Status {
+    /// The term in which this replica leads, if it does. One that is cut off says so until it hears of another leader.
+    pub fn term_led(&self) -> Option<u64> {
+        (self.role == Role::Leader).then_some(self.term)
+    }
+
     /// More has changed than numbers.
     pub(crate) fn is_news_after(&self, known: &Self) -> bool {
         let with_own_numbers = Self {

@@ -255,14 +255,20 @@ fn whom_somebody_blocked_without_a_word_is_forgotten_as_well() {
     assert_eq!(two.home(direct("alice", "bob").home()).messages("bob", "alice"), ["1 am I blocked?"]);
 }
 
-#[test]
-fn a_block_of_somebody_from_before_an_erasure_goes_with_the_next_one() {
+/// Alice has talked to bob, was erased, and has blocked him since.
+fn blocked_after_an_erasure() -> Two {
     let mut two = Two::new();
     two.send("alice", "bob", "hello");
     erase(&mut two, "alice");
     two.home(direct("alice", "bob").home()).apply(Block { by: user("alice"), user: user("bob"), on: true });
     two.deliver(0);
     two.deliver(1);
+    two
+}
+
+#[test]
+fn a_block_of_somebody_from_before_an_erasure_goes_with_the_next_one() {
+    let mut two = blocked_after_an_erasure();
     assert!(matches!(&person(&mut two, "alice").conversations[..], [known] if known.own.blocked));
     erase(&mut two, "alice");
     assert_eq!(person(&mut two, "alice").conversations, []);
@@ -271,12 +277,7 @@ fn a_block_of_somebody_from_before_an_erasure_goes_with_the_next_one() {
 
 #[test]
 fn a_block_after_an_erasure_is_told_again_when_the_conversation_is_introduced_anew() {
-    let mut two = Two::new();
-    two.send("alice", "bob", "hello");
-    erase(&mut two, "alice");
-    two.home(direct("alice", "bob").home()).apply(Block { by: user("alice"), user: user("bob"), on: true });
-    two.deliver(0);
-    two.deliver(1);
+    let mut two = blocked_after_an_erasure();
     two.send("alice", "bob", "go away");
     two.deliver(0);
     two.deliver(1);

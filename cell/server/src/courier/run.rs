@@ -127,10 +127,7 @@ impl Courier {
         let (mut status, mut moves) = (self.caller.replica.status(), self.caller.board.moves());
         let mut looked: Option<(u64, _, _)> = None;
         loop {
-            let leads = {
-                let status = status.borrow_and_update();
-                (status.role == Role::Leader).then_some(status.term)
-            };
+            let leads = status.borrow_and_update().term_led();
             let owned = self.caller.replica.read(|state| state.ranges().to_vec());
             let seen = leads.map(|term| (term, *moves.borrow_and_update(), owned));
             if looked.as_ref().map(|(term, ..)| *term) != leads {

@@ -32,6 +32,9 @@ const KEYRING_PERIOD: Duration = Duration::from_secs(1);
 const SEEN_PERIOD: Duration = Duration::from_secs(60);
 const SEEN_PARTS: u64 = 60;
 
+/// Every part has had its turn after this time.
+pub(super) const SEEN_WITHIN: Duration = Duration::from_secs(SEEN_PERIOD.as_secs() * SEEN_PARTS);
+
 /// How often it is looked who has been away for long enough to be called offline.
 const PRESENCE_PERIOD: Duration = Duration::from_secs(1);
 
@@ -220,10 +223,7 @@ impl Home {
         let mut status = self.replica.status();
         let mut term_led = None;
         loop {
-            let leads = {
-                let status = status.borrow_and_update();
-                (status.role == Role::Leader).then_some(status.term)
-            };
+            let leads = status.borrow_and_update().term_led();
             if leads != term_led {
                 // Sessions of a former term re-subscribe: their gateways saw the change as well.
                 if term_led.is_some() {

@@ -1,7 +1,6 @@
 //! Opening a session: decided on what a quorum has, then the mailbox goes on from the client's place.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cell_core::view::{Opening, Why};
 use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId, Stay};
@@ -10,15 +9,13 @@ use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cursor, Useq};
 
+use super::chores::SEEN_WITHIN;
 use super::convert;
 use super::missed::Word;
 use super::outlet::{LinkId, Outlet};
 use super::service::Home;
 use super::subscription::{Subscriber, Subscription};
 use super::table::{Entered, Place};
-
-/// A connected device is marked as seen so often.
-const SEEN_WITHIN: Duration = Duration::from_secs(3_600);
 
 impl Home {
     pub(super) fn open(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, open: Open) {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use cell_core::Command;
 use cell_core::record::TakeBack;
 use cell_core::transfer::Outgoing;
-use cell_raft::Role;
 use cell_types::Attempt;
 
 use super::{MoveRate, Progress};
@@ -34,9 +33,7 @@ impl Tools {
 
     /// The Raft term in which this replica leads now.
     pub(super) fn term(&self) -> Option<u64> {
-        let status = self.caller.replica.status();
-        let status = status.borrow();
-        (status.role == Role::Leader).then_some(status.term)
+        self.caller.replica.status().borrow().term_led()
     }
 
     /// The move as the replicated state has it; `None` once it has ended.

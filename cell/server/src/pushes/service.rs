@@ -8,8 +8,8 @@ use cell_core::record::{SettlePushes, SettledPush};
 use cell_core::view::{DeadPush, PushDevice, PushNews, PushesDue};
 use cell_core::{Command, State};
 use cell_push::{Notification, Outcome};
+use cell_raft::Replica;
 use cell_raft::runtime::spawn;
-use cell_raft::{Replica, Role};
 use cell_types::{DeviceId, KeyRange, PushRegistration, UserKey};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -124,9 +124,7 @@ impl Pushes {
     }
 
     fn term_led(&self) -> Option<u64> {
-        let status = self.replica.status();
-        let status = status.borrow();
-        (status.role == Role::Leader).then_some(status.term)
+        self.replica.status().borrow().term_led()
     }
 
     async fn run(self: Arc<Self>) {
