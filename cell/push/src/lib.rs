@@ -5,7 +5,7 @@
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! use std::{sync::Arc, time::Duration};
+//! use std::time::Duration;
 //!
 //! use cell_push::{Address, Notification, Outcome, Provider, Pusher, Settings, Text};
 //! use cell_types::Timestamp;
@@ -13,7 +13,7 @@
 //! let settings: Settings = serde_json::from_str(
 //!     r#"{"webhook": {"url": "https://hooks.example/push", "secret": "a long and random text"}}"#,
 //! )?;
-//! let pusher = Pusher::new(settings, Arc::new(|| Timestamp::from_millis(1_700_000_000_000)))?;
+//! let pusher = Pusher::new(settings)?;
 //! let address = Address::parse(Provider::Webhook, "alice's phone")?;
 //! pusher.accepts(&address)?;
 //!
@@ -25,7 +25,7 @@
 //!     unread: 3,
 //!     ttl: Duration::from_secs(24 * 3600),
 //! };
-//! match pusher.push(&address, &notification).await {
+//! match pusher.push(&address, &notification, Timestamp::from_millis(1_700_000_000_000)).await {
 //!     Outcome::Delivered => {}
 //!     Outcome::Gone => println!("forget this address"),
 //!     Outcome::Later { after, why } => println!("try again after {after:?}: {why}"),
@@ -57,6 +57,6 @@ pub use address::{Address, Error as AddressError};
 pub use notification::{Notification, Text};
 pub use outcome::Outcome;
 pub use provider::{Error as ProviderError, Provider};
-pub use pusher::{Clock, Pusher};
+pub use pusher::Pusher;
 pub use settings::{Error as SettingsError, Settings};
 pub use webhook::{ID_HEADER as WEBHOOK_ID_HEADER, SIGNATURE_HEADER as WEBHOOK_SIGNATURE_HEADER};

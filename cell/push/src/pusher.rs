@@ -1,7 +1,6 @@
 //! Pushes a notification through the provider of its address, within a bounded time.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cell_types::Timestamp;
@@ -21,14 +20,10 @@ use crate::webhook::Webhook;
 /// Providers answer within a second. This leaves time for two connections and a new access token on a bad day.
 const PUSH_WITHIN: Duration = Duration::from_secs(10);
 
-/// The wall clock, which may jump. Durations come from tokio's clock.
-pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
-
 /// Sends notifications, many at a time if need be.
 pub struct Pusher {
     senders: Senders,
     http: HttpClient,
-    clock: Clock,
 }
 
 /// Those providers that are configured.
@@ -44,8 +39,8 @@ impl Pusher {
     ///
     /// # Errors
     /// The first setting that cannot work.
-    pub fn new(settings: Settings, clock: Clock) -> Result<Self, settings::Error> {
-        Ok(Self { senders: Senders::new(&settings)?, http: HttpClient::new(), clock })
+    pub fn new(settings: Settings) -> Result<Self, settings::Error> {
+        Ok(Self { senders: Senders::new(&settings)?, http: HttpClient::new() })
     }
 
     /// Whether this provider is configured.
@@ -73,7 +68,9 @@ impl Pusher {
     }
 
     /// Tells one device, once, within 10 s. Whoever tries again uses the same notification, with the same id.
-    pub async fn push(&self, address: &Address, notification: &Notification) -> Outcome {
+    ///
+    /// `now` goes into what providers check: they refuse a time that is far off.
+    pub async fn push(&self, address: &Address, notification: &Notification, now: Timestamp) -> Outcome {
         match self.accepts(address) {
             Ok(()) => {}
             // Another replica has taken the registration: this one may get the same settings at its next start.
@@ -81,7 +78,7 @@ impl Pusher {
             Err(error) => return Outcome::refused(error.to_string()),
         }
         // Tokens and `Retry-After` count in seconds since 1970.
-        let now = (self.clock)().as_millis() / 1000;
+        let now = now.as_millis() / 1000;
         let pushed = timeout(PUSH_WITHIN, self.senders.push(&self.http, address, notification, now));
         pushed.await.unwrap_or_else(|_| Outcome::later(format!("no answer within {} s", PUSH_WITHIN.as_secs())))
     }

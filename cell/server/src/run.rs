@@ -10,7 +10,6 @@ use cell_gateway::Origins;
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_push::{Pusher, Settings, SettingsError};
 use cell_raft::runtime::spawn;
-use cell_raft::seams::Clock;
 use futures_util::StreamExt;
 use tokio::net::TcpListener;
 
@@ -244,7 +243,7 @@ fn serve_admin(
 }
 
 fn pusher(file: &Path) -> anyhow::Result<Pusher> {
-    with_push_settings(file, |settings| Pusher::new(settings, Arc::new(|| SystemClock.now())))
+    with_push_settings(file, Pusher::new)
 }
 
 /// Every error names the file.

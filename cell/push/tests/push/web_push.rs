@@ -173,7 +173,7 @@ async fn a_subscription_cannot_lead_to_a_host_that_is_not_allowed() {
     for endpoint in [elsewhere.as_str(), "https://10.0.0.1/", "https://kubernetes.default.svc/"] {
         let address = Address::parse(WebPush, &subscription(endpoint, &browser.key)).unwrap();
         assert!(matches!(browser.world.pusher.accepts(&address), Err(AddressError::ForeignHost(_))), "{endpoint}");
-        assert_eq!(kind(&browser.world.pusher.push(&address, &hello()).await), Kind::Refused);
+        assert_eq!(kind(&browser.world.pusher.push(&address, &hello(), browser.world.now()).await), Kind::Refused);
     }
     let plain = Address::parse(WebPush, &subscription("http://10.0.0.1/", &browser.key));
     assert_eq!(plain, Err(AddressError::Endpoint));

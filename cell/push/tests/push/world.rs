@@ -1,7 +1,6 @@
 //! A pusher whose providers are on this machine, at a time that the test sets.
 
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -14,16 +13,13 @@ pub(crate) const START: u64 = 1_700_000_000;
 
 pub(crate) struct World {
     pub(crate) pusher: Pusher,
-    now_ms: Arc<AtomicU64>,
+    now_ms: AtomicU64,
 }
 
 impl World {
     pub(crate) fn new(settings: Value) -> Self {
         let settings: Settings = serde_json::from_value(settings).unwrap();
-        let now_ms = Arc::new(AtomicU64::new(START * 1000));
-        let clock = now_ms.clone();
-        let clock = Arc::new(move || Timestamp::from_millis(clock.load(Ordering::Relaxed)));
-        Self { pusher: Pusher::new(settings, clock).unwrap(), now_ms }
+        Self { pusher: Pusher::new(settings).unwrap(), now_ms: AtomicU64::new(START * 1000) }
     }
 
     pub(crate) async fn push(&self, provider: Provider, token: &str) -> Outcome {
@@ -34,8 +30,12 @@ impl World {
         let address = Address::parse(provider, token).unwrap();
         // A server pushes from many tasks.
         let push: Pin<Box<dyn Future<Output = Outcome> + Send + '_>> =
-            Box::pin(self.pusher.push(&address, notification));
+            Box::pin(self.pusher.push(&address, notification, self.now()));
         push.await
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        Timestamp::from_millis(self.now_ms.load(Ordering::Relaxed))
     }
 
     /// Sets the wall clock to so many seconds after the start.

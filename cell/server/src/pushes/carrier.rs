@@ -1,7 +1,7 @@
 //! Whoever carries notifications to devices: the providers, or what a test puts in their place.
 
 use cell_push::{Address, AddressError, Notification, Outcome, Provider, Pusher};
-use cell_types::PushRegistration;
+use cell_types::{PushRegistration, Timestamp};
 use futures_util::future::BoxFuture;
 
 /// Reaches devices.
@@ -12,8 +12,13 @@ pub trait Carrier: Send + Sync + 'static {
     /// In words for the client's developer.
     fn check(&self, registration: &PushRegistration) -> Result<(), String>;
 
-    /// Tells a device once; ends within some seconds.
-    fn push<'a>(&'a self, to: &'a PushRegistration, notification: Notification) -> BoxFuture<'a, Outcome>;
+    /// Tells a device once; ends within some seconds. `now` is the cell's time, which one wrong clock does not move.
+    fn push<'a>(
+        &'a self,
+        to: &'a PushRegistration,
+        notification: Notification,
+        now: Timestamp,
+    ) -> BoxFuture<'a, Outcome>;
 }
 
 impl Carrier for Pusher {
@@ -21,10 +26,15 @@ impl Carrier for Pusher {
         self.accepts(&address(registration)?).map_err(|error| error.to_string())
     }
 
-    fn push<'a>(&'a self, to: &'a PushRegistration, notification: Notification) -> BoxFuture<'a, Outcome> {
+    fn push<'a>(
+        &'a self,
+        to: &'a PushRegistration,
+        notification: Notification,
+        now: Timestamp,
+    ) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             match address(to) {
-                Ok(address) => self.push(&address, &notification).await,
+                Ok(address) => self.push(&address, &notification, now).await,
                 Err(why) => Outcome::Refused { why },
             }
         })

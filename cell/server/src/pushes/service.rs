@@ -231,7 +231,7 @@ impl Pushes {
             SettledPush { user: name, device: device.clone(), upto: before, gone: None, dead: Vec::new() };
         let mut later = None;
         for (news, notification) in news {
-            let outcome = self.carrier.push(&registration, notification).await;
+            let outcome = self.carrier.push(&registration, notification, self.replica.time()).await;
             self.meters.pushed(&registration.provider, &outcome);
             let why = match outcome {
                 Outcome::Delivered => None,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cell_push::{Notification, Outcome};
 use cell_server::pushes;
-use cell_types::PushRegistration;
+use cell_types::{PushRegistration, Timestamp};
 use futures_util::future::BoxFuture;
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -38,7 +38,7 @@ impl pushes::Carrier for Carrier {
         is_known.then_some(()).ok_or_else(|| format!("there is only the provider {PUSH_PROVIDER}"))
     }
 
-    fn push<'a>(&'a self, to: &'a PushRegistration, _: Notification) -> BoxFuture<'a, Outcome> {
+    fn push<'a>(&'a self, to: &'a PushRegistration, _: Notification, _: Timestamp) -> BoxFuture<'a, Outcome> {
         let (takes_ms, is_taken) = {
             let mut random = self.random.lock().expect("no panic happens under this lock");
             (random.random_range(1..=TAKES_MS_MAX), random.random_bool(0.9))
