@@ -18,6 +18,11 @@ pub(crate) fn is_too_far_ahead(own: Timestamp, others: &[Timestamp]) -> bool {
     own > median(own, others).plus(AHEAD_MAX)
 }
 
+/// This clock is far ahead of most. Of two, nobody can say which is wrong.
+pub(crate) fn is_outvoted(clock: Timestamp, others: &[Timestamp]) -> bool {
+    others.len() >= 2 && is_too_far_ahead(clock, others)
+}
+
 /// Of an even number the lower middle: then no half of the voters is ahead of it by mistake.
 pub(crate) fn median(own: Timestamp, others: &[Timestamp]) -> Timestamp {
     let mut all: Vec<_> = others.iter().copied().chain([own]).collect();

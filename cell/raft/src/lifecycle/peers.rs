@@ -19,6 +19,8 @@ pub(crate) struct Heard {
     /// Its clock, then.
     clock: Timestamp,
     pub(crate) version: u32,
+    /// Its clock was far ahead of most.
+    is_ahead: bool,
 }
 
 impl Heard {
@@ -27,9 +29,11 @@ impl Heard {
         self.at.elapsed() <= Duration::from_secs(3)
     }
 
-    /// Its clock now, as far as can be known; whatever our own clock does meanwhile.
-    pub(crate) fn clock_now(&self) -> Timestamp {
-        self.clock.plus(self.at.elapsed())
+    /// Its clock now, as far as can be known; whatever our own clock does meanwhile. None of one that was ahead and has gone: one
+    /// more that goes wrong, at any later time, would make a majority with it. Of the two that are left the earlier counts, which
+    /// does no lasting harm.
+    pub(crate) fn clock_now(&self) -> Option<Timestamp> {
+        (self.is_recent() || !self.is_ahead).then(|| self.clock.plus(self.at.elapsed()))
     }
 }
 
@@ -38,9 +42,10 @@ impl Heard {
 pub(crate) struct PeersHeard(Mutex<BTreeMap<NodeId, Heard>>);
 
 impl PeersHeard {
-    pub(crate) fn note(&self, tick: &Tick) {
+    /// `is_ahead`: see [`super::clock::is_outvoted`].
+    pub(crate) fn note(&self, tick: &Tick, is_ahead: bool) {
         let Some(node) = tick.node else { return };
-        let heard = Heard { at: Instant::now(), boot: tick.boot, clock: tick.clock, version: tick.version };
+        let heard = Heard { at: Instant::now(), boot: tick.boot, clock: tick.clock, version: tick.version, is_ahead };
         self.0.lock().expect("no panic under this lock").insert(node, heard);
     }
 

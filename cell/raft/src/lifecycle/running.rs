@@ -136,8 +136,12 @@ impl Running {
 
     /// The other voters' clocks, as far as they were ever heard.
     pub(crate) fn voters_clocks(&self) -> Vec<Timestamp> {
-        let others = self.voters().into_iter().filter(|node| *node != self.node);
-        others.filter_map(|node| self.heard.of(node)).map(|heard| heard.clock_now()).collect()
+        self.voters_clocks_but(None)
+    }
+
+    pub(super) fn voters_clocks_but(&self, but: Option<NodeId>) -> Vec<Timestamp> {
+        let others = self.voters().into_iter().filter(|node| *node != self.node && Some(*node) != but);
+        others.filter_map(|node| self.heard.of(node)?.clock_now()).collect()
     }
 
     /// Of an entry made now. None until the clocks of a majority are known: log time never goes back, so one entry by a clock

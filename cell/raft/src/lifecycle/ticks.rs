@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::clock::median;
+use super::clock::{is_outvoted, median};
 use super::peers::VERSION;
 use super::{Base, Inner, Running, answer};
 use crate::fault::Fault;
@@ -58,7 +58,9 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
 }
 
 fn hear(inner: &Inner, running: &Running, tick: &Tick) {
-    running.heard.note(tick);
+    let mut others = running.voters_clocks_but(tick.node);
+    others.push(inner.seams.clock.now());
+    running.heard.note(tick, is_outvoted(tick.clock, &others));
     set_time(inner, running);
 }
 

@@ -37,6 +37,23 @@ fn a_leader_with_a_clock_far_ahead_hands_over_and_log_time_stays_sane() {
 }
 
 #[test]
+fn a_wrong_clock_that_has_gone_makes_no_majority_with_a_later_one() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let right = world.leader().await;
+        let (first, second) = ((right + 1) % 3, (right + 2) % 3);
+        set_off(&world, first, HOUR_MS);
+        sleep(Duration::from_secs(3)).await;
+        world.kill(first);
+        sleep(Duration::from_secs(60)).await;
+        set_off(&world, second, HOUR_MS);
+        sleep(Duration::from_secs(3)).await;
+        world.send().await;
+        assert!((0..=5).contains(&seconds_ahead(&world, right, right)));
+    });
+}
+
+#[test]
 fn log_time_goes_on_under_a_leader_whose_clock_is_behind() {
     run(|| async {
         let mut world = World::founded(3).await;
