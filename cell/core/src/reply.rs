@@ -123,6 +123,8 @@ pub enum Rejection {
     NoSuchMember,
     #[error("the group is nearly full, and other changes of its members are under way; send this one again")]
     GroupBusy,
+    #[error("tokens of this device were revoked a moment ago; send this again")]
+    JustRevoked,
 }
 
 impl Rejection {
@@ -154,6 +156,7 @@ impl Rejection {
             Self::Oneself => "oneself",
             Self::NoSuchMember => "no_such_member",
             Self::GroupBusy => "group_busy",
+            Self::JustRevoked => "just_revoked",
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::record::{RegisterPush, ReplayPushes, SettlePushes};
 use crate::row::{PushKey, Pushes};
 use crate::tables::Tables;
 use crate::view::{DeadPush, PushDevice};
-use crate::{Effect, Error, Reply};
+use crate::{Effect, Error, Rejection, Reply};
 
 /// As many as a user's devices: the one registered longest ago goes first.
 const DEVICES_MAX: usize = 32;
@@ -23,9 +23,9 @@ pub(super) fn register(tables: &mut Tables, register: &RegisterPush) -> Result<R
     }
     let now = tables.position.log_time;
     let row = tables.user_mut(key, user)?;
-    // No token is good yet: it comes from a session that is about to be ended.
+    // It comes from a session that is about to be ended, or the clock of whoever made its token is ahead: that one can ask again.
     if now < row.revoked_before(device) {
-        return Ok(Reply::Done);
+        return Ok(Reply::Rejected(Rejection::JustRevoked));
     }
     let head = row.head;
     let pushes = tables.pushes.get_mut_or(&PushKey(key), Pushes::default)?;

@@ -106,15 +106,15 @@ mod tests {
                 user: user("alice"),
                 device: device.parse().unwrap(),
                 registration,
-            });
+            })
         };
-        ["phone", "laptop"].into_iter().for_each(|device| register(&mut cell, device));
+        ["phone", "laptop"].into_iter().for_each(|device| assert_eq!(register(&mut cell, device), Reply::Done));
         let told = |cell: &TestCell| {
             let row = cell.state.tables.pushes.get(&crate::row::PushKey(user("alice").key())).unwrap();
             row.iter().flat_map(|row| &row.devices).map(|known| known.device.to_string()).collect::<Vec<_>>()
         };
         revoke(&mut cell, Some("phone"));
-        register(&mut cell, "phone");
+        assert_eq!(register(&mut cell, "phone"), Reply::Rejected(Rejection::JustRevoked));
         assert_eq!(told(&cell), ["laptop"]);
         revoke(&mut cell, None);
         assert_eq!(told(&cell), [""; 0]);

@@ -17,6 +17,9 @@ const BACKLOG_RETRY_MS: u64 = 2_000;
 /// A change of members has 16 parts at most, each one commit.
 const GROUP_BUSY_RETRY_MS: u64 = 500;
 
+/// A revocation reaches five seconds into the future, for clocks that differ.
+const JUST_REVOKED_RETRY_MS: u64 = 2_000;
+
 /// Every command may be repeated (sends by their `mid`, reads by their maximum), so an unknown outcome is asked again.
 pub(super) fn unavailable(error: &Unavailable) -> HomeError {
     match error {
@@ -55,6 +58,7 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
         Rejection::Oneself => (ErrorCode::BadRequest, None, false),
         Rejection::Backlog => (ErrorCode::Unavailable, Some(BACKLOG_RETRY_MS), false),
         Rejection::GroupBusy => (ErrorCode::Unavailable, Some(GROUP_BUSY_RETRY_MS), false),
+        Rejection::JustRevoked => (ErrorCode::Unavailable, Some(JUST_REVOKED_RETRY_MS), false),
         // What only planners and other cells ask for is refused to clients.
         _ => (ErrorCode::Denied, None, false),
     };
