@@ -2,14 +2,15 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::Listener;
+use axum::{Extension, Router};
 use cell_raft::runtime::spawn;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -36,6 +37,21 @@ pub trait Health: Send + Sync + 'static {
     fn ready(&self) -> Result<(), String>;
 }
 
+/// Comes with each request, of its connection.
+#[derive(Clone, Default)]
+pub(super) struct Seat(Arc<AtomicBool>);
+
+impl Seat {
+    /// This connection gives way to no other: it has shown the cluster's token, and its request ends with it.
+    pub(super) fn keep(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    fn is_kept(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
 struct Ops {
     health: Arc<dyn Health>,
     scrape: Scrape,
@@ -56,19 +72,23 @@ pub async fn serve(listener: TcpListener, health: Arc<dyn Health>, scrape: Scrap
 async fn accept(mut listener: impl Listener, router: Router) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(HEAD_LEN_MAX);
-    let mut open = VecDeque::<JoinHandle<()>>::new();
+    let mut open = VecDeque::<(Seat, JoinHandle<()>)>::new();
     loop {
         let (stream, _) = listener.accept().await;
-        let connection = http.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router.clone()));
-        open.retain(|task| !task.is_finished());
+        let seat = Seat::default();
+        let service = TowerToHyperService::new(router.clone().layer(Extension(seat.clone())));
+        let connection = http.serve_connection(TokioIo::new(stream), service);
+        open.retain(|(_, task)| !task.is_finished());
         if open.len() >= CONNECTIONS_MAX {
-            open.pop_front().inspect(JoinHandle::abort);
+            let oldest = open.iter().position(|(seat, _)| !seat.is_kept()).unwrap_or(0);
+            open.remove(oldest).inspect(|(_, task)| task.abort());
         }
-        open.push_back(spawn(async move {
+        let task = spawn(async move {
             if let Err(error) = connection.await {
                 tracing::debug!(%error, "a connection to the operators' port has ended");
             }
-        }));
+        });
+        open.push_back((seat, task));
         // It has its turn before a crowd behind it takes its place.
         yield_now().await;
     }
@@ -121,5 +141,33 @@ mod tests {
         }
         assert_eq!(clients[CONNECTIONS_MAX].read_u8().await.unwrap(), b'H');
         tokio::time::timeout(HEAD_WITHIN, clients[0].read_u8()).await.expect("it is closed").unwrap_err();
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_keeps_its_seat_outlasts_a_crowd() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let turns = Arc::new(tokio::sync::Barrier::new(2));
+        let theirs = turns.clone();
+        let long = move |Extension(seat): Extension<Seat>| async move {
+            seat.keep();
+            theirs.wait().await;
+            theirs.wait().await;
+        };
+        tokio::spawn(accept(listener, Router::new().route("/long", get(long))));
+        let ask = async |path: &str| {
+            let mut client = TcpStream::connect(address).await.unwrap();
+            client.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
+            client
+        };
+        let (mut first, mut crowd) = (ask("/long").await, Vec::new());
+        turns.wait().await;
+        for _ in 0..=CONNECTIONS_MAX {
+            let mut client = ask("/other").await;
+            client.read_u8().await.unwrap();
+            crowd.push(client);
+        }
+        turns.wait().await;
+        assert_eq!(first.read_u8().await.unwrap(), b'H');
     }
 }
