@@ -107,3 +107,6 @@ pub const VISIT_EVENTS_MAX: usize = 384;
 
 /// Bytes of a poll's answer, likewise: clients parse it as a whole.
 pub const VISIT_BYTES_MAX: usize = 512 << 10;
+
+/// Bytes of its frames at most: what the protocol allows, less `live` and the brackets.
+pub const ANSWER_BYTES_MAX: usize = cell_protocol::limits::SERVER_FRAME_LEN_MAX - 128;

@@ -8,7 +8,7 @@ use cell_protocol::{
 };
 use cell_types::{HistoryEpoch, Useq};
 
-use super::limits::{STRANDED_MAX, UNAVAILABLE_RETRY_MS, VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
+use super::limits::{ANSWER_BYTES_MAX, STRANDED_MAX, UNAVAILABLE_RETRY_MS, VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
 
 #[derive(Debug)]
 pub(super) enum Manner {
@@ -51,7 +51,8 @@ pub(super) struct Visit {
     unanswered: usize,
     /// `snap`, events and what nobody keeps.
     news: Vec<u8>,
-    events: usize,
+    /// Where each event begins in `news`.
+    events: Vec<usize>,
     /// Everything up to here is there: said last of all.
     live: Option<Useq>,
     /// Its commands are being carried out.
@@ -133,7 +134,7 @@ impl Visit {
             ServerFrame::Live { head } => self.live = Some(head),
             frame => {
                 if let ServerFrame::Event(event) = &frame {
-                    self.events += 1;
+                    self.events.push(self.news.len());
                     self.live = self.live.map(|_| event.useq);
                 }
                 self.bytes += append(&frame, &mut self.news);
@@ -165,7 +166,7 @@ impl Visit {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.events >= VISIT_EVENTS_MAX || self.bytes >= VISIT_BYTES_MAX
+        self.events.len() >= VISIT_EVENTS_MAX || self.bytes >= VISIT_BYTES_MAX
     }
 
     pub(super) fn has_something(&self) -> bool {
@@ -188,12 +189,24 @@ impl Visit {
         }
     }
 
+    /// Those that a page or a snapshot leaves no room for are left to the next poll, which then begins anew from its cursor.
+    fn cut_events(&mut self) {
+        let answers: usize = self.places.iter().map(|place| place.answer.len()).sum();
+        let room = ANSWER_BYTES_MAX.saturating_sub(self.welcome.len() + answers);
+        let last_that_fits = self.events.iter().rfind(|begin| **begin <= room);
+        if let Some(end) = last_that_fits.or(self.events.first()).filter(|_| self.news.len() > room) {
+            self.news.truncate(*end);
+            self.live = None;
+        }
+    }
+
     /// The answer, also when the session was closed before everything was there: the client's next request goes on.
     pub(super) fn reply(&mut self, close: Option<CloseCode>) -> Reply {
         if let Some(error) = &self.error {
             return refusal(error, close);
         }
         self.give_up();
+        self.cut_events();
         let mut body = b"{\"frames\":[".to_vec();
         body.append(&mut self.welcome);
         self.places.iter_mut().for_each(|place| body.append(&mut place.answer));

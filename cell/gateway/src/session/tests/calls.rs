@@ -1,5 +1,6 @@
 //! Clients without a WebSocket: polls, streams of events, and commands by themselves.
 
+use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{Hello, Poll, parse_commands, parse_poll};
 
 use super::stranded::lose_bobs_conversation;
@@ -163,6 +164,21 @@ fn a_poll_that_misses_much_is_answered_in_parts() {
     rig.home(events(1..=VISIT_EVENTS_MAX as u64));
     let (status, frames) = rig.reply().unwrap();
     assert_eq!((status, frames.len(), frames.last().unwrap().as_str()), (200, VISIT_EVENTS_MAX, "ev 384"));
+}
+
+#[test]
+fn events_that_a_long_answer_leaves_no_room_for_come_with_the_next_poll() {
+    let mut rig = Rig::polling(Some(0), &format!("[{}]", history(9)), 0);
+    rig.home(resumed(1, 300));
+    rig.home(events(1..=300));
+    let message = "x".repeat(SERVER_FRAME_LEN_MAX - 5_000);
+    let result = Err(HomeError { code: ErrorCode::Denied, retry_ms: None, message, elsewhere: false });
+    rig.home(FromHome::Answered { session: ID, request: RequestId(1), result });
+    assert!(rig.outputs.reply.as_ref().unwrap().body.len() <= SERVER_FRAME_LEN_MAX);
+    let (_, frames) = rig.reply().unwrap();
+    let last = frames.len() as u64 - 1;
+    assert!((1..300).contains(&last) && frames.last() == Some(&format!("ev {last}")), "{frames:?}");
+    assert!(!rig.polls_on(poll(&good_token(), Some(last), "[]", 0)), "another session begins there");
 }
 
 #[test]
