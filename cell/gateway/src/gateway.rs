@@ -18,6 +18,7 @@ use tokio::sync::Notify;
 
 use crate::counters::{Counters, CountersSnapshot, Refusal, read};
 use crate::home::{FromHome, Homes, SessionId, ToHome};
+use crate::line::Line;
 use crate::mailbox::{Mailbox, Signal};
 use crate::origins::Origins;
 use crate::rates::Rates;
@@ -101,6 +102,7 @@ pub(crate) struct Shared {
     options: Options,
     is_draining: AtomicBool,
     sessions: Mutex<BTreeMap<SessionId, Arc<Mailbox>>>,
+    line: Line,
     last_session: AtomicU64,
     unread_bytes: AtomicUsize,
     address_rates: Option<Rates<IpAddr>>,
@@ -112,6 +114,8 @@ impl Gateway {
         let Seams { clock, entropy, spawn, is_joining } = seams;
         let wheel = Arc::new(Wheel::new());
         spawn(Box::pin(Arc::clone(&wheel).run()));
+        let (line, waking) = Line::new();
+        spawn(Box::pin(waking));
         let asked = Arc::clone(&homes);
         let shared = Shared {
             environment: Environment {
@@ -132,6 +136,7 @@ impl Gateway {
             options,
             is_draining: AtomicBool::new(false),
             sessions: Mutex::default(),
+            line,
             last_session: AtomicU64::new(0),
             unread_bytes: AtomicUsize::new(0),
             became_empty: Notify::new(),
@@ -166,12 +171,16 @@ impl Gateway {
         if let FromHome::TellTyping { from, conversation, to, .. } = message {
             return self.tell_typing(from, conversation, to);
         }
-        self.shared.tell(message.session(), Signal::Home(message));
+        if let Some(mailbox) = self.shared.mailbox(message.session()) {
+            mailbox.push(Signal::Home(message));
+        }
     }
 
     /// As [`FromHome::NotNow`], of the cell that `is_there` for some keys. For the others there is a [`Self::reset`].
     pub fn send_away(&self, session: SessionId, is_there: impl Fn(PlacementKey) -> bool + Send + 'static) {
-        self.shared.tell(session, Signal::SentAway(Box::new(is_there)));
+        if let Some(mailbox) = self.shared.mailbox(session) {
+            self.shared.line.tell(mailbox, Signal::SentAway(Box::new(is_there)), self.shared.wheel.now_ms());
+        }
     }
 
     /// These are to hear that somebody is typing: each has a home. Whoever said it over HTTP may have gone. In a task of its own:
@@ -194,7 +203,10 @@ impl Gateway {
             return;
         }
         let affected: Arc<dyn Fn(PlacementKey) -> bool + Send + Sync> = Arc::new(affected);
-        self.shared.tell_all(|| Signal::Reset(Arc::clone(&affected)));
+        let now_ms = self.shared.wheel.now_ms();
+        for mailbox in self.shared.mailboxes() {
+            self.shared.line.tell(mailbox, Signal::Reset(Arc::clone(&affected)), now_ms);
+        }
     }
 
     /// Refuses new connections, and tells each client to come back elsewhere: it is closed (4001) at a random moment
@@ -313,19 +325,17 @@ impl Shared {
         }
     }
 
-    fn tell(&self, session: SessionId, signal: Signal) {
-        let mailbox = self.sessions().get(&session).cloned();
-        if let Some(mailbox) = mailbox {
-            mailbox.push(signal);
-        }
+    fn mailbox(&self, session: SessionId) -> Option<Arc<Mailbox>> {
+        self.sessions().get(&session).cloned()
     }
 
     /// In the order of session ids, so that a simulated world runs the same way every time.
+    fn mailboxes(&self) -> Vec<Arc<Mailbox>> {
+        self.sessions().values().cloned().collect()
+    }
+
     fn tell_all(&self, signal: impl Fn() -> Signal) {
-        let mailboxes: Vec<_> = self.sessions().values().cloned().collect();
-        for mailbox in mailboxes {
-            mailbox.push(signal());
-        }
+        self.mailboxes().into_iter().for_each(|mailbox| mailbox.push(signal()));
     }
 
     fn sessions(&self) -> MutexGuard<'_, BTreeMap<SessionId, Arc<Mailbox>>> {

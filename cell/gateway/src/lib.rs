@@ -12,6 +12,7 @@ pub mod session;
 pub mod site;
 pub mod token;
 
+mod line;
 mod mailbox;
 #[cfg(test)]
 mod test_support;

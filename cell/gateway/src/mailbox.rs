@@ -2,6 +2,7 @@
 //! empty.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::Duration;
@@ -36,20 +37,40 @@ pub(crate) enum Signal {
 pub(crate) struct Mailbox {
     signals: Mutex<VecDeque<Signal>>,
     waker: AtomicWaker,
+    /// From when its session is quiet, on the wheel's clock; 0: it is not going to be, or its task is at work.
+    quiet_from_ms: AtomicU64,
 }
 
 impl Mailbox {
     pub(crate) fn push(&self, signal: Signal) {
-        {
-            let mut signals = self.signals();
-            if signals.len() >= SIGNALS_MAX {
-                signals.clear();
-                signals.push_back(Signal::Close(CloseCode::Overload));
-            } else if !matches!(signals.front(), Some(Signal::Close(_))) {
-                signals.push_back(signal);
-            }
-        }
+        self.put(signal);
         self.wake();
+    }
+
+    /// Without waking the task. True if nothing else waits.
+    pub(crate) fn put(&self, signal: Signal) -> bool {
+        let mut signals = self.signals();
+        let is_first = signals.is_empty();
+        if is_first && !matches!(signal, Signal::Home(_)) {
+            // All sessions get this one, and most of them nothing else.
+            signals.reserve_exact(1);
+        }
+        if signals.len() >= SIGNALS_MAX {
+            signals.clear();
+            signals.push_back(Signal::Close(CloseCode::Overload));
+        } else if !matches!(signals.front(), Some(Signal::Close(_))) {
+            signals.push_back(signal);
+        }
+        is_first
+    }
+
+    /// Its task has done all that there was. It counts until the next [`Self::take`].
+    pub(crate) fn note_quiet_from(&self, at_ms: u64) {
+        self.quiet_from_ms.store(at_ms, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_quiet(&self, now_ms: u64) -> bool {
+        (1..=now_ms).contains(&self.quiet_from_ms.load(Ordering::Relaxed))
     }
 
     /// Has the connection's task look at its mailbox and its deadlines.
@@ -64,6 +85,8 @@ impl Mailbox {
 
     /// Everything that waits, in order.
     pub(crate) fn take(&self) -> VecDeque<Signal> {
+        // Before the lock: whoever puts something in after it sees this.
+        self.quiet_from_ms.store(0, Ordering::Relaxed);
         std::mem::take(&mut *self.signals())
     }
 

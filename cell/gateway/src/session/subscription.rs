@@ -156,12 +156,17 @@ impl Session {
         self.dispatch(turn);
     }
 
-    /// At once, unless it is one of many quiet WebSockets. Requests of other transports do not come by their session.
+    /// From when nobody waits for this session, unless its client speaks. Only of a WebSocket: requests of other transports do not come
+    /// by their session.
+    pub fn quiet_from_ms(&self) -> Option<u64> {
+        let can_wait = matches!((&self.manner, &self.phase), (Manner::Talks, Phase::Open(_)));
+        (can_wait && self.pending.len() == 0).then_some(self.heard_ms + QUIET_AFTER_MS)
+    }
+
+    /// At once, unless it is one of many that are quiet.
     fn open_in_turn(&mut self, turn: &mut Turn<'_>) {
         let within_ms = (read(&turn.counters().connections) / REOPENED_PER_MS).min(REOPENED_MAX_MS);
-        let is_quiet = self.pending.len() == 0 && self.heard_ms + QUIET_AFTER_MS <= turn.ms();
-        let can_wait = matches!((&self.manner, &self.phase), (Manner::Talks, Phase::Open(_)));
-        if within_ms < SPREAD_MIN_MS || !is_quiet || !can_wait {
+        if within_ms < SPREAD_MIN_MS || self.quiet_from_ms().is_none_or(|at| at > turn.ms()) {
             self.open(turn);
         } else if !self.waits_for_turn() {
             (self.is_deferred, self.awaits_opened) = (true, false);

@@ -368,7 +368,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         has_more && !is_over
     }
 
-    /// Sees to it that this task is polled at its next deadline.
+    /// Sees to it that this task is polled at its next deadline, and says whether news can wait.
     fn arm(&mut self, now: Now) {
         let next = match &self.stage {
             Stage::Handshake { deadline_ms, looks_again_ms, .. } => {
@@ -379,6 +379,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             Stage::Open(talk) => talk.session.next_wake_ms(now),
             Stage::Done => None,
         };
+        if let Stage::Open(talk) = &self.stage
+            && let Some(at_ms) = talk.session.quiet_from_ms()
+        {
+            self.mailbox.note_quiet_from(at_ms);
+        }
         if self.armed_ms <= now.monotonic_ms {
             self.armed_ms = u64::MAX;
         }

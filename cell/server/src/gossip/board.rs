@@ -56,6 +56,10 @@ impl Board {
         self.known().directory.owner(key).is_some_and(|(owner, _)| owner == cell)
     }
 
+    pub fn ranges_of(&self, cell: &CellName) -> Vec<KeyRange> {
+        self.known().directory.claims().filter(|claim| claim.cell == *cell).map(|claim| claim.range).collect()
+    }
+
     /// Who owns a range, or some of it, by a later epoch than this claim says: perhaps the same cell.
     pub fn successors(&self, claim: &Claim) -> BTreeSet<CellName> {
         let known = self.known();

@@ -5,17 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::record::{Acknowledge, DeviceAck};
-use cell_core::view::OwnedRange;
 use cell_core::{Command, Reply, State};
-use cell_gateway::home::FromHome;
 use cell_raft::runtime::spawn;
 use cell_raft::{Role, Unavailable};
-use cell_types::{KeyRange, PlacementKey};
+use cell_types::{PlacementKey, UserKey};
+use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::keyring::Keys;
+use super::leaving::is_within;
 use super::service::Home;
-use super::subscription::Subscription;
 
 /// How often it is looked whether a message has ended by itself. In a cell where nothing else happens, its body is shown for so long
 /// after its end at most; where nothing is about to end, this costs nothing.
@@ -105,23 +104,30 @@ impl Home {
         }
     }
 
-    async fn tell_presence(self: Arc<Self>) {
+    pub(super) async fn tell_presence(self: Arc<Self>) {
         let mut ticks = interval(PRESENCE_PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            if !self.leads() {
-                continue;
+            let mut next = Some(UserKey::FIRST);
+            while let Some(from) = next.filter(|_| self.leads()) {
+                next = self.tell_presence_from(from);
+                yield_now().await;
             }
-            let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
-            let now = self.moment();
-            let mut inner = self.lock();
-            let super::service::Inner { table, presence, missed, .. } = &mut *inner;
+        }
+    }
+
+    /// Of some users. Returns the next one.
+    fn tell_presence_from(&self, from: UserKey) -> Option<UserKey> {
+        let ranges = self.replica.read(|state| state.ranges().to_vec())?;
+        let now = self.moment();
+        let mut inner = self.lock();
+        let super::service::Inner { table, presence, missed, .. } = &mut *inner;
+        if from == UserKey::FIRST {
             table.forget_polled(now.instant);
             missed.forget_old(now.instant);
-            presence.send_away(|key| is_within(&ranges, key));
-            presence.pass(|user| table.has(user), now);
         }
+        presence.pass(from, |key| is_within(&ranges, key), |user| table.has(user), now)
     }
 
     fn note_connected(&self, is_meant: impl Fn(PlacementKey) -> bool) {
@@ -187,38 +193,6 @@ impl Home {
         Ok(())
     }
 
-    /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until [`Self::tell_presence`].
-    async fn let_go(self: Arc<Self>) {
-        let mut changes = self.cell_changes();
-        let mut before = Vec::new();
-        while changes.changed().await.is_ok() {
-            let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
-            let is_here = |key| is_within(&ranges, key);
-            for ((_, session), gone) in
-                self.lock().table.remove_where(|subscription| !is_here(subscription.key.placement))
-            {
-                gone.outlet.push(FromHome::NotNow { session });
-            }
-            let was_taken_back = |(range, epoch): &&OwnedRange| {
-                before.iter().any(|(known, earlier): &OwnedRange| known == range && earlier < epoch)
-            };
-            for (range, _) in ranges.iter().filter(was_taken_back) {
-                self.go_on_after_freeze(*range);
-            }
-            before = ranges;
-        }
-    }
-
-    /// A range has stayed after all: what was read, acked and due for a push while it was frozen came to nothing.
-    fn go_on_after_freeze(&self, range: KeyRange) {
-        if let Some(pushes) = self.pushes() {
-            pushes.scan(range);
-        }
-        self.note_connected(|key| range.contains(key));
-        let behind = self.lock().table.places_where(Subscription::wants_more);
-        behind.into_iter().for_each(|place| self.catch_up(place));
-    }
-
     async fn watch_leadership(self: Arc<Self>) {
         let mut status = self.replica.status();
         let mut term_led = None;
@@ -255,8 +229,4 @@ impl Home {
         let ranges = self.replica.read(|state| state.ranges().iter().map(|(range, _)| *range).collect());
         self.loads.take_over(ranges.filter(|_| term > FIRST_TERM).unwrap_or_default());
     }
-}
-
-fn is_within(ranges: &[OwnedRange], key: PlacementKey) -> bool {
-    ranges.iter().any(|(range, _)| range.contains(key))
 }

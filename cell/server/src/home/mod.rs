@@ -5,6 +5,7 @@ mod chores;
 pub(crate) mod convert;
 mod execute;
 mod keyring;
+mod leaving;
 mod loads;
 mod missed;
 mod opening;

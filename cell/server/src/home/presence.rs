@@ -1,13 +1,13 @@
 //! Who of the watched is online. The leader holds this in memory; gateways ask again when there is another one. Pure.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use cell_gateway::home::FromHome;
 use cell_protocol::PresenceView;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{PlacementKey, Timestamp, UserId, UserKey};
+use cell_types::{KeyRange, PlacementKey, Timestamp, UserId, UserKey};
 use tokio::time::Instant;
 
 use super::outlet::{LinkId, Outlet};
@@ -22,11 +22,18 @@ const JITTER_MS: u64 = 10_000;
 /// Watchers who are sent away at one time. Most have heard of the move by themselves, and all of a range would be more than a link holds.
 const SENT_AWAY_MAX: usize = 5_000;
 
+/// Users and watchers of one part of a pass: a millisecond or so, in which no entry is applied.
+const PASSED_AT_A_TIME: usize = 1_000;
+
 #[derive(Default)]
 pub(super) struct Presence {
     watched: BTreeMap<UserKey, Watched>,
     /// Not at home here, and their watchers have yet to hear so; the latest last.
     gone: Vec<Watched>,
+    /// Links that have ended since this pass began. Their watchers are told in vain until the next one.
+    ended: BTreeSet<LinkId>,
+    /// Links whose watchers this pass takes out.
+    swept: BTreeSet<LinkId>,
 }
 
 struct Watched {
@@ -61,6 +68,10 @@ impl Watched {
         self.strangers.remove(&place);
     }
 
+    fn len(&self) -> usize {
+        self.watchers.len() + self.strangers.len()
+    }
+
     fn tell(&self, outlet: &Arc<dyn Outlet>, place: Place) {
         let Some(online) = self.is_online else { return };
         let seen = self.seen.filter(|_| !online);
@@ -81,6 +92,13 @@ impl Watched {
     fn comes(&mut self, now: Moment) {
         (self.seen, self.offline_at) = (Some(now.wall), None);
         if self.is_online.replace(true) != Some(true) {
+            self.tell_all();
+        }
+    }
+
+    fn stays_away(&mut self, key: &UserKey, now: Moment) {
+        if self.is_online != Some(false) && *self.offline_at.get_or_insert(now.instant + delay(key)) <= now.instant {
+            self.is_online = Some(false);
             self.tell_all();
         }
     }
@@ -132,8 +150,8 @@ impl Presence {
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
-        for places in self.watched.values_mut().flat_map(|watched| [&mut watched.watchers, &mut watched.strangers]) {
-            places.retain(|place, _| place.0 != link);
+        if !self.watched.is_empty() {
+            self.ended.insert(link);
         }
     }
 
@@ -144,37 +162,67 @@ impl Presence {
         }
     }
 
-    /// Time has passed: says who has been away for long enough, and forgets those whom nobody watches.
-    pub(super) fn pass(&mut self, is_connected: impl Fn(&UserKey) -> bool, now: Moment) {
-        self.watched.retain(|_, watched| !watched.watchers.is_empty() || !watched.strangers.is_empty());
-        for (key, watched) in &mut self.watched {
-            if is_connected(key) {
-                watched.comes(now);
-            } else if watched.is_online != Some(false) {
-                let offline_at = *watched.offline_at.get_or_insert(now.instant + delay(key));
-                if offline_at <= now.instant {
-                    watched.is_online = Some(false);
-                    watched.tell_all();
-                }
-            }
+    /// Time has passed: says who has been away for long enough, forgets those whom nobody watches, and sends the watchers of those away
+    /// who are not at home here. A former home sees no session of theirs, and would call them offline in the end.
+    ///
+    /// A pass begins at [`UserKey::FIRST`] and has parts; each returns where the next one begins.
+    pub(super) fn pass(
+        &mut self,
+        from: UserKey,
+        is_here: impl Fn(PlacementKey) -> bool,
+        is_connected: impl Fn(&UserKey) -> bool,
+        now: Moment,
+    ) -> Option<UserKey> {
+        if from == UserKey::FIRST {
+            self.swept = std::mem::take(&mut self.ended);
         }
+        let (mut work, mut over, mut next) = (0, Vec::new(), None);
+        for (key, watched) in self.watched.range_mut(from..) {
+            if work >= PASSED_AT_A_TIME {
+                next = Some(*key);
+                break;
+            }
+            if !self.swept.is_empty() {
+                work += watched.len();
+                watched.watchers.retain(|(link, _), _| !self.swept.contains(link));
+                watched.strangers.retain(|(link, _), _| !self.swept.contains(link));
+            }
+            let was_online = watched.is_online;
+            if watched.len() == 0 || !is_here(key.placement) {
+                over.push(*key);
+            } else if is_connected(key) {
+                watched.comes(now);
+            } else {
+                watched.stays_away(key, now);
+            }
+            work += if watched.is_online == was_online { 1 } else { watched.len() };
+        }
+        self.gone.extend(over.iter().filter_map(|key| self.watched.remove(key)).filter(|watched| watched.len() > 0));
+        if next.is_none() {
+            self.have_some_ask_again();
+        }
+        next
     }
 
-    /// Whoever asked for a user who is not at home here asks again. Their gateway may not hear of the move before the range is back, or
-    /// this leader has not applied it yet. A former home sees no session of that user, and would call them offline in the end.
-    pub(super) fn send_away(&mut self, is_here: impl Fn(PlacementKey) -> bool) {
-        self.gone.extend(self.watched.extract_if(.., |key, _| !is_here(key.placement)).map(|(_, watched)| watched));
+    /// Whoever asked for a user of this range asks again: this leader had not applied yet that it has come.
+    pub(super) fn send_away(&mut self, range: KeyRange) {
+        let keys = UserKey { placement: range.start(), ..UserKey::FIRST }..=UserKey {
+            placement: range.last(),
+            ..UserKey::LAST
+        };
+        self.gone.extend(self.watched.extract_if(keys, |_, _| true).map(|(_, watched)| watched));
+        self.have_some_ask_again();
+    }
+
+    /// Their gateway may not hear of a move before the range is back.
+    fn have_some_ask_again(&mut self) {
         let mut sent = 0;
         while sent < SENT_AWAY_MAX
             && let Some(watched) = self.gone.pop()
         {
             watched.have_all_ask_again();
-            sent += watched.watchers.len() + watched.strangers.len();
+            sent += watched.len();
         }
-    }
-
-    pub(super) fn clear(&mut self) {
-        *self = Self::default();
     }
 }
 
@@ -228,8 +276,25 @@ mod tests {
 
         fn pass(&mut self, secs: u64, is_connected: bool) -> Vec<String> {
             self.now.instant += Duration::from_secs(secs);
-            self.presence.pass(|_| is_connected, self.now);
+            self.parts_of_pass(true, is_connected);
             self.heard()
+        }
+
+        fn parts_of_pass(&mut self, is_here: bool, is_connected: bool) -> usize {
+            let (mut parts, mut next) = (0, Some(UserKey::FIRST));
+            while let Some(from) = next {
+                (parts, next) = (parts + 1, self.presence.pass(from, |_| is_here, |_| is_connected, self.now));
+            }
+            parts
+        }
+
+        /// So many users, each watched over this link.
+        fn watch_many(&mut self, users: usize, link: u64) {
+            for number in 0..users {
+                let watcher = ((LinkId(link), SessionId(1)), self.heard.clone() as Arc<dyn Outlet>);
+                self.presence.watch(watcher, format!("u{number}").parse().unwrap(), (true, None), self.now);
+            }
+            self.heard();
         }
 
         fn heard(&self) -> Vec<String> {
@@ -269,26 +334,50 @@ mod tests {
     fn a_former_home_calls_nobody_offline_and_has_late_watchers_ask_again() {
         let mut world = World::new();
         world.watch(1, false);
-        world.presence.send_away(|_| true);
+        world.parts_of_pass(true, false);
         assert!(world.heard().is_empty());
-        world.presence.send_away(|_| false);
+        world.parts_of_pass(false, false);
         assert_eq!(world.heard(), ["1 asks for bob again"]);
         assert!(world.pass(60, false).is_empty());
     }
 
     #[test]
     fn the_watchers_of_a_large_range_are_sent_away_some_at_a_time() {
-        let (mut presence, heard) = (Presence::default(), Arc::new(Heard::default()));
-        for number in 0..SENT_AWAY_MAX + 3 {
-            let watcher = ((LinkId(1), SessionId(1)), heard.clone() as Arc<dyn Outlet>);
-            presence.turn_away(watcher, format!("u{number}").parse().unwrap());
-        }
+        let mut world = World::new();
+        world.watch_many(SENT_AWAY_MAX + 3, 1);
         let sent_away = [true, false, true, true].map(|is_here| {
-            heard.0.lock().unwrap().clear();
-            presence.send_away(|_| is_here);
-            heard.0.lock().unwrap().len()
+            world.parts_of_pass(is_here, true);
+            world.heard().len()
         });
         assert_eq!(sent_away, [0, SENT_AWAY_MAX, 3, 0], "also if the range is back");
+    }
+
+    #[test]
+    fn only_the_watchers_of_a_range_that_has_come_ask_again() {
+        let mut world = World::new();
+        world.watch_many(3, 1);
+        world.watch(1, true);
+        world.presence.send_away(KeyRange::of_slice("bob".parse::<UserId>().unwrap().placement().slice()));
+        assert_eq!(world.heard(), ["1 asks for bob again"]);
+    }
+
+    #[test]
+    fn a_pass_over_many_has_parts_and_leaves_nobody_out() {
+        let mut world = World::new();
+        world.watch_many(3 * PASSED_AT_A_TIME, 1);
+        assert_eq!(world.parts_of_pass(true, false), 3);
+        assert_eq!(world.pass(60, false).len(), 3 * PASSED_AT_A_TIME);
+    }
+
+    #[test]
+    fn a_link_that_ends_in_the_middle_of_a_pass_is_gone_after_the_next_one() {
+        let mut world = World::new();
+        [1, 2].into_iter().for_each(|link| world.watch_many(2 * PASSED_AT_A_TIME, link));
+        let middle = world.presence.pass(UserKey::FIRST, |_| true, |_| true, world.now).unwrap();
+        world.presence.forget_link(LinkId(1));
+        assert_eq!(world.presence.pass(middle, |_| true, |_| true, world.now), None);
+        assert!(world.parts_of_pass(true, false) > 2, "watchers are work as well");
+        assert_eq!(world.pass(60, false).len(), 2 * PASSED_AT_A_TIME, "those of the other link");
     }
 
     #[test]

@@ -139,6 +139,11 @@ impl Home {
         self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement))
     }
 
+    /// Thousandths of a mailbox entry per second.
+    pub fn rate(&self, range: OwnedRange) -> u64 {
+        self.loads.of(&[range], std::iter::empty()).iter().map(|load| load.millimessages_per_s).sum()
+    }
+
     /// Bytes per second that a range has grown by in the last few seconds; [`Self::loads`] follows a change only within a minute.
     pub fn growth(&self, range: KeyRange) -> u64 {
         self.loads.growth(range)
@@ -190,29 +195,10 @@ impl Home {
         }
     }
 
-    /// A gateway's link broke: its sessions are gone from here, and come back over the next one.
-    pub fn drop_link(&self, link: LinkId) {
-        let mut inner = self.lock();
-        inner.table.remove_link(link);
-        inner.presence.forget_link(link);
-    }
-
     /// A gateway's link has room again: its sessions get what has waited in their mailboxes.
     pub fn catch_up_link(&self, link: LinkId) {
         let places = self.lock().table.behind(link);
         places.into_iter().filter(|place| self.lock().table.takes_turn(*place)).for_each(|place| self.catch_up(place));
-    }
-
-    /// This replica does not lead any more: sessions re-subscribe at the new leader.
-    pub(super) fn abdicate(&self) {
-        let mut inner = self.lock();
-        inner.acks.clear();
-        inner.presence.clear();
-        inner.missed = Missed::default();
-        // Whoever subscribed meanwhile, because this replica leads again, asks anew as well.
-        for ((_, session), gone) in inner.table.drain() {
-            gone.outlet.push(FromHome::NotNow { session });
-        }
     }
 
     pub fn stats(&self) -> Stats {
@@ -402,7 +388,7 @@ impl Home {
                 Effect::RangeCame { range, load } => {
                     self.loads.expect(range, load);
                     // Whoever asked before now was judged without the user's rows.
-                    presence.send_away(|key| !range.contains(key));
+                    presence.send_away(range);
                     if let Some(pushes) = self.pushes() {
                         pushes.scan(range);
                     }

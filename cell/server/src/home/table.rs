@@ -148,13 +148,10 @@ impl Table {
         self.subscriptions.values()
     }
 
-    /// A gateway's link broke.
-    pub(super) fn remove_link(&mut self, link: LinkId) {
-        let places: Vec<Place> = self.subscriptions.keys().filter(|place| place.0 == link).copied().collect();
-        for place in places {
-            self.remove(place);
-        }
+    /// A gateway's link broke. Returns who is still to be taken out.
+    pub(super) fn end_link(&mut self, link: LinkId) -> Vec<Place> {
         self.turns.remove(&link);
+        self.subscriptions.keys().filter(|place| place.0 == link).copied().collect()
     }
 
     /// Who of a link waits for events, first those after the last who [had a turn](Self::takes_turn): a few can crowd it again.
@@ -182,11 +179,6 @@ impl Table {
         // In an order of their own, so that a simulated world runs the same way every time.
         places.sort_unstable();
         places
-    }
-
-    /// Takes out those that are meant.
-    pub(super) fn remove_where(&mut self, is_meant: impl Fn(&Subscription) -> bool) -> Vec<(Place, Subscription)> {
-        self.places_where(is_meant).into_iter().filter_map(|place| Some((place, self.remove(place)?))).collect()
     }
 
     /// Takes everything out.
@@ -334,7 +326,7 @@ mod tests {
         let mut table = Table::default();
         table.enter(place(1, 1), subscription("phone", 10));
         table.enter(place(2, 1), subscription("laptop", 10));
-        table.remove_link(LinkId(1));
+        table.end_link(LinkId(1)).into_iter().for_each(|place| drop(table.remove(place)));
         let mut left = Vec::new();
         table.for_user(&subscription("x", 0).key, |place, _| left.push(place));
         assert_eq!(left, [place(2, 1)]);

@@ -408,7 +408,7 @@ impl<'a> Copy<'a> {
 
 /// Thousandths of a mailbox entry per second.
 fn load(tools: &Tools, outgoing: &Outgoing) -> u64 {
-    tools.home.loads(&[(outgoing.range, outgoing.epoch)]).iter().map(|load| load.millimessages_per_s).sum()
+    tools.home.rate((outgoing.range, outgoing.epoch))
 }
 
 fn chunks_of(step_bytes: u64) -> usize {

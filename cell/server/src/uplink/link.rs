@@ -1,6 +1,6 @@
 //! A gateway's end of a session link: what goes up, and what arrives.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
@@ -18,6 +18,10 @@ use crate::ops::Meters;
 
 /// A link to another cell that no session needs any more is kept this long.
 const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// A link's needs are kept in parts by so many first bits of their keys. When a range moves, most go with their part: half a million
+/// one by one would hold up the hand-over.
+const PART_BITS: u32 = 8;
 
 /// Takes note of what arrives for this process's sessions, and hands it over.
 pub struct Arrivals {
@@ -60,7 +64,7 @@ pub(super) enum Link {
 pub(super) struct Remote {
     queue: Arc<Queue<ToHome>>,
     /// What sessions have at the other end, by its key. A link that has none may end.
-    needs: BTreeSet<(PlacementKey, SessionId, Need)>,
+    needs: BTreeMap<u64, BTreeSet<(PlacementKey, SessionId, Need)>>,
     used: Instant,
 }
 
@@ -73,15 +77,16 @@ enum Need {
 
 impl Remote {
     pub(super) fn new(queue: Arc<Queue<ToHome>>) -> Self {
-        Self { queue, needs: BTreeSet::new(), used: Instant::now() }
+        Self { queue, needs: BTreeMap::new(), used: Instant::now() }
     }
 
     pub(super) fn push(&mut self, key: PlacementKey, message: ToHome) {
+        let part = self.needs.entry(part_of(key)).or_default();
         match &message {
-            ToHome::Open(open) => drop(self.needs.insert((key, open.session, Need::Subscription))),
-            ToHome::Close { session } => drop(self.needs.remove(&(key, *session, Need::Subscription))),
-            ToHome::Watch { session, by: Some(_), .. } => drop(self.needs.insert((key, *session, Need::Watch))),
-            ToHome::Watch { session, by: None, .. } => drop(self.needs.remove(&(key, *session, Need::Watch))),
+            ToHome::Open(open) => drop(part.insert((key, open.session, Need::Subscription))),
+            ToHome::Close { session } => drop(part.remove(&(key, *session, Need::Subscription))),
+            ToHome::Watch { session, by: Some(_), .. } => drop(part.insert((key, *session, Need::Watch))),
+            ToHome::Watch { session, by: None, .. } => drop(part.remove(&(key, *session, Need::Watch))),
             ToHome::Acknowledge { .. } | ToHome::Command { .. } | ToHome::Typing { .. } | ToHome::TellTyping { .. } => {
             }
         }
@@ -98,12 +103,20 @@ impl Remote {
     pub(super) fn forget(&mut self, range: KeyRange) {
         let first = (range.start(), SessionId(0), Need::Subscription);
         let last = (range.last(), SessionId(u64::MAX), Need::Watch);
-        self.needs.extract_if(first..=last, |_| true).for_each(drop);
+        let parts = part_of(range.start())..=part_of(range.last());
+        self.needs.retain(|part, _| part <= parts.start() || part >= parts.end());
+        for (_, part) in self.needs.range_mut(parts) {
+            part.extract_if(first..=last, |_| true).for_each(drop);
+        }
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.needs.is_empty() && self.used.elapsed() > IDLE_MAX
+        self.needs.values().all(BTreeSet::is_empty) && self.used.elapsed() > IDLE_MAX
     }
+}
+
+fn part_of(key: PlacementKey) -> u64 {
+    key.get() >> (u64::BITS - PART_BITS)
 }
 
 /// Ends with its link: a gateway whose sessions were reset must not hear of a former link. The gateway owns the uplink
@@ -155,5 +168,19 @@ mod tests {
             remote.is_idle()
         });
         assert_eq!(is_idle, [false, true]);
+    }
+
+    #[tokio::test]
+    async fn a_move_takes_all_needs_of_its_range_and_no_others() {
+        let mut remote = Remote::new(Arc::default());
+        let users: Vec<UserId> = (0..5_000).map(|number| format!("u{number}").parse().unwrap()).collect();
+        for user in &users {
+            let watch = ToHome::Watch { session: SessionId(1), user: user.clone(), by: Some(user.clone()) };
+            remote.push(user.placement(), watch);
+        }
+        let moved: KeyRange = "1280000000000000-8480000000000000".parse().unwrap();
+        remote.forget(moved);
+        let left: BTreeSet<_> = remote.needs.values().flatten().map(|(key, ..)| *key).collect();
+        assert_eq!(left, users.iter().map(UserId::placement).filter(|key| !moved.contains(*key)).collect());
     }
 }

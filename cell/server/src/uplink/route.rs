@@ -108,8 +108,7 @@ impl Uplink {
                 uplink.forget(moved);
             }
             if let Some(gateway) = resetting.upgrade() {
-                let moved = moved.to_vec();
-                gateway.reset(move |key| moved.iter().any(|range| range.contains(key)));
+                reset_ranges(&gateway, moved.to_vec());
             }
         });
         self.set(&own, Some(Link::Opening));
@@ -182,8 +181,8 @@ impl Uplink {
         for (key, hint) in self.hints.take(|key| self.board.owns(cell, key)) {
             self.send(key, hint);
         }
-        let (board, cell) = (self.board.clone(), cell.clone());
-        gateway.reset(move |key| board.owns(&cell, key));
+        // For what it gets later there is a reset of its own.
+        reset_ranges(gateway, self.board.ranges_of(cell));
     }
 
     async fn keep_own(&self, gateway: Arc<Gateway>) {
@@ -237,5 +236,12 @@ impl Uplink {
         if over {
             tracing::debug!("the replica has stopped");
         }
+    }
+}
+
+/// Without any, no session is woken: links to a new cell open before it has a range.
+fn reset_ranges(gateway: &Gateway, ranges: Vec<KeyRange>) {
+    if !ranges.is_empty() {
+        gateway.reset(move |key| ranges.iter().any(|range| range.contains(key)));
     }
 }

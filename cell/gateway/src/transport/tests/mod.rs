@@ -1,6 +1,7 @@
 //! Whole connections over an in-memory pipe, with a real WebSocket client and a home that answers at once.
 
 mod admission;
+mod crowd;
 mod hostile;
 mod http;
 mod talk;

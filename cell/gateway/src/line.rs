@@ -1,0 +1,46 @@
+//! Quiet connections hear of a new home one after the other. Woken together, they would all run before those who write (ADR 0047).
+//!
+//! The news is in their mailboxes at once, so one that wakes for another reason hears it first.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::time::sleep;
+
+use crate::mailbox::{Mailbox, Signal};
+
+/// Connections that are woken together: a millisecond or two of work.
+pub(crate) const WOKEN_TOGETHER: usize = 256;
+
+/// Until the next ones are: 50,000 take about a second.
+pub(crate) const PAUSE: Duration = Duration::from_millis(4);
+
+/// Mailboxes whose tasks are still to be woken. One does not enter again before its task has looked.
+pub(crate) struct Line(UnboundedSender<Arc<Mailbox>>);
+
+impl Line {
+    /// With the task that wakes them, which ends with the line.
+    pub(crate) fn new() -> (Self, impl Future<Output = ()> + Send) {
+        let (line, mut waiting) = unbounded_channel::<Arc<Mailbox>>();
+        let wake = async move {
+            let mut next = Vec::new();
+            while waiting.recv_many(&mut next, WOKEN_TOGETHER).await > 0 {
+                next.drain(..).for_each(|mailbox| mailbox.wake());
+                sleep(PAUSE).await;
+            }
+        };
+        (Self(line), wake)
+    }
+
+    /// As [`Mailbox::push`], but a connection that is quiet waits for its turn.
+    pub(crate) fn tell(&self, mailbox: Arc<Mailbox>, signal: Signal, now_ms: u64) {
+        let is_first = mailbox.put(signal);
+        if !mailbox.is_quiet(now_ms) {
+            mailbox.wake();
+        } else if is_first && let Err(refused) = self.0.send(mailbox) {
+            refused.0.wake();
+        }
+    }
+}

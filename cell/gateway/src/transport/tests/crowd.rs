@@ -1,0 +1,81 @@
+//! Many quiet clients, and homes that change.
+
+use std::sync::atomic::AtomicUsize;
+
+use tokio::time::sleep;
+
+use super::*;
+use crate::line::{PAUSE, WOKEN_TOGETHER};
+use crate::session::limits::{QUIET_AFTER_MS, REOPENED_MAX_MS};
+use crate::test_support::send;
+
+const CROWD: usize = 3 * WOKEN_TOGETHER;
+
+/// In which all that is woken runs, and nobody else is.
+const MOMENT: Duration = Duration::from_millis(1);
+
+async fn quiet_crowd(world: &World) -> Vec<Client> {
+    let mut crowd = Vec::new();
+    for _ in 0..CROWD {
+        crowd.push(world.alice().await);
+    }
+    sleep(Duration::from_millis(QUIET_AFTER_MS)).await;
+    crowd
+}
+
+/// All have another home. Counts those who have heard so.
+fn reset(world: &World) -> impl Fn() -> usize + use<> {
+    let asked = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&asked);
+    world.gateway.reset(move |_| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        true
+    });
+    move || asked.load(Ordering::Relaxed)
+}
+
+fn reopened(world: &World, session: Option<SessionId>) -> usize {
+    let is_meant = |open: &Open| open.attempt > 1 && session.is_none_or(|session| session == open.session);
+    world.home.heard(|message| matches!(message, ToHome::Open(open) if is_meant(open)))
+}
+
+#[tokio::test(start_paused = true)]
+async fn whoever_writes_hears_of_a_new_home_at_once_and_the_quiet_ones_in_turn() {
+    let world = World::new();
+    let _crowd = quiet_crowd(&world).await;
+    let _writer = world.alice().await;
+    let writer = world.session();
+    let have_heard = reset(&world);
+    sleep(MOMENT).await;
+    assert_eq!((have_heard(), reopened(&world, Some(writer))), (WOKEN_TOGETHER + 1, 1));
+    sleep(3 * PAUSE).await;
+    assert_eq!(have_heard(), CROWD + 1);
+    sleep(Duration::from_millis(REOPENED_MAX_MS)).await;
+    assert_eq!(reopened(&world, None), CROWD + 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_speaks_before_its_turn_subscribes_first() {
+    let world = World::new();
+    let mut crowd = quiet_crowd(&world).await;
+    let (last, session, began) = (crowd.last_mut().unwrap(), world.session(), Instant::now());
+    let _have_heard = reset(&world);
+    last.say(&send(7, "bob")).await;
+    assert_eq!(last.hear().await[0]["id"], 7);
+    assert_eq!((reopened(&world, Some(session)), began.elapsed()), (1, Duration::ZERO));
+}
+
+#[tokio::test(start_paused = true)]
+async fn those_whom_a_former_home_sends_away_hear_it_in_turn() {
+    let world = World::new();
+    let _crowd = quiet_crowd(&world).await;
+    let asked = Arc::new(AtomicUsize::new(0));
+    for session in (1..=CROWD as u64).map(SessionId) {
+        let counted = Arc::clone(&asked);
+        world.gateway.send_away(session, move |_| counted.fetch_add(1, Ordering::Relaxed) == usize::MAX);
+    }
+    sleep(MOMENT).await;
+    assert_eq!(asked.load(Ordering::Relaxed), WOKEN_TOGETHER);
+    sleep(3 * PAUSE).await;
+    assert_eq!(asked.load(Ordering::Relaxed), CROWD);
+}

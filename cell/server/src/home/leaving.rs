@@ -1,0 +1,125 @@
+//! Sessions that leave a home many at a time: their link has ended, their range has moved, or this replica leads no more.
+//!
+//! A home may have 150,000, and every entry needs its lock before anybody is answered: they go some at a time (ADR 0047).
+
+use std::mem::take;
+use std::sync::Arc;
+
+use cell_core::State;
+use cell_core::view::OwnedRange;
+use cell_gateway::home::FromHome;
+use cell_raft::runtime::{run_blocking, spawn};
+use cell_types::{KeyRange, PlacementKey};
+use tokio::task::yield_now;
+
+use super::chores::SEEN_WITHIN;
+use super::missed::Missed;
+use super::outlet::LinkId;
+use super::service::Home;
+use super::subscription::Subscription;
+use super::table::Place;
+
+/// Sessions that are dealt with before other tasks run: a millisecond or two.
+const SESSIONS_AT_A_TIME: usize = 256;
+
+impl Home {
+    /// A gateway's link broke: its sessions are gone from here, and come back over the next one.
+    pub fn drop_link(self: &Arc<Self>, link: LinkId) {
+        let mut inner = self.lock();
+        inner.presence.forget_link(link);
+        let (home, places) = (self.clone(), inner.table.end_link(link));
+        spawn(in_turn(places, move |place| drop(home.lock().table.remove(place))));
+    }
+
+    /// This replica does not lead any more: sessions re-subscribe at the new leader.
+    pub(super) fn abdicate(&self) {
+        let mut inner = self.lock();
+        inner.acks.clear();
+        inner.missed = Missed::default();
+        let presence = take(&mut inner.presence);
+        spawn(run_blocking(move || drop(presence)));
+        // Whoever subscribed meanwhile, because this replica leads again, asks anew as well.
+        spawn(in_turn(inner.table.drain(), send_away));
+    }
+
+    /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until [`Self::tell_presence`].
+    pub(super) async fn let_go(self: Arc<Self>) {
+        let mut changes = self.cell_changes();
+        let mut before = Vec::new();
+        while changes.changed().await.is_ok() {
+            let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
+            let places = self.lock().table.places_where(|subscription| !is_within(&ranges, subscription.key.placement));
+            let home = self.clone();
+            // Also if the range is back by then: asking once more does no harm.
+            spawn(in_turn(places, move |place| {
+                let gone = home.lock().table.remove(place);
+                gone.into_iter().for_each(|gone| send_away((place, gone)));
+            }));
+            let was_taken_back = |(range, epoch): &&OwnedRange| {
+                before.iter().any(|(known, earlier): &OwnedRange| known == range && earlier < epoch)
+            };
+            for (range, _) in ranges.iter().filter(was_taken_back) {
+                spawn(self.clone().go_on_after_freeze(*range));
+            }
+            before = ranges;
+        }
+    }
+
+    /// A range has stayed after all: what was read, acked and due for a push while it was frozen came to nothing.
+    async fn go_on_after_freeze(self: Arc<Self>, range: KeyRange) {
+        if let Some(pushes) = self.pushes() {
+            pushes.scan(range);
+        }
+        let behind = self.lock().table.places_where(Subscription::wants_more);
+        in_turn(behind, |place| self.catch_up(place)).await;
+        let places = self.lock().table.places_where(|subscription| range.contains(subscription.key.placement));
+        in_turn(places, |place| self.note_ack_unless_written(place)).await;
+    }
+
+    /// Those of all who are idle would hold up new ones for many seconds.
+    fn note_ack_unless_written(&self, place: Place) {
+        let ack_of = |known: &mut Subscription| (known.user.clone(), known.device.clone(), known.acked());
+        let Some((user, device, acked)) = self.lock().table.get_mut(place).map(ack_of) else { return };
+        if self.replica.query(|state: &State| state.has_ack(&user, &device, acked, SEEN_WITHIN)) != Some(true) {
+            self.lock().acks.note(&user, &device, acked);
+        }
+    }
+}
+
+pub(super) fn is_within(ranges: &[OwnedRange], key: PlacementKey) -> bool {
+    ranges.iter().any(|(range, _)| range.contains(key))
+}
+
+fn send_away(((_, session), gone): (Place, Subscription)) {
+    gone.outlet.push(FromHome::NotNow { session });
+}
+
+async fn in_turn<T>(sessions: impl IntoIterator<Item = T>, mut each: impl FnMut(T)) {
+    for (session, count) in sessions.into_iter().zip(1usize..) {
+        each(session);
+        if count.is_multiple_of(SESSIONS_AT_A_TIME) {
+            yield_now().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::pin::pin;
+
+    use futures_util::poll;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn other_tasks_run_while_a_crowd_leaves_and_nobody_is_left() {
+        let left = Cell::new(0);
+        let mut leaving = pin!(in_turn(0..=2 * SESSIONS_AT_A_TIME, |_| left.set(left.get() + 1)));
+        let mut steps = Vec::new();
+        while poll!(leaving.as_mut()).is_pending() {
+            steps.push(left.get());
+        }
+        assert_eq!((steps, left.get()), (vec![SESSIONS_AT_A_TIME, 2 * SESSIONS_AT_A_TIME], 2 * SESSIONS_AT_A_TIME + 1));
+    }
+}
