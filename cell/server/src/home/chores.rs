@@ -104,7 +104,7 @@ impl Home {
         }
     }
 
-    pub(super) async fn tell_presence(self: Arc<Self>) {
+    async fn tell_presence(self: Arc<Self>) {
         let mut ticks = interval(PRESENCE_PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -42,7 +42,7 @@ impl Home {
         spawn(in_turn(inner.table.drain(), send_away));
     }
 
-    /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until [`Self::tell_presence`].
+    /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until the next pass over presence.
     pub(super) async fn let_go(self: Arc<Self>) {
         let mut changes = self.cell_changes();
         let mut before = Vec::new();
