@@ -1,4 +1,4 @@
-//! Quiet connections hear of a new home one after the other. Woken together, they would all run before those who write (ADR 0047).
+//! Quiet connections hear of a new home one after the other. Woken together, they would all run before those who write (ADR 0048).
 //!
 //! The news is in their mailboxes at once, so one that wakes for another reason hears it first.
 

@@ -8,7 +8,7 @@ use cell_core::record::{Acknowledge, DeviceAck};
 use cell_core::{Command, Reply, State};
 use cell_raft::runtime::spawn;
 use cell_raft::{Role, Unavailable};
-use cell_types::{PlacementKey, UserKey};
+use cell_types::{DeviceId, Useq, UserId, UserKey};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
@@ -32,7 +32,7 @@ const SEEN_PERIOD: Duration = Duration::from_secs(60);
 const SEEN_PARTS: u64 = 60;
 
 /// Every part has had its turn after this time.
-pub(super) const SEEN_WITHIN: Duration = Duration::from_secs(SEEN_PERIOD.as_secs() * SEEN_PARTS);
+const SEEN_WITHIN: Duration = Duration::from_secs(SEEN_PERIOD.as_secs() * SEEN_PARTS);
 
 /// How often it is looked who has been away for long enough to be called offline.
 const PRESENCE_PERIOD: Duration = Duration::from_secs(1);
@@ -65,7 +65,7 @@ impl Home {
             sleep_until(next_at).await;
             if seen.elapsed() >= SEEN_PERIOD {
                 (seen, part) = (Instant::now(), (part + 1) % SEEN_PARTS);
-                self.note_connected(|key| key.get() % SEEN_PARTS == part);
+                self.note_connected(part);
             }
             let devices;
             (devices, next_at) = self.lock().acks.take(Instant::now());
@@ -130,10 +130,15 @@ impl Home {
         presence.pass(from, |key| is_within(&ranges, key), |user| table.has(user), now)
     }
 
-    fn note_connected(&self, is_meant: impl Fn(PlacementKey) -> bool) {
+    /// It is written, and its device was marked as seen lately: noting it again would only hold up others.
+    pub(super) fn has_ack(&self, user: &UserId, device: &DeviceId, acked: Useq) -> bool {
+        self.replica.query(|state| state.has_ack(user, device, acked, SEEN_WITHIN)) == Some(true)
+    }
+
+    fn note_connected(&self, part: u64) {
         let mut inner = self.lock();
         let super::service::Inner { table, acks, .. } = &mut *inner;
-        for subscription in table.iter().filter(|subscription| is_meant(subscription.key.placement)) {
+        for subscription in table.iter().filter(|subscription| subscription.key.placement.get() % SEEN_PARTS == part) {
             acks.note(&subscription.user, &subscription.device, subscription.acked());
         }
     }

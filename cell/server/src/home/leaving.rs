@@ -1,18 +1,16 @@
 //! Sessions that leave a home many at a time: their link has ended, their range has moved, or this replica leads no more.
 //!
-//! A home may have 150,000, and every entry needs its lock before anybody is answered: they go some at a time (ADR 0047).
+//! A home may have 150,000, and every entry needs its lock before anybody is answered: they go some at a time (ADR 0048).
 
 use std::mem::take;
 use std::sync::Arc;
 
-use cell_core::State;
 use cell_core::view::OwnedRange;
 use cell_gateway::home::FromHome;
 use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::{KeyRange, PlacementKey};
 use tokio::task::yield_now;
 
-use super::chores::SEEN_WITHIN;
 use super::missed::Missed;
 use super::outlet::LinkId;
 use super::service::Home;
@@ -53,7 +51,9 @@ impl Home {
             // Also if the range is back by then: asking once more does no harm.
             spawn(in_turn(places, move |place| {
                 let gone = home.lock().table.remove(place);
-                gone.into_iter().for_each(|gone| send_away((place, gone)));
+                if let Some(gone) = gone {
+                    send_away((place, gone));
+                }
             }));
             let was_taken_back = |(range, epoch): &&OwnedRange| {
                 before.iter().any(|(known, earlier): &OwnedRange| known == range && earlier < epoch)
@@ -80,7 +80,7 @@ impl Home {
     fn note_ack_unless_written(&self, place: Place) {
         let ack_of = |known: &mut Subscription| (known.user.clone(), known.device.clone(), known.acked());
         let Some((user, device, acked)) = self.lock().table.get_mut(place).map(ack_of) else { return };
-        if self.replica.query(|state: &State| state.has_ack(&user, &device, acked, SEEN_WITHIN)) != Some(true) {
+        if !self.has_ack(&user, &device, acked) {
             self.lock().acks.note(&user, &device, acked);
         }
     }

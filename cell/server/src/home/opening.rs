@@ -9,7 +9,6 @@ use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cursor, Useq};
 
-use super::chores::SEEN_WITHIN;
 use super::convert;
 use super::missed::Word;
 use super::outlet::{LinkId, Outlet};
@@ -95,7 +94,9 @@ impl Home {
                 self.not_now(place, open.attempt)
             }
             Plan::Open { opened, sent, acked } => {
-                let is_known = self.has_ack(&open, acked);
+                // All sessions of a former home come at once, and their acks would hold up new ones for many seconds.
+                let is_known =
+                    matches!(open.from, OpenFrom::Sent { .. }) && self.has_ack(&open.user, &open.device, acked);
                 {
                     let mut inner = self.lock();
                     let super::service::Inner { table, acks, missed, .. } = &mut *inner;
@@ -139,12 +140,6 @@ impl Home {
         let devices = self.replica.query(|state| state.mailbox_bounds(&open.user))?.devices;
         let (_, written) = devices.into_iter().find(|(device, _)| *device == open.device)?;
         (acked < written && written <= sent).then_some(written)
-    }
-
-    /// Of a session that goes on from a former home. All of a cell's come at once, and their acks would hold up new ones for many seconds.
-    fn has_ack(&self, open: &Open, acked: Useq) -> bool {
-        matches!(open.from, OpenFrom::Sent { .. })
-            && self.replica.query(|state| state.has_ack(&open.user, &open.device, acked, SEEN_WITHIN)) == Some(true)
     }
 
     /// Gives this opening up; a later one of the same session has its own answer.

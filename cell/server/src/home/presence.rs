@@ -344,7 +344,11 @@ mod tests {
     #[test]
     fn the_watchers_of_a_large_range_are_sent_away_some_at_a_time() {
         let mut world = World::new();
-        world.watch_many(SENT_AWAY_MAX + 3, 1);
+        for number in 0..SENT_AWAY_MAX + 3 {
+            let stranger = ((LinkId(1), SessionId(1)), world.heard.clone() as Arc<dyn Outlet>);
+            world.presence.turn_away(stranger, format!("u{number}").parse().unwrap());
+        }
+        world.heard();
         let sent_away = [true, false, true, true].map(|is_here| {
             world.parts_of_pass(is_here, true);
             world.heard().len()

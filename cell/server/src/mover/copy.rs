@@ -107,7 +107,7 @@ impl<'a> Copy<'a> {
         self.tools.caller.board.expect(&self.outgoing.to);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
         // Last, since those rounds may take seconds: a load that rises meanwhile would make the target seem light.
-        let load = load(self.tools, self.outgoing);
+        let load = self.tools.home.rate((self.outgoing.range, self.outgoing.epoch));
         Ok(Ready { progress: self.progress.clone(), digest, load })
     }
 
@@ -404,11 +404,6 @@ impl<'a> Copy<'a> {
             self.tools.term() == Some(self.term) && self.tools.outgoing(self.outgoing.attempt).is_some_and(is_served);
         if is_on { Ok(()) } else { Err(Stop::Ended) }
     }
-}
-
-/// Thousandths of a mailbox entry per second.
-fn load(tools: &Tools, outgoing: &Outgoing) -> u64 {
-    tools.home.rate((outgoing.range, outgoing.epoch))
 }
 
 fn chunks_of(step_bytes: u64) -> usize {

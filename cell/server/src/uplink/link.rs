@@ -81,13 +81,12 @@ impl Remote {
     }
 
     pub(super) fn push(&mut self, key: PlacementKey, message: ToHome) {
-        let part = self.needs.entry(part_of(key)).or_default();
-        match &message {
-            ToHome::Open(open) => drop(part.insert((key, open.session, Need::Subscription))),
-            ToHome::Close { session } => drop(part.remove(&(key, *session, Need::Subscription))),
-            ToHome::Watch { session, by: Some(_), .. } => drop(part.insert((key, *session, Need::Watch))),
-            ToHome::Watch { session, by: None, .. } => drop(part.remove(&(key, *session, Need::Watch))),
-            ToHome::Acknowledge { .. } | ToHome::Command { .. } | ToHome::Typing { .. } | ToHome::TellTyping { .. } => {
+        if let Some((session, need, begins)) = need_of(&message) {
+            let part = self.needs.entry(part_of(key)).or_default();
+            if begins {
+                part.insert((key, session, need));
+            } else {
+                part.remove(&(key, session, need));
             }
         }
         self.keep();
@@ -112,6 +111,16 @@ impl Remote {
 
     pub(super) fn is_idle(&self) -> bool {
         self.needs.values().all(BTreeSet::is_empty) && self.used.elapsed() > IDLE_MAX
+    }
+}
+
+/// The need that begins (true) or ends with this message. Most have none.
+fn need_of(message: &ToHome) -> Option<(SessionId, Need, bool)> {
+    match message {
+        ToHome::Open(open) => Some((open.session, Need::Subscription, true)),
+        ToHome::Close { session } => Some((*session, Need::Subscription, false)),
+        ToHome::Watch { session, by, .. } => Some((*session, Need::Watch, by.is_some())),
+        ToHome::Acknowledge { .. } | ToHome::Command { .. } | ToHome::Typing { .. } | ToHome::TellTyping { .. } => None,
     }
 }
 
