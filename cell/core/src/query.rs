@@ -5,6 +5,7 @@
 mod conversations;
 mod due;
 mod events;
+mod former;
 mod history;
 mod mailbox;
 mod members;

@@ -1,7 +1,7 @@
 //! Taking a user's data out of a conversation, at its home: what the user said and the reactions, some messages at a time; at the end
 //! the user leaves a group, or sees nothing of what two had said any more.
 
-use cell_types::{ConversationId, Cseq, Eseq, MemberChange, Reaction, UserId};
+use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Reaction, UserId};
 
 use super::amend;
 use super::change_members::change_members;
@@ -10,7 +10,7 @@ use super::personal::{decide, tell};
 use super::recall::last_in_full;
 use crate::record::{Amend, AmendKind, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
-use crate::row::{MessageBlockKey, PersonalKey};
+use crate::row::{GroupKey, MessageBlockKey, PersonalKey};
 use crate::tables::{Tables, expect_row};
 use crate::view::{Amendment, Message};
 use crate::{Effect, Error, HiddenMessages, Rejection, Reply};
@@ -147,16 +147,19 @@ fn leave(
         )?;
     }
     forget_decisions(tables, effects, id, user)?;
-    let group = tables.group(id)?;
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (head, eseq, incarnation) = (conversation.head, conversation.eseq, conversation.lineage.incarnation);
-    if let Some(group) = group {
-        // A member's own order ends with the event of leaving.
-        let last = group.known(key).map_or(Eseq::ZERO, |member| member.previous_event(Eseq::new(u64::MAX)));
-        return Ok(ErasedUpto { incarnation, eseq: last, cseq: head });
+    if id.kind() == ConversationKind::Direct {
+        if let Some(place) = conversation.place_of(user) {
+            conversation.participants[place].since = head;
+        }
+        return Ok(ErasedUpto { incarnation, eseq, cseq: head });
     }
-    if let Some(place) = conversation.place_of(user) {
-        conversation.participants[place].since = head;
-    }
-    Ok(ErasedUpto { incarnation, eseq, cseq: head })
+    let Some(member) = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.known_mut(key) else {
+        return Ok(ErasedUpto { incarnation, eseq: Eseq::ZERO, cseq: head });
+    };
+    // Whoever has this id next fetches nothing of the stay.
+    member.since = head;
+    // A member's own order ends with the event of leaving.
+    Ok(ErasedUpto { incarnation, eseq: member.previous_event(Eseq::new(u64::MAX)), cseq: head })
 }

@@ -20,7 +20,7 @@ use crate::tables::expect_row;
 use crate::view::{Amendment, Lineage, MailboxKind};
 use crate::{DueKey, Error, State};
 
-/// For the deletions in one parcel, or a later edit: 16 rows.
+/// For the deletions in one parcel, a later edit, or the last message of a stay: 16 rows.
 const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
 
 /// Bytes of a body that a group's member gets with each edit that waits, as it is now.
@@ -44,6 +44,22 @@ fn event_for(
         return Ok(MailboxKind::Hidden { conversation: *conversation, cseq: *cseq });
     }
     Ok(event)
+}
+
+/// Tells somebody who has gone from a big group how far it had got by then, if they `missed` an event of their last stay.
+fn last_head(
+    stored: &mut Events<'_>,
+    (id, conversation): (ConversationId, &Conversation),
+    member: &GroupMember,
+    missed: Eseq,
+) -> Result<Option<MailboxKind>, Error> {
+    let Some(&(came, Some(went))) = member.stays.last() else { return Ok(None) };
+    if missed < came || went <= conversation.floor.eseq {
+        return Ok(None);
+    }
+    let otherwise = if went.get() - came.get() > EVENTS_LOOKED_AT_MAX { conversation.head } else { Cseq::ZERO };
+    let cseq = stored.message_before(went, EVENTS_LOOKED_AT_MAX)?.unwrap_or(otherwise);
+    Ok((cseq > member.since).then_some(MailboxKind::Head { conversation: id, cseq, eseq: Eseq::new(went.get() - 1) }))
 }
 
 /// For one user whose home may be elsewhere.
@@ -275,7 +291,7 @@ impl State {
                 left_out = Some(shown);
                 break;
             }
-            // Of a big group only the newest counts, and what concerns the member; but of a stay that has ended nothing can be asked for.
+            // Of a big group only the newest counts, and what concerns the member; but what a small one said in a stay that has ended goes as it is.
             if let Some((group, member)) = group.as_deref().zip(member).filter(|(group, _)| group.is_big)
                 && !concerns(&shown, &to)
                 && !(member.has_left_since(eseq) && known.was_small(group, eseq))
@@ -284,6 +300,8 @@ impl State {
                 let change = self.next_change_of(known, &to, eseq, newest)?;
                 if !member.is_in() {
                     last = change.unwrap_or_else(|| member.previous_event(Eseq::new(u64::MAX)));
+                    let head = last_head(&mut stored, (id, &conversation), member, eseq)?;
+                    events.extend(head.map(|head| (Eseq::new(last.get() - 1), head)));
                     events.push((last, stored.get(last)?));
                     continue;
                 }

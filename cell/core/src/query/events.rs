@@ -77,6 +77,17 @@ impl<'a> Events<'a> {
         Ok(None)
     }
 
+    /// The newest message before an event, if it is among so many events.
+    pub(super) fn message_before(&mut self, event: Eseq, events_max: u64) -> Result<Option<Cseq>, Error> {
+        for eseq in (event.get().saturating_sub(events_max).max(1)..event.get()).rev().map(Eseq::new) {
+            let event = self.events.get(EventBlockKey::of(self.id, eseq))?.and_then(|block| block.get(eseq));
+            if let Some(Event::Message(cseq)) = event {
+                return Ok(Some(*cseq));
+            }
+        }
+        Ok(None)
+    }
+
     /// The message that an event has deleted; or edited, if it was deleted since. Retention must not have removed the event.
     pub(super) fn deleted_by(&mut self, eseq: Eseq) -> Result<Option<Cseq>, Error> {
         let block = expect_row(self.events.get(EventBlockKey::of(self.id, eseq))?, "event")?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, UserId};
 
+use super::former::EndedStay;
 use super::{DECODED_BYTES_MAX, frame_bytes};
 use crate::row::{
     Conversation, Event, EventBlockKey, GroupMember, MessageBlock, MessageBlockKey, Personal, PersonalKey,
@@ -40,13 +41,16 @@ impl State {
             return Ok(Err(rejection));
         }
         let Some((conversation, floor)) = self.tables.visible(user, id)? else {
-            return Ok(Err(Rejection::NoSuchConversation));
+            let (HistoryPage::Since(since), Some(stay)) = (page, EndedStay::of(&self.tables, user, id)?) else {
+                return Ok(Err(Rejection::NoSuchConversation));
+            };
+            let mut pager = Pager::new(self, (user, id), stay.floor, limit, bytes_max)?;
+            let mut history = pager.since(since.max(stay.came).max(stay.conversation.floor.eseq), stay.went)?;
+            stay.leave_out_later(&self.tables, id, &mut history.messages, EVENTS_LOOKED_AT_MAX)?;
+            return Ok(Ok(history));
         };
         let head = conversation.head;
-        let (taken, limit, bytes_left, decoded_bytes) = (0, limit.max(1), bytes_max, 0);
-        let personal = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
-        let blocks = Blocks::of(&self.tables.messages);
-        let mut pager = Pager { state: self, id, floor, personal, blocks, taken, limit, bytes_left, decoded_bytes };
+        let mut pager = Pager::new(self, (user, id), floor, limit, bytes_max)?;
         let messages = match page {
             HistoryPage::Newest => pager.backward(head)?,
             HistoryPage::Before(before) => pager.backward(head.min(Cseq::new(before.get().saturating_sub(1))))?,
@@ -54,7 +58,9 @@ impl State {
             // Nobody has said anything that this one may see.
             HistoryPage::Around(_) if head <= floor => Vec::new(),
             HistoryPage::Around(around) => pager.around(around.max(floor.next()).min(head), head)?,
-            HistoryPage::Since(since) => return pager.since(since, &conversation).map(Ok),
+            HistoryPage::Since(since) => {
+                return pager.since(since.max(conversation.floor.eseq), conversation.eseq).map(Ok);
+            }
         };
         let more_before = messages.first().is_some_and(|first| first.cseq > floor.next());
         let more_after = messages.last().is_some_and(|last| last.cseq < head);
@@ -101,7 +107,19 @@ struct Pager<'a> {
     decoded_bytes: usize,
 }
 
-impl Pager<'_> {
+impl<'a> Pager<'a> {
+    fn new(
+        state: &'a State,
+        (user, id): (&UserId, ConversationId),
+        floor: Cseq,
+        limit: usize,
+        bytes_left: usize,
+    ) -> Result<Self, Error> {
+        let personal = state.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
+        let blocks = Blocks::of(&state.tables.messages);
+        Ok(Self { state, id, floor, personal, blocks, taken: 0, limit: limit.max(1), bytes_left, decoded_bytes: 0 })
+    }
+
     /// From `newest` down; ascending.
     fn backward(&mut self, newest: Cseq) -> Result<Vec<Message>, Error> {
         let mut messages = Vec::new();
@@ -143,13 +161,13 @@ impl Pager<'_> {
         Ok(messages)
     }
 
-    /// Messages that are new or changed by the events after `since`, each once and as it is now.
-    fn since(&mut self, since: Eseq, conversation: &Conversation) -> Result<History, Error> {
+    /// Messages that are new or changed by the events after `since` and up to `newest`, each once and as it is now.
+    fn since(&mut self, since: Eseq, newest: Eseq) -> Result<History, Error> {
         let mut changed = BTreeSet::new();
         let mut blocks = Blocks::of(&self.state.tables.events);
         let mut messages = Vec::new();
-        let mut eseq = since.max(conversation.floor.eseq).min(conversation.eseq);
-        let last = conversation.eseq.min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX));
+        let mut eseq = since.min(newest);
+        let last = newest.min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX));
         // Each of these messages may be a short one among long ones.
         while eseq < last && self.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
@@ -168,7 +186,7 @@ impl Pager<'_> {
         }
         messages.sort_by_key(|message| message.cseq);
         let more_before = messages.first().is_some_and(|first| first.cseq > self.floor.next());
-        Ok(History { messages, more_before, more_after: eseq < conversation.eseq, eseq })
+        Ok(History { messages, more_before, more_after: eseq < newest, eseq })
     }
 
     /// A message, unless the page is full.

@@ -67,7 +67,7 @@ pub(crate) struct GroupMember {
     pub(crate) key: UserKey,
     pub(crate) user: UserId,
     pub(crate) role: MemberRole,
-    /// Messages up to this one were there before, and are not shown if the group says so.
+    /// Messages up to this one were there before, and are not shown if the group says so. An erasure raises it.
     pub(crate) since: Cseq,
     /// From joining to leaving, both included; the last one is open while the user is a member.
     pub(crate) stays: Vec<(Eseq, Option<Eseq>)>,
@@ -92,8 +92,12 @@ impl Group {
     }
 
     pub(crate) fn member_mut(&mut self, key: UserKey) -> Option<&mut GroupMember> {
+        self.known_mut(key).filter(|member| member.is_in())
+    }
+
+    pub(crate) fn known_mut(&mut self, key: UserKey) -> Option<&mut GroupMember> {
         let place = self.place(key).ok()?;
-        Some(&mut self.members[place]).filter(|member| member.is_in())
+        Some(&mut self.members[place])
     }
 
     /// How many were in it when this happened.

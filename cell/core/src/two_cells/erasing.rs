@@ -4,7 +4,7 @@ use super::*;
 use crate::{Erased, Person};
 
 /// What an administrator's program does; the number of messages and reactions that went.
-fn erase(two: &mut Two, who: &str) -> (u32, u32) {
+pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
     let (id, mut gone) = (user(who), (0, 0));
     let home = id.placement();
     let (mut conversations, mut next) = (Vec::new(), Some(PlacementKey::new(0)));

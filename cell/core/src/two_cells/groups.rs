@@ -1,5 +1,7 @@
 //! What members of a group are shown as they come, go and come back, and as the group grows: at its home and elsewhere.
 
+mod former;
+
 use super::*;
 use crate::view::{ConversationSummary, MailboxKind, MailboxPage};
 

@@ -336,6 +336,25 @@ pub(crate) async fn a_large_group_is_told_of_its_head_and_asks(world: World) -> 
         assert!(Some(since) >= head["eseq"].as_u64(), "a page never shows less than was told: {page}");
         member.ack(head["u"].as_u64().unwrap_or_default()).await?;
     }
+
+    done(&mut maker, to_conversation(&group, &mid(), "goodbye")).await?;
+    assert_eq!(change(&mut maker, &group, "remove", "abel-0").await?["t"], "ok");
+    done(&mut maker, to_conversation(&group, &mid(), "behind their back")).await?;
+    let mut told = json!(null);
+    loop {
+        match member.event().await? {
+            event if event["k"] == "head" => told = event["cseq"].clone(),
+            event if event["k"] == "member" => break,
+            _ => {}
+        }
+    }
+    assert_eq!(told, 4, "who goes is told first how far the group had got");
+    let page = member.ask(about(&group, "hist", json!({"since": since}))).await?;
+    assert_eq!(
+        (&page["msgs"][0]["body"], &page["msgs"][1], &page["more"]),
+        (&json!("goodbye"), &json!(null), &json!(false))
+    );
+    assert_eq!(refusal(&member.ask(about(&group, "hist", json!({}))).await?), (404, "not_found"));
     Ok(())
 }
 

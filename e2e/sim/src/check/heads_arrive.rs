@@ -1,5 +1,5 @@
 //! Everybody in a group knows how far it has got, and so does every device: by its messages, or in a big group by a `head`, after
-//! which the client asks for them.
+//! which the client asks for them. Who has gone knows how far it had got by then.
 
 use std::collections::BTreeMap;
 
@@ -20,6 +20,8 @@ struct Told {
     upto: Cseq,
     /// Whether the user is in it, and since when: nothing if that was trimmed.
     is_in: Option<(bool, Timestamp)>,
+    /// When the stay began that has ended last.
+    came: Option<Timestamp>,
 }
 
 impl Told {
@@ -43,6 +45,17 @@ impl Check for HeadsArrive {
                 let is_in = known.members.contains(user);
                 if told.is_in.is_some_and(|(told, _)| told != is_in) {
                     return Err(format!("{}'s mailbox is wrong about being in {id}, which is {is_in}", name(user)));
+                }
+                if let (Some(came), Some((false, went)), false) = (told.came, told.is_in, is_trimmed)
+                    && let Some(last) = known.messages.iter().rfind(|message| came < message.ts && message.ts < went)
+                    && told.upto < last.cseq
+                {
+                    return Err(format!(
+                        "{} went from {id} after {}, and was told of {}",
+                        name(user),
+                        last.cseq,
+                        told.upto
+                    ));
                 }
                 let newest = newest_since(known, told.since());
                 if is_in && told.upto < newest && !(told.upto == Cseq::ZERO && is_trimmed) {
@@ -88,7 +101,9 @@ fn last_told(user: &UserId, mailbox: &Mailbox) -> Result<BTreeMap<ConversationId
                 let told = groups.entry(*conversation).or_default();
                 match change {
                     MemberChange::Add => told.is_in = Some((true, *ts)),
-                    MemberChange::Remove | MemberChange::Leave => told.is_in = Some((false, *ts)),
+                    MemberChange::Remove | MemberChange::Leave => {
+                        told.came = told.is_in.replace((false, *ts)).map(|(_, came)| came);
+                    }
                     MemberChange::Role => {}
                 }
                 continue;
@@ -150,5 +165,9 @@ mod tests {
         assert!(!ends(&[&alice, &bob], vec![made(), head(2), head(1)], 2), "heads go back");
         assert!(!ends(&[&alice], vec![made(), head(2)], 2), "bob was not told that he is out");
         assert!(!ends(&[&alice, &bob], vec![made(), head(2)], 1), "the device did not ask for the messages");
+        let (user, by, ts) = (bob.clone(), alice.clone(), Timestamp::from_millis(3));
+        let goes = MailboxKind::Member { conversation: id, user, change: MemberChange::Remove, role: None, by, ts };
+        assert!(ends(&[&alice], vec![made(), head(2), goes.clone()], 2));
+        assert!(!ends(&[&alice], vec![made(), head(1), goes], 2), "bob went without hearing of a message of his time");
     }
 }

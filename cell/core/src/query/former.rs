@@ -1,0 +1,71 @@
+//! What somebody who has gone from a big group may still fetch: the messages of their last stay, which their mailbox never had
+//! (ADR 0049).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cell_types::{ConversationId, Cseq, Eseq, UserId};
+
+use crate::Error;
+use crate::row::{ChangeKey, Conversation, Event, EventBlockKey};
+use crate::store::Blocks;
+use crate::tables::{Tables, expect_row};
+use crate::view::Message;
+
+/// A former member's last stay.
+pub(super) struct EndedStay {
+    pub(super) conversation: Arc<Conversation>,
+    /// Messages up to this one are not of it, or are gone.
+    pub(super) floor: Cseq,
+    /// The events by which they came and went.
+    pub(super) came: Eseq,
+    pub(super) went: Eseq,
+}
+
+impl EndedStay {
+    /// `None` once a mailbox would not hold its messages any more.
+    pub(super) fn of(tables: &Tables, user: &UserId, id: ConversationId) -> Result<Option<Self>, Error> {
+        let Some(group) = tables.group(id)?.filter(|group| group.is_big) else { return Ok(None) };
+        let Some(member) = group.known(user.key()) else { return Ok(None) };
+        let Some(&(came, Some(went))) = member.stays.last() else { return Ok(None) };
+        let Some(going) = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq: went })? else {
+            return Ok(None);
+        };
+        if tables.position.log_time.since(going.ts).as_millis() > tables.cell.settings.mailbox_expire_millis.into() {
+            return Ok(None);
+        }
+        let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
+        Ok(Some(Self { floor: member.since.max(conversation.floor.cseq), conversation, came, went }))
+    }
+
+    /// Messages are stored as they are now. So those that were edited after the stay are left out, and so are the reactions of those
+    /// that got or lost one. With more than `events_max` events since, any of them may have.
+    pub(super) fn leave_out_later(
+        &self,
+        tables: &Tables,
+        id: ConversationId,
+        messages: &mut Vec<Message>,
+        events_max: u64,
+    ) -> Result<(), Error> {
+        let is_edited = |message: &Message| message.revision > 0 && message.body.is_some();
+        if !messages.iter().any(|message| is_edited(message) || !message.reactions.is_empty()) {
+            return Ok(());
+        }
+        let is_too_far = self.conversation.eseq.get() - self.went.get() > events_max;
+        let last = if is_too_far { self.went } else { self.conversation.eseq };
+        let (mut revised, mut reacted, mut blocks) = (BTreeSet::new(), BTreeSet::new(), Blocks::of(&tables.events));
+        for eseq in (self.went.get() + 1..=last.get()).map(Eseq::new) {
+            let block = expect_row(blocks.get(EventBlockKey::of(id, eseq))?, "event")?;
+            match *expect_row(block.get(eseq), "event")? {
+                Event::Revised(cseq, _) => revised.insert(cseq),
+                Event::Reacted { cseq, .. } => reacted.insert(cseq),
+                Event::Message(_) | Event::Made | Event::Change | Event::Timer { .. } => continue,
+            };
+        }
+        messages.retain(|message| !(is_edited(message) && (is_too_far || revised.contains(&message.cseq))));
+        for message in messages.iter_mut().filter(|message| is_too_far || reacted.contains(&message.cseq)) {
+            message.reactions.clear();
+        }
+        Ok(())
+    }
+}
