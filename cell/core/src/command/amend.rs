@@ -41,11 +41,11 @@ pub(super) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amen
         Err(reply) => {
             // Else its repeat would be taken for a new one, after another edit.
             if let (AmendKind::Edit { mid, .. }, Reply::Amended { revision }) = (&amend.change, &reply)
-                && block.edit(*mid).is_none()
+                && block.edit(amend.cseq, *mid).is_none()
             {
                 drop(block);
                 let block = tables.messages.get_mut(&MessageBlockKey::of(id, amend.cseq))?;
-                expect_row(block, "message")?.remember_edit(*mid, *revision);
+                expect_row(block, "message")?.remember_edit(amend.cseq, *mid, *revision);
             }
             return Ok(reply);
         }
@@ -81,7 +81,7 @@ fn judge(
     let unchanged = Reply::Amended { revision: message.revision };
     Ok(match &amend.change {
         AmendKind::Edit { .. } if !is_own => Err(Reply::Rejected(Rejection::NotTheSender)),
-        AmendKind::Edit { mid, body } => match block.edit(*mid) {
+        AmendKind::Edit { mid, body } => match block.edit(amend.cseq, *mid) {
             Some(revision) => Err(Reply::Amended { revision }),
             None if is_deleted => Err(Reply::Rejected(Rejection::NoSuchMessage)),
             None if message.body.as_ref() == Some(body) => Err(unchanged),
@@ -153,7 +153,7 @@ fn change(
     message.amend(revision, amendment);
     let exp = message.exp;
     if let AmendKind::Edit { mid, .. } = amend.change {
-        block.remember_edit(mid, revision);
+        block.remember_edit(cseq, mid, revision);
     }
     Ok((revision, exp))
 }
@@ -213,6 +213,15 @@ mod tests {
         amend(&mut cell, "alice", 1, edit(12, "bye"));
         assert_eq!(amend(&mut cell, "alice", 1, edit(11, "hullo")), revised(2));
         assert_eq!(cell.messages("alice", "bob"), ["1 bye"]);
+    }
+
+    #[test]
+    fn the_id_of_one_edit_does_not_swallow_that_of_another_message() {
+        let mut cell = said();
+        cell.send("alice", "bob", "wrld");
+        assert_eq!(amend(&mut cell, "alice", 1, edit(9, "hello")), revised(1));
+        assert_eq!(amend(&mut cell, "alice", 2, edit(9, "world")), revised(1));
+        assert_eq!(cell.messages("alice", "bob"), ["1 hello", "2 world"]);
     }
 
     #[test]

@@ -39,16 +39,16 @@ impl MessageBlock {
         self.messages.get_mut(place(cseq)).map(Arc::make_mut)
     }
 
-    /// The revision that an edit made, if it is known.
-    pub(crate) fn edit(&self, mid: MessageId) -> Option<u32> {
-        self.edits.iter().find(|(known, _)| *known == mid).map(|(_, revision)| *revision)
+    /// The revision that an edit of this message made, if it is known.
+    pub(crate) fn edit(&self, cseq: Cseq, mid: MessageId) -> Option<u32> {
+        self.edits.iter().find(|(known, _)| *known == edit_name(cseq, mid)).map(|(_, revision)| *revision)
     }
 
-    pub(crate) fn remember_edit(&mut self, mid: MessageId, revision: u32) {
+    pub(crate) fn remember_edit(&mut self, cseq: Cseq, mid: MessageId, revision: u32) {
         if self.edits.len() == EDITS_MAX {
             self.edits.remove(0);
         }
-        self.edits.push((mid, revision));
+        self.edits.push((edit_name(cseq, mid), revision));
     }
 
     pub(crate) fn hash(&self, cseq: Cseq) -> Option<&BodyHash> {
@@ -165,6 +165,12 @@ impl RowKey for MessageBlockKey {
         let key = |conversation, block| Self { conversation, block };
         entity.as_conversation().map(|conversation| (key(conversation, 0), key(conversation, u64::MAX)))
     }
+}
+
+/// One `mid` is another edit for each message. The factor is odd and irregular, so that ids which count up do not meet.
+fn edit_name(cseq: Cseq, mid: MessageId) -> MessageId {
+    const FACTOR: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
+    MessageId::from_u128(mid.as_u128() ^ FACTOR.wrapping_mul(place(cseq) as u128))
 }
 
 fn place(cseq: Cseq) -> usize {
