@@ -51,7 +51,15 @@ pub(super) fn change_members(
         |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == asked.part(part));
     // A repeat of what was done is answered alike, whatever has changed since. A part is done if a later one is.
     if let Some(is_same) = known(change.part).or_else(|| (change.part + 1..change.parts()).find_map(known)) {
-        return Ok(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) });
+        if is_same {
+            return Ok(Reply::Done);
+        }
+        if change.part > 0 {
+            // Else its sender could keep the rest for when they may not any more.
+            drop(group);
+            expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.forget(asked.whole());
+        }
+        return Ok(Reply::Rejected(Rejection::MidReuse));
     }
     let asker = change.by.key();
     if change.change == MemberChange::Leave && has_left(tables, id, &group, asker)? {

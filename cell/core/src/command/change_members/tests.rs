@@ -304,6 +304,24 @@ fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
     assert_eq!(count(&cell), 1 + 40);
 }
 
+#[test]
+fn a_change_that_was_refused_half_way_is_judged_anew() {
+    let mut cell = TestCell::new();
+    let id = group(&mut cell);
+    change(&mut cell, id, "alice", MemberChange::Role, "bob");
+    // For a moment the name of its second part is taken, by a change that is under way.
+    let beside = many("bob", id, MemberChange::Add, ("u", 32));
+    let mid = MessageId::from_u128(Asked::of(&beside).whole().as_u128().wrapping_sub(1 << 64));
+    let kept = ChangeMembers { mid: Some(mid), ..many("bob", id, MemberChange::Add, ("friend", 32)) };
+    for first in [&kept, &beside] {
+        assert_eq!(cell.apply(first.clone()), Reply::Done);
+    }
+    assert_eq!(cell.apply(kept.clone().next_part().unwrap()), rejected(Rejection::MidReuse));
+    assert_eq!(cell.apply(beside.next_part().unwrap()), Reply::Done);
+    change(&mut cell, id, "alice", MemberChange::Remove, "bob");
+    assert_eq!(cell.apply(kept.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
+}
+
 /// The first of two parts; he is an admin.
 fn bob_adds_himself_last(cell: &mut TestCell) -> (ConversationId, ChangeMembers) {
     let id = group(cell);
