@@ -1,9 +1,12 @@
 //! A user's conversations by activity, from the user's own rows: no other cell is asked.
 
+use std::sync::Arc;
+
 use cell_types::{ConversationId, ConversationKind, Timestamp, Useq, UserId, UserKey};
 
 use super::frame_bytes;
-use crate::row::{ActivityKey, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, PersonalViewKey};
+use crate::command::withhold;
+use crate::row::{ActivityKey, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, PersonalViewKey, User};
 use crate::store::Blocks;
 use crate::tables::expect_row;
 use crate::view::{ConversationPage, ConversationSummary, MailboxKind, Message, OwnSettings, With};
@@ -42,11 +45,11 @@ impl State {
         let from = after.map_or(u64::MAX, |useq| useq.get().saturating_sub(1));
         let (first, last) = (ActivityKey::new(user, Useq::new(from)), ActivityKey::new(user, Useq::ZERO));
         let rows: Vec<_> = self.tables.activity.range(first, last)?.take(limit + 1).collect::<Result<_, _>>()?;
-        let floor = self.tables.users.get(&user)?.map_or(Useq::ZERO, |row| row.floor);
+        let row = self.tables.users.get(&user)?;
         let shown = &rows[..rows.len().min(limit)];
         let next = shown.last().filter(|_| rows.len() > limit).map(|(key, _)| key.newest());
         let blocks = Blocks::of(&self.tables.mailboxes);
-        let mut reader = Recents { state: self, user, floor, bytes_left: bytes_max, blocks };
+        let mut reader = Recents { state: self, user, row, bytes_left: bytes_max, blocks };
         let mut conversations = Vec::with_capacity(shown.len());
         for (place, (_, conversation)) in shown.iter().enumerate() {
             let share = reader.bytes_left / (shown.len() - place);
@@ -60,7 +63,7 @@ impl State {
 struct Recents<'a> {
     state: &'a State,
     user: UserKey,
-    floor: Useq,
+    row: Option<Arc<User>>,
     bytes_left: usize,
     blocks: Blocks<'a, MailboxBlockKey, MailboxBlock>,
 }
@@ -96,7 +99,7 @@ impl Recents<'_> {
     fn last(&mut self, member: &Member, share: usize) -> Result<Vec<Message>, Error> {
         let mut messages = Vec::new();
         let mut used = 0;
-        let floor = self.floor;
+        let floor = self.row.as_ref().map_or(Useq::ZERO, |row| row.floor);
         for useq in member.recents.iter().rev().take_while(|useq| **useq > floor) {
             // Before a head, or the user's coming back, the mailbox has missed events: what it has from then may be deleted.
             let Some(message) = self.message(*useq)? else { break };
@@ -115,7 +118,11 @@ impl Recents<'_> {
     /// `None` for news of another kind.
     fn message(&mut self, useq: Useq) -> Result<Option<Message>, Error> {
         let block = expect_row(self.blocks.get(MailboxBlockKey::of(self.user, useq))?, "mailbox")?;
-        let entry = self.state.tables.whole(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
+        let mut entry = self.state.tables.whole(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
+        // A group that has just grown big withdraws a body before its first head is here.
+        if let Some(withdrawn) = self.row.as_ref().and_then(|row| row.withdrawn(&entry.kind)) {
+            withhold(&mut Arc::make_mut(&mut entry).kind, withdrawn);
+        }
         Ok(match &entry.kind {
             MailboxKind::Message { message, .. } => Some(message.clone().shown(self.state.tables.position.log_time)),
             _ => None,

@@ -165,6 +165,21 @@ fn a_group_that_has_grown_big_tells_of_its_earlier_messages_by_heads() {
 }
 
 #[test]
+fn what_a_group_deletes_before_its_first_head_is_not_listed() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.say("secret");
+    trip.two.deliver(0);
+    trip.grow();
+    trip.amend(1, AmendKind::Delete);
+    let state = &trip.two.home(trip.id.home()).state;
+    let near = OTHERS.map(user).into_iter().find(|other| state.owns(other.placement())).unwrap();
+    let page = state.conversations(&near, None, 1, usize::MAX);
+    let last = page.unwrap().unwrap().conversations.remove(0).last;
+    assert_eq!(last.iter().map(|message| message.body.is_some()).collect::<Vec<_>>(), [false]);
+}
+
+#[test]
 fn what_one_cannot_ask_a_big_group_for_stays_in_the_mailbox() {
     let mut trip = Trip::new(GroupHistory::Join);
     trip.change(MemberChange::Add);

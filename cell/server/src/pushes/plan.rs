@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_core::view::{PushDevice, PushNews, PushesDue, With};
+use cell_core::view::{Message, PushDevice, PushNews, PushesDue, With};
 use cell_push::{Notification, Text};
 use cell_types::Timestamp;
 use cell_types::push::DAY_MINUTES;
@@ -46,6 +46,8 @@ pub(super) fn plan<'a>(due: &'a PushesDue, device: &PushDevice, now: Timestamp) 
 
 fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Timestamp) -> Notification {
     let text = device.registration.shows_text.then(|| text(news));
+    // A message that came late from another cell has less time left than its news.
+    let ends = quotable(news).filter(|_| text.is_some()).and_then(|message| message.exp);
     Notification {
         // Members of a group may call their devices alike.
         id: format!("{}.{}.{:016x}.{}", news.conversation, news.cseq, due.user.placement().get(), device.device),
@@ -53,16 +55,17 @@ fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Time
         conversation: news.conversation.to_string(),
         text,
         unread: u32::try_from(due.unread).unwrap_or(u32::MAX),
-        ttl: NEWS_FOR.saturating_sub(now.since(news.at)),
+        ttl: NEWS_FOR.saturating_sub(now.since(news.at)).min(ends.map_or(NEWS_FOR, |ends| ends.since(now))),
     }
 }
 
+/// A provider keeps the text for a device that is off, and would show it after the message has ended.
+fn quotable(news: &PushNews) -> Option<&Message> {
+    news.message.as_ref().filter(|message| message.exp.is_none_or(|exp| exp.since(message.ts) >= NEWS_FOR))
+}
+
 fn text(news: &PushNews) -> Text {
-    let said = news
-        .message
-        .as_ref()
-        // A provider keeps the text for a device that is off, and would show it after the message has ended.
-        .filter(|message| message.exp.is_none_or(|exp| exp.since(message.ts) >= NEWS_FOR))
+    let said = quotable(news)
         .and_then(|message| Some((message.sender.to_string(), words(message.body.as_ref()?.as_bytes())?)));
     match (&news.with, said) {
         (With::Group { name, .. }, Some((sender, words))) => {
@@ -85,7 +88,6 @@ fn words(body: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use cell_core::view::Message;
     use cell_types::{Body, ConversationId, Cseq, Eseq, PushRegistration, QuietHours, Useq};
 
     use super::*;
@@ -154,6 +156,11 @@ mod tests {
         };
         let told = told_texts(plan(&due(vec![ending_after(23), ending_after(24)]), &device(0, true, None), MIDNIGHT));
         assert_eq!(told.into_iter().map(|text| text.unwrap().body).collect::<Vec<_>>(), [NO_TEXT, "4711"]);
+
+        let now = MIDNIGHT.plus(HOUR * 10);
+        let late = PushNews { at: now, ..ending_after(24) };
+        let kept = |shows_text| notification(&due(Vec::new()), &device(0, shows_text, None), &late, now).ttl;
+        assert_eq!([true, false].map(kept), [HOUR * 14, NEWS_FOR], "it came late from another cell");
     }
 
     #[test]
