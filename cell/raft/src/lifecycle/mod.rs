@@ -16,6 +16,7 @@ mod scrub;
 mod ticks;
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -205,10 +206,14 @@ async fn get_node(
     let pause = if gives_way { inner.options.election.1 } else { Duration::ZERO };
     let last_log = base.store.last_log().max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
     let confirming = boot::confirm(&inner.links, base, node, (&inner.options, &voters), last_log);
-    let confirmed = tokio::select! {
-        // Orders are answered while it waits.
-        error = answer_orders(inner, base, orders) => return Err(io(error)),
-        (confirmed, ()) = async { tokio::join!(confirming, tokio::time::sleep(pause)) } => confirmed,
+    let mut waiting = pin!(async { tokio::join!(confirming, tokio::time::sleep(pause)) });
+    let confirmed = loop {
+        tokio::select! {
+            biased;
+            (confirmed, ()) = &mut waiting => break confirmed,
+            // To its end: one that is dropped half-way would be taken for refused.
+            Some(order) = orders.recv() => joining::obey(order, &inner.options, base).await.map_err(io)?,
+        };
     };
     match confirmed {
         Confirmation::Confirmed => {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::process::set_disk_delay;
 use super::{World, message, run};
 use crate::Role;
 
@@ -96,6 +97,22 @@ fn founding_again_changes_nothing_and_a_stranger_is_not_founded() {
         let mut other = world.record(3);
         other.founders[0].1 = cell_types::VolumeId::new(5);
         assert!(matches!(world.replica(0).found(other).await, Err(crate::Error::NotListed)));
+        assert_eq!(world.send().await, 1);
+    });
+}
+
+#[test]
+fn an_order_that_is_repeated_while_a_replica_begins_is_never_refused() {
+    run(|| async {
+        let mut world = World::new(3);
+        for n in 0..3 {
+            world.start(n).await;
+        }
+        set_disk_delay(Duration::from_millis(7));
+        world.found(3).await;
+        for _ in 0..500 {
+            world.replica(2).found(world.record(3)).await.unwrap();
+        }
         assert_eq!(world.send().await, 1);
     });
 }
