@@ -127,6 +127,8 @@ pub struct ByHand {
     wanted: Vec<WantedMove>,
     /// Those of them whose cells can take them now. The others must not keep a cell from being emptied.
     possible: Vec<WantedMove>,
+    /// Nothing more begins for these, and what has begun goes on.
+    held: Vec<WantedMove>,
     actions: Vec<Action>,
     turns: Turns,
 }
@@ -164,10 +166,16 @@ impl ByHand {
         self.wanted.extend(wanted.iter().cloned());
     }
 
+    /// For a move of which nothing more is to begin: the planner does not take back what is under way.
+    pub fn hold(&mut self, wanted: &WantedMove) {
+        self.held.push(wanted.clone());
+    }
+
     /// The whole plan: a person's moves come before what the planner would do with the same ranges, sources or targets.
     pub fn over(self, mut planned: Vec<Action>) -> Vec<Action> {
         let gives_way = |verb: &Verb| match verb {
             Verb::Move { cell, to, .. } if self.turns.why_not(cell, to).is_some() => true,
+            Verb::TakeBack { .. } if self.held.iter().any(|held| held.minds(verb)) => true,
             verb => self.possible.iter().any(|wanted| wanted.minds(verb)),
         };
         planned.retain(|action| !gives_way(&action.verb));
@@ -215,6 +223,10 @@ impl WantedMove {
         let Owned { cell, leader, status, range, .. } = *owned;
         let (cell, leader) = (cell.clone(), leader.clone());
         if let Some(under_way) = status.moves.iter().find(|under_way| under_way.range.overlaps(range)) {
+            if under_way.phase == MovePhase::Copying && under_way.to != self.to {
+                let why = format!("it was on its way to {}, and is to go to {}", under_way.to, self.to);
+                return vec![Action { verb: Verb::TakeBack { cell, leader, range: under_way.range }, why }];
+            }
             return vec![wait(&range, format!("it is on its way from {cell} to {}", under_way.to))];
         }
         let ends = [Some(self.range.start()), u64::try_from(self.range.end()).ok().map(PlacementKey::new)];

@@ -2,11 +2,15 @@
 //!
 //! A range moves only if the difference is real: the giver carries more than the taker even if all that was measured is off by
 //! the doubt of [`crate::weight`], and what it gives is less than that difference. So each move surely makes the load more
-//! even, and moves end, however the load swings. The one exception is a cell that is surely heavier than the mean of all.
+//! even, and moves end while the load swings within that doubt. The one exception is a cell that is surely heavier than the mean of
+//! all. Larger swings are followed, but by no range that has next to no load itself (ADR 0050).
+
+use std::collections::BTreeSet;
 
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
 use crate::pieces::{self, Piece, TOLERANCE};
+use crate::weight::Weight;
 use crate::{Action, Object, Policy, Verb};
 
 /// A cell with more than this many times the mean is relieved.
@@ -46,7 +50,10 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
     let is_filled = |taker: &usize| balance == Policy::Automatic || ledger.carriers[*taker].is_empty();
     let takers: Vec<usize> = ledger.takers().into_iter().filter(is_filled).collect();
     let mut takers = takers.into_iter().peekable();
-    let heaviest = (0..ledger.carriers.len()).map(|carrier| ledger.weight(carrier)).fold(0.0, f64::max);
+    let mut sharing: BTreeSet<usize> = (0..ledger.carriers.len()).collect();
+    let heaviest_of =
+        |ledger: &Ledger<'_>, all: &BTreeSet<usize>| all.iter().map(|one| ledger.weight(*one)).fold(0.0, f64::max);
+    let mut heaviest = heaviest_of(ledger, &sharing);
     let mut actions = Vec::new();
     for from in ledger.givers(|purpose| purpose == Purpose::Serves) {
         let Some(to) = takers.peek().copied().filter(|_| ledger.moves_left > 0) else { break };
@@ -57,6 +64,11 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
         {
             actions.push(action);
             takers.next();
+        } else if ledger.weight(from) > HEAVY * ledger.share {
+            // Measured by a mean that it raises, nobody else would have anything to spare for a new cell.
+            ledger.set_apart(from);
+            sharing.remove(&from);
+            heaviest = heaviest_of(ledger, &sharing);
         }
     }
     actions
@@ -64,14 +76,29 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
 
 /// After a failover a cell seems far too light, and then far too heavy. Only one that has nothing is surely the lighter of two.
 fn wait(giver: &Carrier<'_>, taker: &Carrier<'_>) -> Option<Action> {
-    let unsure = [giver, taker].into_iter().find(|carrier| carrier.status.measuring).filter(|_| !taker.is_empty())?;
-    let why = "it has a new leader, which is still measuring what it carries".to_owned();
-    Some(Action { verb: Verb::Wait { object: Object::Cell(unsure.cell.name.clone()) }, why })
+    [giver, taker].into_iter().find_map(measuring).filter(|_| !taker.is_empty())
+}
+
+/// Until a cell knows what it carries.
+pub(crate) fn measuring(carrier: &Carrier<'_>) -> Option<Action> {
+    carrier.status.measuring.then(|| Action {
+        verb: Verb::Wait { object: Object::Cell(carrier.cell.name.clone()) },
+        why: "it has a new leader, which is still measuring what it carries".to_owned(),
+    })
+}
+
+/// Whether a range that is on its way, and counts at its target already, would have to come back: as when its source was to be empty,
+/// and is not any more. No move that is begun here leaves the target heavier than its source was.
+pub(crate) fn would_come_back(ledger: &Ledger<'_>, (from, to): (usize, usize), range: Weight) -> bool {
+    let is_known = [from, to].iter().all(|carrier| !ledger.carriers[*carrier].status.measuring);
+    let (source, target) = (ledger.weight(from), ledger.weight(to));
+    let is_lopsided = source < LIGHT * ledger.mean && target > HEAVY * ledger.mean;
+    is_known && is_lopsided && target - source - range.total() > WORTH * ledger.mean
 }
 
 /// None if it is not worth a move.
 fn due(ledger: &Ledger<'_>, from: usize, to: usize, heaviest: f64) -> Option<Due> {
-    let (giver, taker, mean) = (ledger.carriers[from].weight, ledger.carriers[to].weight, ledger.mean);
+    let (giver, taker, mean) = (ledger.carriers[from].weight, ledger.carriers[to].weight, ledger.share);
     let is_heavy = giver.total() > HEAVY * mean;
     if !is_heavy && taker.total() > LIGHT * mean {
         return None;
@@ -84,7 +111,8 @@ fn due(ledger: &Ledger<'_>, from: usize, to: usize, heaviest: f64) -> Option<Due
     let difference = giver.at_least() - taker.at_most();
     if worth(spare.min(difference / 2.0)) {
         let wish = spare.min(difference / 2.0).min(room);
-        return worth(wish).then_some(Due { wish, most: most.min(difference) });
+        // With all of the difference the two would only swap their weights, again and again.
+        return worth(wish).then_some(Due { wish, most: most.min(difference - WORTH * mean) });
     }
     // The taker is perhaps no lighter, and still the giver is surely heavier than the mean of them all.
     let cells = ledger.carriers.len() as f64;
@@ -101,16 +129,18 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize, due: &Due) -> Option<Ac
     let (has, name) = (ledger.times_mean(from), &taker.cell.name);
     // A hot user's bytes count for the ranges around it, in whichever cell: it would go back and forth for ever.
     let does_good = |piece: &&Piece| giver.at_worst(piece) <= due.most.max(due.wish * TOLERANCE);
-    let light: Vec<Piece> = giver.pieces.iter().filter(does_good).cloned().collect();
+    let relieves = |piece: &&Piece| piece.weight.relieves(giver.weight, taker.weight);
+    let light: Vec<Piece> = giver.pieces.iter().filter(does_good).filter(relieves).cloned().collect();
     // Half of what is due is enough: the rest goes with the next one, if it still should.
     let fitting = pieces::nearest(&light, due.wish, due.wish / 2.0..=due.wish * TOLERANCE);
-    if let (None, Some((piece, at))) = (fitting, pieces::too_heavy(&giver.pieces, due.wish)) {
+    let has_a_part_to_go = |piece: &Piece| piece.weight.certain_up_to(due.wish).relieves(giver.weight, taker.weight);
+    if let (None, Some((piece, at))) = (fitting, pieces::too_heavy(&giver.pieces, due.wish, has_a_part_to_go)) {
         let why =
             format!("{cell} carries {has}, and {} of it in this range: a part is to go to {name}", percent(piece));
         ledger.carriers[from].changes = true;
         return Some(Action { verb: Verb::Split { cell, leader, at }, why });
     }
-    let any = || pieces::nearest(&light, due.wish, WORTH * ledger.mean / 2.0..=due.most);
+    let any = || pieces::nearest(&light, due.wish, WORTH * ledger.share / 2.0..=due.most);
     let piece = fitting.or_else(any)?;
     let (range, weight) = (piece.range, piece.weight);
     let other = if taker.is_empty() { "nothing yet".to_owned() } else { ledger.times_mean(to) };

@@ -45,7 +45,7 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize) -> Action {
     };
     let room = (ledger.mean - ledger.weight(to)).max(ledger.mean * CUT_MIN);
     let whole = pieces::nearest(&giver.pieces, room, 0.0..=room * TOLERANCE);
-    let heavy = pieces::too_heavy(&giver.pieces, room);
+    let heavy = pieces::too_heavy(&giver.pieces, room, |_| true);
     if let (None, Some((piece, at))) = (whole, heavy) {
         let why = format!("{reason}, and {} is more than {taker} has room for", piece.range);
         ledger.carriers[from].changes = true;

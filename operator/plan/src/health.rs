@@ -7,7 +7,7 @@ use cell_types::{CellName, ReplicaName};
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::ledger::Ledger;
-use crate::{Action, Desired, Observed, Policy, Verb, balance, drain, ownership, plan, renew, room};
+use crate::{Action, Desired, Observed, Policy, Verb, balance, drain, ownership, plan_following, renew, room};
 
 /// More names than this say less.
 const NAMES_MAX: usize = 3;
@@ -61,7 +61,8 @@ pub fn assess_every_cell(desired: &Desired, observed: &Observed) -> Health {
 }
 
 fn assess_but_for(desired: &Desired, observed: &Observed, is_excused: fn(&Cell<'_>) -> bool) -> Health {
-    let actions = plan(desired, observed);
+    // A person may have asked for a move that makes the load uneven, and then it goes on.
+    let actions = plan_following(desired, observed, Policy::Manual);
     let cells = Cells::of(desired, observed);
     let conditions = vec![
         ready(&cells.all, is_excused),

@@ -29,14 +29,20 @@ pub(crate) struct Carrier<'a> {
     pub(crate) takes: bool,
     /// One of its ranges is cut or sent by this plan.
     pub(crate) changes: bool,
+    /// Cells that serve, or soon will: what keys weigh depends on it.
+    serving: usize,
 }
 
 pub(crate) struct Ledger<'a> {
     pub(crate) cells: &'a Cells<'a>,
     /// By number.
     pub(crate) carriers: Vec<Carrier<'a>>,
-    /// What each cell that serves, or soon will, should carry.
+    /// What the cells that serve, or soon will, carry on average.
     pub(crate) mean: f64,
+    /// What each of them should carry: the mean of those that were not [set apart](Self::set_apart).
+    pub(crate) share: f64,
+    /// How many those are.
+    sharing: usize,
     /// How many more moves may begin.
     pub(crate) moves_left: usize,
 }
@@ -50,16 +56,27 @@ impl<'a> Ledger<'a> {
         let serving = cells.all.iter().filter(serves).count().max(1);
         let living = cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
         let carriers: Vec<Carrier<'a>> = living.clone().filter_map(|cell| Carrier::of(cell, serving)).collect();
-        let mut ledger = Self { cells, carriers, mean: 0.0, moves_left: living.count().div_ceil(CELLS_PER_MOVE) };
-        ledger.settle_moves(serving);
+        let moves_left = living.count().div_ceil(CELLS_PER_MOVE);
+        let mut ledger = Self { cells, carriers, mean: 0.0, share: 0.0, sharing: serving, moves_left };
+        ledger.settle_moves();
         let all: f64 = ledger.carriers.iter().map(|carrier| carrier.weight.total()).sum();
         // Something is divided by it, also before anybody owns anything.
         ledger.mean = (all / serving as f64).max(f64::MIN_POSITIVE);
+        ledger.share = ledger.mean;
         ledger
     }
 
+    /// A cell keeps what it has, for it cannot give any of it: the others share the rest.
+    pub(crate) fn set_apart(&mut self, carrier: usize) {
+        if self.sharing > 1 {
+            let rest = self.share * self.sharing as f64 - self.weight(carrier);
+            self.sharing -= 1;
+            self.share = (rest / self.sharing as f64).max(f64::MIN_POSITIVE);
+        }
+    }
+
     /// A move lasts until its source has removed what it had: so the target has been measured for a while when it may get more.
-    fn settle_moves(&mut self, serving: usize) {
+    fn settle_moves(&mut self) {
         let indices: BTreeMap<&CellName, usize> =
             self.carriers.iter().enumerate().map(|(index, carrier)| (&carrier.cell.name, index)).collect();
         for from in 0..self.carriers.len() {
@@ -75,7 +92,7 @@ impl<'a> Ledger<'a> {
                 if under_way.phase == MovePhase::TakingBack {
                     continue;
                 }
-                let weight = weigh(under_way.range, &loads(status), serving);
+                let weight = self.carriers[from].weight_of(under_way.range);
                 if owns(status, under_way.range) {
                     self.carriers[from].weight -= weight;
                 }
@@ -141,13 +158,18 @@ impl<'a> Carrier<'a> {
         }
         pieces.sort_by_key(|piece| piece.range);
         let takes = !status.receives.is_empty();
-        Some(Self { cell, leader, status, pieces, weight, gives: false, takes, changes: false })
+        Some(Self { cell, leader, status, pieces, weight, gives: false, takes, changes: false, serving })
     }
 
     /// What a range weighs if it has all the bytes that it shares with others of this cell.
     pub(crate) fn at_worst(&self, piece: &Piece) -> f64 {
         let sharing = self.status.loads.iter().filter(|load| share_bytes(piece.range, load.range));
         (piece.weight + sharing.map(|load| Weight::of_bytes(load.bytes)).sum()).total()
+    }
+
+    /// Of a range that it owns, also while that is on its way out.
+    pub(crate) fn weight_of(&self, range: KeyRange) -> Weight {
+        weigh(range, &loads(self.status), self.serving)
     }
 
     /// It owns nothing, and nothing is on its way to it.

@@ -42,10 +42,15 @@ use ledger::Ledger;
 
 /// What to do next, and why. Actions of one plan may be performed in any order, or only some of them.
 pub fn plan(desired: &Desired, observed: &Observed) -> Vec<Action> {
+    plan_following(desired, observed, desired.balance)
+}
+
+/// The same; with `moves` of [`Policy::Manual`] no copy is taken back for the sake of an even load.
+fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<Action> {
     let cells = Cells::of(desired, observed);
     let mut actions: Vec<Action> = cells.all.iter().flat_map(|cell| look_after(&cells, cell)).collect();
     let mut ledger = Ledger::of(&cells);
-    actions.extend(moves::follow(&ledger));
+    actions.extend(moves::follow(&ledger, moves));
     actions.extend(drain::give_away(&mut ledger));
     actions.extend(room::stay_empty(&ledger));
     actions.extend(ending::retire(&ledger));
@@ -65,11 +70,14 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
     let mut actions: Vec<Action> = cells.all.iter().filter(is_silent).map(wait).collect();
-    actions.extend(moves::follow(&ledger));
+    actions.extend(moves::follow(&ledger, Policy::Automatic));
     // How even the load is shows only when cells that are to be empty are.
     let draining = drain::give_away(&mut ledger).into_iter();
     actions.extend(draining.filter(|action| !matches!(action.verb, Verb::Blocked { .. })));
     actions.extend(even_out(&mut ledger, Policy::Automatic));
+    if actions.is_empty() {
+        actions.extend(ledger.carriers.iter().filter(|_| ledger.carriers.len() > 1).filter_map(balance::measuring));
+    }
     moves::in_parts(actions, observed)
 }
 
@@ -104,8 +112,6 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
 
 fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> {
     let mut actions = balance::even_out(ledger, balance);
-    if balance == Policy::Automatic {
-        actions.extend(merge::merge(ledger));
-    }
+    actions.extend(merge::merge(ledger, balance));
     actions
 }

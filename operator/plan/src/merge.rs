@@ -6,17 +6,21 @@ use crate::balance::WORTH;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
 use crate::pieces::Piece;
-use crate::{Action, Verb};
+use crate::{Action, Policy, Verb};
 
 /// With this many ranges, a cell can give away any part of its load to within an eighth.
 const USEFUL: usize = 8;
 
-pub(crate) fn merge(ledger: &Ledger<'_>) -> Vec<Action> {
+/// The only cell has one range under either policy, as if there had never been others.
+pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let alone = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves).count() == 1;
+    if balance == Policy::Manual && !alone {
+        return Vec::new();
+    }
     let rests = |carrier: &&Carrier<'_>| carrier.cell.purpose == Purpose::Serves && !carrier.changes;
     let merge = |carrier: &Carrier<'_>| {
         // What is not worth a move together will not be cut again.
-        let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL, WORTH * ledger.mean) };
+        let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL, WORTH * ledger.share) };
         let at = lightest_pair(&carrier.pieces, limit).filter(|_| carrier.pieces.len() > useful)?;
         let (cell, leader) = (carrier.cell.name.clone(), carrier.leader.clone());
         let why = match alone {

@@ -1,49 +1,57 @@
-//! Moves under way: they are waited for, or taken back if they lead to a cell that is to be empty.
+//! Moves under way: they are waited for, or taken back if they lead to a cell that is to be empty, or would have to be undone.
 
 use std::collections::BTreeMap;
 
 use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey};
 
+use crate::balance::would_come_back;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Object, Observed, Verb, pieces};
+use crate::{Action, Object, Observed, Policy, Verb, pieces};
 
-pub(crate) fn follow(ledger: &Ledger<'_>) -> Vec<Action> {
+pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let purposes: BTreeMap<&CellName, Purpose> =
         ledger.cells.all.iter().map(|cell| (&cell.name, cell.purpose)).collect();
-    let follow = |carrier: &Carrier<'_>, under_way: &MoveStatus| {
-        // Later nobody can tell: the target may own it already.
-        let can_stay = under_way.phase == MovePhase::Copying;
-        match purposes.get(&under_way.to) {
-            Some(Purpose::Serves) => wait(carrier, under_way),
+    let follow = |from: usize, under_way: &MoveStatus| {
+        let (carrier, to) = (&ledger.carriers[from], &under_way.to);
+        let why_not = match purposes.get(to) {
+            // Later nobody can tell: the target may own it already.
+            _ if under_way.phase != MovePhase::Copying => None,
+            Some(Purpose::Serves) => in_vain(ledger, from, under_way).filter(|_| balance == Policy::Automatic),
             // A cell that is silent may have ended: then this one is not too many.
-            Some(Purpose::Leaves) if !ledger.cells.all_heard => wait(carrier, under_way),
-            _ if can_stay => take_back(carrier, under_way),
-            _ => wait(carrier, under_way),
+            Some(Purpose::Leaves) if !ledger.cells.all_heard => None,
+            _ => Some(format!("{to} is to be empty, so {} need not send it this range", carrier.cell.name)),
+        };
+        let (cell, leader, range) = (carrier.cell.name.clone(), carrier.leader.clone(), under_way.range);
+        match why_not {
+            Some(why) => Action { verb: Verb::TakeBack { cell, leader, range }, why },
+            None => wait_for(&cell, under_way),
         }
     };
-    let moves = ledger.carriers.iter().flat_map(|carrier| carrier.status.moves.iter().map(move |one| (carrier, one)));
+    let moves = ledger.carriers.iter().enumerate();
+    let moves = moves.flat_map(|(from, carrier)| carrier.status.moves.iter().map(move |one| (from, one)));
     let forgets = ledger.carriers.iter().filter_map(|carrier| forget(ledger, carrier));
-    moves.map(|(carrier, under_way)| follow(carrier, under_way)).chain(forgets).collect()
+    moves.map(|(from, under_way)| follow(from, under_way)).chain(forgets).collect()
 }
 
-/// A cell that is to be empty is not, until it has heard that a copy was taken back.
+/// Why a range had better stay in a cell that serves.
+fn in_vain(ledger: &Ledger<'_>, from: usize, under_way: &MoveStatus) -> Option<String> {
+    let source = Some(&ledger.carriers[from]).filter(|source| source.cell.purpose == Purpose::Serves)?;
+    let to = ledger.carriers.iter().position(|carrier| carrier.cell.name == under_way.to)?;
+    would_come_back(ledger, (from, to), source.weight_of(under_way.range)).then(|| {
+        let (source, target) = (ledger.times_mean(from), ledger.times_mean(to));
+        format!("it would have to come back, for {} would carry {target} and this cell {source}", under_way.to)
+    })
+}
+
+/// Until a cell has heard that a copy was taken back, it is not empty and takes no other range.
 fn forget(ledger: &Ledger<'_>, carrier: &Carrier<'_>) -> Option<Action> {
     let cell = carrier.cell;
-    let range = carrier.status.receives.first().filter(|_| cell.purpose != Purpose::Serves)?;
-    let why = format!("it is to be empty, and still has a part of a copy of {range}");
+    let range = carrier.status.receives.first()?;
+    let but = if cell.purpose == Purpose::Serves { "takes no other range yet" } else { "is to be empty" };
+    let why = format!("it {but}, and still has a part of a copy of {range}");
     (!ledger.cells.is_target(&cell.name))
         .then(|| Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why })
-}
-
-fn take_back(carrier: &Carrier<'_>, under_way: &MoveStatus) -> Action {
-    let (cell, leader) = (carrier.cell.name.clone(), carrier.leader.clone());
-    let why = format!("{} is to be empty, so {cell} need not send it this range", under_way.to);
-    Action { verb: Verb::TakeBack { cell, leader, range: under_way.range }, why }
-}
-
-fn wait(carrier: &Carrier<'_>, under_way: &MoveStatus) -> Action {
-    wait_for(&carrier.cell.name, under_way)
 }
 
 /// Until a range has left a cell, or stays there.

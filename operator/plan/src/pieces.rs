@@ -31,12 +31,16 @@ pub(crate) fn nearest(pieces: &[Piece], wish: f64, allowed: RangeInclusive<f64>)
     pieces.iter().filter(|piece| allowed.contains(&piece.weight.total())).min_by(|a, b| off(a).total_cmp(&off(b)))
 }
 
-/// The lightest range that is too heavy and can be cut, and the key at which to cut it.
-pub(crate) fn too_heavy(pieces: &[Piece], wish: f64) -> Option<(&Piece, PlacementKey)> {
+/// The lightest range that is too heavy, can be cut and `is_worth` it, and the key at which to cut it.
+pub(crate) fn too_heavy(
+    pieces: &[Piece],
+    wish: f64,
+    is_worth: impl Fn(&Piece) -> bool,
+) -> Option<(&Piece, PlacementKey)> {
     let heavy = pieces.iter().filter(|piece| piece.weight.total() > wish * TOLERANCE && piece.range.len() > 1);
     let is_wide = |piece: &Piece| piece.range.start().slice() < piece.range.last().slice();
     let may_be_cut = heavy.filter(|piece| pieces.len() < if is_wide(piece) { PIECES_MAX } else { NARROW_PIECES_MAX });
-    let cuts = may_be_cut.filter_map(|piece| Some((piece, cut(piece, wish)?)));
+    let cuts = may_be_cut.filter(|piece| is_worth(piece)).filter_map(|piece| Some((piece, cut(piece, wish)?)));
     cuts.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()))
 }
 
@@ -74,6 +78,10 @@ mod tests {
     use cell_types::{Epoch, RangeLoad};
 
     use super::*;
+
+    fn too_heavy(pieces: &[Piece], wish: f64) -> Option<(&Piece, PlacementKey)> {
+        super::too_heavy(pieces, wish, |_| true)
+    }
     use crate::weight::Weight;
 
     fn range(start: u64, end: u128) -> KeyRange {

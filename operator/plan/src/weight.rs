@@ -24,6 +24,9 @@ const KEYS: f64 = 0.01;
 /// A measurement of messages or sessions may be off by this part of what is true: a minute is short, and days have their tides.
 const DOUBT: f64 = 0.2;
 
+/// Fewer messages and sessions than this are not felt in a cell: 50 messages a second, or 500 sessions.
+const FELT: f64 = 0.005;
+
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Weight {
     /// Keys and bytes.
@@ -63,6 +66,17 @@ impl Weight {
     /// If everything measured was an understatement.
     pub(crate) fn at_most(self) -> f64 {
         self.certain + self.measured / (1.0 - DOUBT)
+    }
+
+    /// Whether this part of a giver's weight is better off at the taker: it has messages or sessions that are felt, or else it evens out
+    /// the keys and bytes. Sent away only to make room for a load that stays, it would have to come back when that ends.
+    pub(crate) fn relieves(self, giver: Self, taker: Self) -> bool {
+        self.measured >= FELT || self.certain < giver.certain - taker.certain
+    }
+
+    /// With no more keys and bytes than this.
+    pub(crate) fn certain_up_to(self, most: f64) -> Self {
+        Self { certain: self.certain.min(most), ..self }
     }
 
     /// Most of it comes from messages and sessions, so it need not lie evenly over the keys.

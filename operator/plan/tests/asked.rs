@@ -5,7 +5,7 @@ mod support;
 
 use cell_types::{ArrivedMove, CellName, Epoch, MovePhase, PlacementKey, ReplicaName};
 use operator_plan::asked::{self, ByHand, WantedMove, arrivals, has_owners, have_two_owners, owners};
-use operator_plan::{Observed, Verb};
+use operator_plan::{Action, Observed, Verb};
 use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
 
@@ -17,7 +17,11 @@ fn wanted(text: &str, to: &str) -> WantedMove {
 }
 
 fn next(wanted: &WantedMove, observed: &Observed) -> Vec<String> {
-    wanted.next(observed).iter().map(|action| action.verb.to_string()).collect()
+    verbs(&wanted.next(observed))
+}
+
+fn verbs(actions: &[Action]) -> Vec<String> {
+    actions.iter().map(|action| action.verb.to_string()).collect()
 }
 
 #[test]
@@ -229,4 +233,44 @@ fn nobody_is_told_that_all_is_done_while_a_cell_is_to_be_emptied() {
     let planned: Vec<_> =
         operator_plan::plan(&wish(1, 1), &seen).iter().map(|action| action.verb.to_string()).collect();
     assert_eq!(planned, ["wait for c1"]);
+}
+
+#[test]
+fn nobody_is_told_that_all_is_done_while_the_only_taker_still_has_a_copy_that_was_taken_back() {
+    let (mut seen, mut desired) = (observed(&[("c0", &[LOW]), ("c1", &[HIGH])]), wish(2, 1));
+    desired.offline.insert(cell("c0"));
+    status(&mut seen, "c1").receives = vec![range(LOW)];
+    assert_eq!(verbs(&operator_plan::plan(&desired, &seen)), ["wait for c1"]);
+}
+
+#[test]
+fn a_rebalance_is_not_over_while_a_new_leader_measures() {
+    let mut seen = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
+    assert_eq!(operator_plan::rebalance(&wish(2, 1), &seen), []);
+    status(&mut seen, "c0").measuring = true;
+    assert_eq!(verbs(&operator_plan::rebalance(&wish(2, 1), &seen)), ["wait for c0"]);
+}
+
+#[test]
+fn a_copy_for_another_cell_is_not_finished_first() {
+    let mut seen = observed(&[("c0", &[LOW, HIGH]), ("c1", &[]), ("c2", &[])]);
+    for (phase, verb) in [(MovePhase::Copying, "keep"), (MovePhase::HandingOver, "wait for")] {
+        status(&mut seen, "c0").moves = vec![under_way(LOW, "c1", phase, 10)];
+        let next = next(&wanted("0-10", "c2"), &seen);
+        assert!(next.len() == 1 && next[0].starts_with(&format!("{verb} {}", range(LOW))), "{next:?}");
+    }
+}
+
+#[test]
+fn a_move_by_hand_goes_on_though_it_makes_the_load_uneven_also_when_it_is_held() {
+    let mut seen = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
+    status(&mut seen, "c0").moves = vec![under_way(LOW, "c1", MovePhase::Copying, 10)];
+    let planned = operator_plan::plan(&wish(2, 1), &seen);
+    let keeps = |by_hand: ByHand| verbs(&by_hand.over(planned.clone())).iter().any(|verb| verb.starts_with("keep"));
+    let [nobody, mut asked, mut held] = [(); 3].map(|()| ByHand::default());
+    asked.add(&[wanted(LOW, "c1")], &seen);
+    held.hold(&wanted(LOW, "c1"));
+    assert_eq!([nobody, asked, held].map(keeps), [true, false, false]);
+    let health = operator_plan::assess(&wish(2, 1), &seen);
+    assert!(health.conditions.iter().all(|condition| !condition.message.contains("come back")), "{health:?}");
 }

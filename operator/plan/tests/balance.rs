@@ -6,7 +6,7 @@ mod support;
 use cell_types::{Epoch, KeyRange, PlacementKey};
 use operator_plan::{Action, ConditionKind, Policy, Verb, plan, rebalance};
 use support::cluster::{Cluster, Noise, name};
-use support::users::Users;
+use support::users::{Dice, Users};
 
 /// The first hundredth of the users writes a hundred times as much as the others.
 fn a_few_heavy_users(seed: u64, messages_per_s: f64) -> Users {
@@ -152,5 +152,34 @@ fn light_neighbours_are_merged_and_heavy_ones_stay_apart() {
         });
         ranges.insert(rest, Epoch::new(1));
         assert_eq!(cluster.settle().owned(0).len(), left);
+    }
+}
+
+#[test]
+fn a_user_who_comes_and_goes_sends_no_idle_ranges_to_and_fro() {
+    for (cells, messages_per_s) in [(2, 300.0), (2, 3_000.0), (4, 300.0), (4, 3_000.0)] {
+        let mut cluster = Cluster::settled(cells, Users::none());
+        let moves = [(); 4].map(|()| {
+            let before = cluster.moves_begun;
+            // What the user has written stays.
+            let silent =
+                Users::none().with_bytes_at(PlacementKey::new(Dice::new(1).roll()), messages_per_s as u64 * 1_000_000);
+            for users in [Users::of(1, 1, messages_per_s, |_| 1.0), silent] {
+                cluster.users = users;
+                cluster.settle();
+            }
+            cluster.moves_begun - before
+        });
+        assert_eq!(moves[1..], [0; 3], "{cells} cells, {messages_per_s} messages a second: {moves:?}");
+    }
+}
+
+#[test]
+fn new_cells_are_filled_beside_a_user_who_is_heavier_than_a_cell() {
+    for cells in 5..=7 {
+        let users = Users::of(8, 1_000, 8_000.0, |number| if number == 0 { 2_000.0 } else { 1.0 });
+        let mut cluster = Cluster::settled(cells - 1, users);
+        let parts = cluster.scale(cells).settle().key_parts();
+        assert!(parts.iter().filter(|part| **part > 0.1).count() >= cells as usize - 1, "{parts:?}");
     }
 }

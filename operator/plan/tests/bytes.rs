@@ -4,7 +4,8 @@
 mod support;
 
 use cell_types::PlacementKey;
-use support::cluster::Cluster;
+use operator_plan::Verb;
+use support::cluster::{Cluster, name};
 use support::users::{Dice, Users};
 
 const GB: u64 = 1_000_000_000;
@@ -70,5 +71,52 @@ fn a_user_whose_bytes_count_for_the_ranges_around_it_does_not_go_back_and_forth(
         cut(&mut cluster, PlacementKey::new(first_key(seed).get() + 1));
         cluster.users = a_hot_user(seed, bytes);
         assert_settles(&mut cluster);
+    }
+}
+
+#[test]
+fn no_range_moves_that_would_only_make_two_cells_swap_their_weights() {
+    let mut cluster = Cluster::settled(3, Users::none());
+    let heaps = [0x5555_u64, 0xaaaa].map(|slice| PlacementKey::new(slice << PlacementKey::SLICE_BITS));
+    for heap in heaps {
+        cut(&mut cluster, PlacementKey::new(heap.get() + (1 << PlacementKey::SLICE_BITS)));
+    }
+    let ranges: Vec<_> = cluster.cells.values_mut().flat_map(|cell| std::mem::take(&mut cell.ranges)).collect();
+    for (range, epoch) in ranges {
+        cluster.cells.get_mut(&name(u32::from(range.contains(heaps[1])))).unwrap().ranges.insert(range, epoch);
+    }
+    cluster.users = Users::none().with_bytes_at(heaps[0], 200 * GB).with_bytes_at(heaps[1], 110 * GB);
+    assert_settles(&mut cluster);
+}
+
+/// Few users or many, alike or not, with up to four heaps of bytes.
+fn any_users(dice: &mut Dice) -> Users {
+    let (count, messages_per_s) = ([0, 3, 30, 1_000][dice.below(4)], [30.0, 600.0, 5_000.0, 60_000.0][dice.below(4)]);
+    let (hot, times) = (dice.below(4), [5.0, 100.0, 2_000.0][dice.below(3)]);
+    let users = Users::of(dice.roll(), count, messages_per_s, |number| if number < hot { times } else { 1.0 });
+    (0..dice.below(5)).fold(users, |users, _| {
+        users.with_bytes_at(PlacementKey::new(dice.roll()), (200f64.powf(dice.part()) * GB as f64) as u64)
+    })
+}
+
+#[test]
+fn whatever_the_load_is_the_planner_comes_to_rest_and_takes_back_nothing_that_it_began() {
+    for seed in 170..190 {
+        let mut dice = Dice::new(seed);
+        let mut cluster = Cluster::settled(2, Users::none());
+        for _ in 0..3 {
+            cluster.users = any_users(&mut dice);
+            let before = cluster.moves_begun;
+            cluster.scale(2 + dice.below(7) as u32);
+            let rests = (0..3_000).any(|_| {
+                let actions = cluster.step();
+                assert!(
+                    !actions.iter().any(|action| matches!(action.verb, Verb::TakeBack { .. })),
+                    "{seed}: {actions:?}"
+                );
+                actions.is_empty()
+            });
+            assert!(rests && cluster.moves_begun - before <= 100, "{seed}: {:#?}", cluster.planned());
+        }
     }
 }

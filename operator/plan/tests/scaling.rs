@@ -121,6 +121,21 @@ fn a_range_on_its_way_to_a_cell_that_is_to_go_stays_where_it_is() {
 }
 
 #[test]
+fn a_range_on_its_way_out_of_a_cell_that_is_wanted_again_stays_where_it_is() {
+    for (mut cluster, cells) in [(idle(2), 2), (busy(2), 2), (idle(4), 4), (busy(4), 4)] {
+        let (before, parts) = (cluster.moves_begun, cluster.key_parts());
+        cluster.scale(cells / 2);
+        while cluster.moves_begun == before {
+            cluster.step();
+        }
+        let planned = cluster.scale(cells).planned();
+        assert!(planned[0].starts_with("keep") && planned[0].contains("times the mean"), "{planned:?}");
+        cluster.settle();
+        assert_eq!((cluster.moves_begun, cluster.key_parts()), (before + 1, parts));
+    }
+}
+
+#[test]
 fn nothing_is_taken_from_a_cell_while_another_is_silent_that_may_have_ended() {
     let mut cluster = idle(3);
     cluster.scale(2).silent = Some(name(1));
@@ -274,6 +289,7 @@ fn by_hand_only_new_cells_are_filled_and_cells_that_go_are_emptied() {
     assert!(cluster.key_parts().iter().all(|part| *part > 0.1), "{:?}", cluster.key_parts());
     cluster.scale(1).settle();
     assert_eq!(cluster.names(), ["c0"]);
+    assert_untouched(&cluster);
 }
 
 #[test]

@@ -24,7 +24,15 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
         return goes_on();
     }
     let judge = |view: &View, actions: &[Action]| match converged(view, actions) {
-        _ if view.desired.offline.contains(&args.cell) == args.undo && view.observed.cells.contains_key(&args.cell) => {
+        state if !view.observed.cells.contains_key(&args.cell) => {
+            let ended = format!("{} was one too many, and has ended for good", args.cell);
+            match state {
+                _ if args.undo => State::GivenUp(format!("{ended}; `chatctl scale` makes a new cell")),
+                State::Done(cells) => State::Done(format!("{ended}; {cells}")),
+                state => state,
+            }
+        }
+        _ if view.desired.offline.contains(&args.cell) == args.undo => {
             State::GivenUp(format!("somebody has asked for something else of {} meanwhile", args.cell))
         }
         State::Done(cells) if !args.undo => State::Done(format!("{} is offline and may stay so; {cells}", args.cell)),

@@ -8,6 +8,7 @@ use operator_show::output::say;
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::RebalanceArgs;
 use crate::local::control::Request;
+use crate::local::view::View;
 
 pub(crate) fn run(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(run_rebalance(args))
@@ -19,7 +20,10 @@ async fn run_rebalance(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
         if view.is_none() {
             super::say_that_nothing_runs(&args.data);
         }
-        view.map(|view| rebalance(&view.desired, &view.observed).iter().map(ToString::to_string).collect())
+        view.map(|View { cluster, desired, observed, .. }| {
+            let actions = cluster.moves.over(rebalance(&desired, &observed), &desired, &observed);
+            actions.iter().map(ToString::to_string).collect()
+        })
     } else {
         asking::ask(&args.data, &Request::Rebalance, "").await?
     };

@@ -87,7 +87,8 @@ async fn follow(
         for failed in &view.failed {
             progress.say(failed, failed)?;
         }
-        for action in actions.iter().filter(|action| is_step(&action.verb)) {
+        let performed = view.cluster.moves.over(actions.clone(), &view.desired, &view.observed);
+        for action in performed.iter().filter(|action| is_step(&action.verb)) {
             progress.say(&action.verb.to_string(), &action.to_string())?;
         }
         let blocked =

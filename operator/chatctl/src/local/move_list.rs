@@ -3,7 +3,8 @@
 use cell_types::{CellName, KeyRange, PlacementKey};
 use serde::{Deserialize, Serialize};
 
-use operator_plan::asked::WantedMove;
+use operator_plan::asked::{ByHand, WantedMove, keeps_ranges};
+use operator_plan::{Action, Desired, Observed};
 
 /// More at one time than a person follows; each of them is looked at in every step.
 const WANTED_MAX: usize = 64;
@@ -30,6 +31,15 @@ impl MoveList {
 
     pub(crate) fn has_arrived(&self, wanted: &WantedMove) -> bool {
         self.arrived.contains(wanted)
+    }
+
+    /// What `up` makes of a plan: these moves come first.
+    pub(crate) fn over(&self, planned: Vec<Action>, desired: &Desired, observed: &Observed) -> Vec<Action> {
+        let mut by_hand = ByHand::default();
+        for wanted in self.wanted.iter().filter(|wanted| keeps_ranges(desired, observed, &wanted.to)) {
+            by_hand.add(std::slice::from_ref(wanted), observed);
+        }
+        by_hand.over(planned)
     }
 
     /// Adds a wish; where it overlaps earlier ones, the later counts.

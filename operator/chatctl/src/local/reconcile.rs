@@ -19,7 +19,7 @@ use super::outlet::Outlet;
 use super::report::Report;
 use super::run_file::RunFile;
 use super::{file, observe, requests};
-use operator_plan::asked::{ByHand, WantedMove, keeps_ranges};
+use operator_plan::asked::{WantedMove, keeps_ranges};
 
 /// While actions are performed or waited for.
 const PACE_BUSY: Duration = Duration::from_millis(200);
@@ -97,7 +97,7 @@ impl Reconciler {
         if cluster.rebalancing {
             planned.balance = Policy::Automatic;
         }
-        let (mut by_hand, mut moves) = (ByHand::default(), cluster.moves.clone());
+        let mut moves = cluster.moves.clone();
         for wanted in cluster.moves.wanted() {
             let WantedMove { range, to } = wanted;
             if wanted.next(&self.observed).is_empty() {
@@ -106,17 +106,16 @@ impl Reconciler {
             } else if !keeps_ranges(desired, &self.observed, to) {
                 report.line_once(&format!("{range} does not go to {to} any more, which is to be empty"));
                 moves.give_up(wanted);
-            } else {
-                by_hand.add(std::slice::from_ref(wanted), &self.observed);
             }
         }
+        let actions = moves.over(plan(&planned, &self.observed), desired, &self.observed);
         let rebalancing = cluster.rebalancing && !rebalance(desired, &self.observed).is_empty();
         if (rebalancing, &moves) != (cluster.rebalancing, &cluster.moves) {
             let written = self.executor.write(|cluster| (cluster.rebalancing, cluster.moves) = (rebalancing, moves));
             // The next step comes to the same conclusion, and tries again.
             written.unwrap_or_else(|error| report.line_once(&error.to_string()));
         }
-        by_hand.over(plan(&planned, &self.observed))
+        actions
     }
 
     /// Returns what failed, in words.

@@ -48,7 +48,7 @@ fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Resul
         Request::Rebalance => {
             let actions = rebalance(&desired, observed);
             executor.write(|cluster| cluster.rebalancing = !actions.is_empty())?;
-            return Ok(actions);
+            return Ok(executor.cluster.moves.over(actions, &desired, observed));
         }
     }
     Ok(Vec::new())
