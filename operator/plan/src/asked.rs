@@ -127,8 +127,8 @@ pub struct ByHand {
     wanted: Vec<WantedMove>,
     /// Those of them whose cells can take them now. The others must not keep a cell from being emptied.
     possible: Vec<WantedMove>,
-    /// Nothing more begins for these, and what has begun goes on.
-    held: Vec<WantedMove>,
+    /// Ranges that are on their way to where they are wanted.
+    under_way: Vec<KeyRange>,
     actions: Vec<Action>,
     turns: Turns,
 }
@@ -140,6 +140,7 @@ impl ByHand {
         self.turns.note_under_way(observed);
         let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.turns)).collect();
         self.keep_place(wanted);
+        self.under_way.extend(wanted.iter().flat_map(|wanted| wanted.under_way(&owned)));
         let has_room = |to: &CellName| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
         let is_possible = |wanted: &&WantedMove| {
             (wanted.can_arrive(observed) && has_room(&wanted.to)) || wanted.permille_among(&owned) == PERMILLE
@@ -166,16 +167,18 @@ impl ByHand {
         self.wanted.extend(wanted.iter().cloned());
     }
 
-    /// For a move of which nothing more is to begin: the planner does not take back what is under way.
-    pub fn hold(&mut self, wanted: &WantedMove) {
-        self.held.push(wanted.clone());
+    /// For a move of which nothing more is to begin: neither the planner nor a later move takes back what is under way.
+    pub fn hold(&mut self, wanted: &WantedMove, observed: &Observed) {
+        let under_way = wanted.under_way(&owned(observed));
+        self.wanted.extend(under_way.iter().map(|range| WantedMove { range: *range, to: wanted.to.clone() }));
+        self.under_way.extend(under_way);
     }
 
     /// The whole plan: a person's moves come before what the planner would do with the same ranges, sources or targets.
     pub fn over(self, mut planned: Vec<Action>) -> Vec<Action> {
         let gives_way = |verb: &Verb| match verb {
             Verb::Move { cell, to, .. } if self.turns.why_not(cell, to).is_some() => true,
-            Verb::TakeBack { .. } if self.held.iter().any(|held| held.minds(verb)) => true,
+            Verb::TakeBack { range, .. } if self.under_way.contains(range) => true,
             verb => self.possible.iter().any(|wanted| wanted.minds(verb)),
         };
         planned.retain(|action| !gives_way(&action.verb));
@@ -193,6 +196,13 @@ impl WantedMove {
     /// Whether the cell that is to have the range can take it now.
     pub fn can_arrive(&self, observed: &Observed) -> bool {
         observed.serves(&self.to)
+    }
+
+    /// The parts of it that are on their way to its cell.
+    fn under_way(&self, owned: &[Owned<'_>]) -> Vec<KeyRange> {
+        let goes =
+            |owned: &&Owned<'_>| owned.status.moves.iter().any(|one| one.range == owned.range && one.to == self.to);
+        owned.iter().filter(|owned| owned.range.overlaps(self.range)).filter(goes).map(|owned| owned.range).collect()
     }
 
     fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, turns: &mut Turns) -> Vec<Action> {

@@ -267,10 +267,15 @@ fn a_move_by_hand_goes_on_though_it_makes_the_load_uneven_also_when_it_is_held()
     status(&mut seen, "c0").moves = vec![under_way(LOW, "c1", MovePhase::Copying, 10)];
     let planned = operator_plan::plan(&wish(2, 1), &seen);
     let keeps = |by_hand: ByHand| verbs(&by_hand.over(planned.clone())).iter().any(|verb| verb.starts_with("keep"));
-    let [nobody, mut asked, mut held] = [(); 3].map(|()| ByHand::default());
+    let [nobody, mut asked, mut held, mut elsewhere, mut filling] = [(); 5].map(|()| ByHand::default());
     asked.add(&[wanted(LOW, "c1")], &seen);
-    held.hold(&wanted(LOW, "c1"));
-    assert_eq!([nobody, asked, held].map(keeps), [true, false, false]);
+    held.hold(&wanted(LOW, "c1"), &seen);
+    assert!(held.must_wait(&[wanted(LOW, "c2")]));
+    elsewhere.hold(&wanted(LOW, "c2"), &seen);
+    // By this very copy: taken back, it would begin again.
+    status(&mut seen, "c1").lacks_room = true;
+    filling.add(&[wanted(LOW, "c1")], &seen);
+    assert_eq!([nobody, asked, held, elsewhere, filling].map(keeps), [true, false, false, true, false]);
     let health = operator_plan::assess(&wish(2, 1), &seen);
     assert!(health.conditions.iter().all(|condition| !condition.message.contains("come back")), "{health:?}");
 }

@@ -95,7 +95,10 @@ fn next(
         return Status { progress, done_at: before.done_at.clone().or(Some(Time(now))), ..says(end, message) };
     }
     if state == State::Hold {
-        goals.iter().filter(|goal| keeps_ranges(desired, observed, &goal.to)).for_each(|goal| by_hand.hold(goal));
+        goals
+            .iter()
+            .filter(|goal| keeps_ranges(desired, observed, &goal.to))
+            .for_each(|goal| by_hand.hold(goal, observed));
         return Status { progress, ..says(Phase::Held, HELD.into()) };
     }
     if let Some(goal) = goals.iter().find(|goal| !keeps_ranges(desired, observed, &goal.to)) {

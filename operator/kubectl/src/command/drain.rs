@@ -33,7 +33,11 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
     wait_unless_stuck(place, async |cluster| {
         // Also for a cell that has nothing yet: a range may be on its way to it.
         refuse_if_paused(cluster)?;
-        let status = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?.status.unwrap_or_default();
+        let now = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?;
+        if now.spec.offline != Some(true) && !cluster.spec.offline.iter().flatten().any(|cell| *cell == args.cell) {
+            return Ok(State::GivenUp(format!("somebody has asked for something else of {name} meanwhile")));
+        }
+        let status = now.status.unwrap_or_default();
         Ok(match status.ranges {
             // A cell without a leader does not say what it has.
             0 if status.leader.is_some() => State::Done(format!("{name} is offline, and may stay so")),

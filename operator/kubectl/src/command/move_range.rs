@@ -28,8 +28,8 @@ pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCo
     wait_unless_stuck(place, async |_| {
         let status = api.get(&name).await.context("failed to read the RangeMove")?.status.unwrap_or_default();
         Ok(match status.phase {
-            Phase::Done | Phase::WentBack => waiting::State::Done(status.message),
-            Phase::Refused => waiting::State::GivenUp(status.message),
+            Phase::Done => waiting::State::Done(status.message),
+            Phase::Refused | Phase::WentBack => waiting::State::GivenUp(status.message),
             Phase::Moving | Phase::Held => waiting::State::GoesOn(format!("{} {}", status.progress, status.message)),
         })
     })

@@ -20,5 +20,5 @@ pub(crate) async fn run(place: &Place, args: &ScaleArgs) -> anyhow::Result<ExitC
         say("the operator goes on; `kubectl chat status --watch` shows how far it is")?;
         return Ok(ExitCode::SUCCESS);
     }
-    until_as_wished(place).await
+    until_as_wished(place, args.cells).await
 }

@@ -89,8 +89,16 @@ pub(super) fn refuse_if_paused(cluster: &ChatClusterObject) -> anyhow::Result<()
 }
 
 /// Until everything is as wished but for the size of volumes: more cells are what helps where those cannot grow.
-pub(super) async fn until_as_wished(place: &Place) -> anyhow::Result<ExitCode> {
-    wait_unless_stuck(place, async |cluster| Ok(as_wished(cluster))).await
+pub(super) async fn until_as_wished(place: &Place, cells: u32) -> anyhow::Result<ExitCode> {
+    wait_unless_stuck(place, async |cluster| Ok(scaled(cluster, cells))).await
+}
+
+fn scaled(cluster: &ChatClusterObject, cells: u32) -> State {
+    if cluster.spec.cells == Some(cells) {
+        as_wished(cluster)
+    } else {
+        State::GivenUp(format!("somebody has asked for another number of cells than {cells} meanwhile"))
+    }
 }
 
 fn as_wished(cluster: &ChatClusterObject) -> State {
@@ -118,6 +126,14 @@ mod tests {
         assert_eq!(why_stuck(&blocked), Some("c7-0 cannot go on"));
         blocked.status.as_mut().unwrap().conditions[0].reason = MOVING.into();
         assert_eq!(why_stuck(&blocked), None);
+    }
+
+    #[test]
+    fn a_scaling_that_somebody_has_changed_is_not_done() {
+        let mut ready = cluster(&[("Ready", "True", "as wished")]);
+        ready.spec.cells = Some(1);
+        assert_eq!(scaled(&ready, 1), as_wished(&ready));
+        assert!(matches!(scaled(&ready, 4), State::GivenUp(_)));
     }
 
     #[test]
