@@ -291,7 +291,7 @@ impl State {
                 left_out = Some(shown);
                 break;
             }
-            // Of a big group only the newest counts, and what concerns the member; but what a small one said in a stay that has ended goes as it is.
+            // Of a big group only the newest counts, and what concerns the member; but an ended stay in a small one goes in full.
             if let Some((group, member)) = group.as_deref().zip(member).filter(|(group, _)| group.is_big)
                 && !concerns(&shown, &to)
                 && !(member.has_left_since(eseq) && known.was_small(group, eseq))

@@ -25,6 +25,9 @@ pub(super) struct EndedStay {
 impl EndedStay {
     /// `None` once a mailbox would not hold its messages any more.
     pub(super) fn of(tables: &Tables, user: &UserId, id: ConversationId) -> Result<Option<Self>, Error> {
+        let Some(conversation) = tables.conversations.get(&id)?.filter(|known| known.has_begun()) else {
+            return Ok(None);
+        };
         let Some(group) = tables.group(id)?.filter(|group| group.is_big) else { return Ok(None) };
         let Some(member) = group.known(user.key()) else { return Ok(None) };
         let Some(&(came, Some(went))) = member.stays.last() else { return Ok(None) };
@@ -34,7 +37,6 @@ impl EndedStay {
         if tables.position.log_time.since(going.ts).as_millis() > tables.cell.settings.mailbox_expire_millis.into() {
             return Ok(None);
         }
-        let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
         Ok(Some(Self { floor: member.since.max(conversation.floor.cseq), conversation, came, went }))
     }
 

@@ -367,6 +367,7 @@ pub(crate) async fn who_is_no_member_finds_no_group(world: World) -> anyhow::Res
         for command in [
             to_conversation(conversation, &mid(), "let me in"),
             about(conversation, "hist", json!({})),
+            about(conversation, "hist", json!({"since": 0})),
             about(conversation, "read", json!({"upto": 1})),
             about(conversation, "add", json!({"mid": mid(), "users": ["clyde"]})),
             about(conversation, "remove", json!({"mid": mid(), "users": ["doris"]})),

@@ -109,3 +109,10 @@ fn a_small_group_gives_nothing_to_who_has_gone() {
     trip.change(MemberChange::Remove);
     assert_eq!(trip.fetched("bob"), Err(Rejection::NoSuchConversation));
 }
+
+#[test]
+fn nobody_has_gone_from_a_group_that_was_never_made() {
+    let mut trip = Trip::new(GroupHistory::All);
+    trip.id = ConversationId::group(&user("alice"), MessageId::from_u128(2));
+    assert_eq!(trip.fetched("bob"), Err(Rejection::NoSuchConversation));
+}
