@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, ConversationKind, Timestamp, Useq, UserId, UserKey};
 
 use super::frame_bytes;
@@ -120,7 +121,9 @@ impl Recents<'_> {
         let block = expect_row(self.blocks.get(MailboxBlockKey::of(self.user, useq))?, "mailbox")?;
         let mut entry = self.state.tables.whole(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
         // A group that has just grown big withdraws a body before its first head is here.
-        if let Some(withdrawn) = self.row.as_ref().and_then(|row| row.withdrawn(&entry.kind)) {
+        if let Some(withdrawn) = self.row.as_ref().and_then(|row| row.withdrawn(&entry.kind))
+            && !is_planted(Planted::SnapshotShowsHidden)
+        {
             withhold(&mut Arc::make_mut(&mut entry).kind, withdrawn);
         }
         Ok(match &entry.kind {
