@@ -5,8 +5,6 @@
 //! even, and moves end while the load swings within that doubt. The one exception is a cell that is surely heavier than the mean of
 //! all. Larger swings are followed, but by no range that has next to no load itself (ADR 0050).
 
-use std::collections::BTreeSet;
-
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
 use crate::pieces::{self, Piece, TOLERANCE};
@@ -50,10 +48,7 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
     let is_filled = |taker: &usize| balance == Policy::Automatic || ledger.carriers[*taker].is_empty();
     let takers: Vec<usize> = ledger.takers().into_iter().filter(is_filled).collect();
     let mut takers = takers.into_iter().peekable();
-    let mut sharing: BTreeSet<usize> = (0..ledger.carriers.len()).collect();
-    let heaviest_of =
-        |ledger: &Ledger<'_>, all: &BTreeSet<usize>| all.iter().map(|one| ledger.weight(*one)).fold(0.0, f64::max);
-    let mut heaviest = heaviest_of(ledger, &sharing);
+    let mut heaviest = ledger.heaviest();
     let mut actions = Vec::new();
     for from in ledger.givers(|purpose| purpose == Purpose::Serves) {
         let Some(to) = takers.peek().copied().filter(|_| ledger.moves_left > 0) else { break };
@@ -67,8 +62,7 @@ pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> 
         } else if ledger.weight(from) > HEAVY * ledger.share {
             // Measured by a mean that it raises, nobody else would have anything to spare for a new cell.
             ledger.set_apart(from);
-            sharing.remove(&from);
-            heaviest = heaviest_of(ledger, &sharing);
+            heaviest = ledger.heaviest();
         }
     }
     actions

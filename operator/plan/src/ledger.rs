@@ -29,6 +29,8 @@ pub(crate) struct Carrier<'a> {
     pub(crate) takes: bool,
     /// One of its ranges is cut or sent by this plan.
     pub(crate) changes: bool,
+    /// It keeps what it has: see [`Ledger::set_apart`].
+    is_apart: bool,
     /// Cells that serve, or soon will: what keys weigh depends on it.
     serving: usize,
 }
@@ -68,11 +70,18 @@ impl<'a> Ledger<'a> {
 
     /// A cell keeps what it has, for it cannot give any of it: the others share the rest.
     pub(crate) fn set_apart(&mut self, carrier: usize) {
+        self.carriers[carrier].is_apart = true;
         if self.sharing > 1 {
             let rest = self.share * self.sharing as f64 - self.weight(carrier);
             self.sharing -= 1;
             self.share = (rest / self.sharing as f64).max(f64::MIN_POSITIVE);
         }
+    }
+
+    /// The most that a cell carries which was not set apart.
+    pub(crate) fn heaviest(&self) -> f64 {
+        let sharing = self.carriers.iter().filter(|carrier| !carrier.is_apart);
+        sharing.map(|carrier| carrier.weight.total()).fold(0.0, f64::max)
     }
 
     /// A move lasts until its source has removed what it had: so the target has been measured for a while when it may get more.
@@ -158,7 +167,18 @@ impl<'a> Carrier<'a> {
         }
         pieces.sort_by_key(|piece| piece.range);
         let takes = !status.receives.is_empty();
-        Some(Self { cell, leader, status, pieces, weight, gives: false, takes, changes: false, serving })
+        Some(Self {
+            cell,
+            leader,
+            status,
+            pieces,
+            weight,
+            gives: false,
+            takes,
+            changes: false,
+            is_apart: false,
+            serving,
+        })
     }
 
     /// What a range weighs if it has all the bytes that it shares with others of this cell.

@@ -78,11 +78,11 @@ mod tests {
     use cell_types::{Epoch, RangeLoad};
 
     use super::*;
+    use crate::weight::Weight;
 
     fn too_heavy(pieces: &[Piece], wish: f64) -> Option<(&Piece, PlacementKey)> {
         super::too_heavy(pieces, wish, |_| true)
     }
-    use crate::weight::Weight;
 
     fn range(start: u64, end: u128) -> KeyRange {
         KeyRange::new(PlacementKey::new(start), end).unwrap()

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context;
-use crds::ChatCellObject;
+use crds::{ChatCellObject, ChatClusterObject};
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use operator_show::output::say;
@@ -20,8 +20,10 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
     let patch = Patch::Merge(json!({ "spec": { "offline": offline } }));
     let api = place.api::<ChatCellObject>();
     api.patch(&cell.name_any(), &PatchParams::default(), &patch).await.context("failed to change spec.offline")?;
+    let is_named =
+        |cluster: &ChatClusterObject| cluster.spec.offline.as_ref().is_some_and(|all| all.contains(&args.cell));
     if args.undo {
-        let also = place.cluster().await?.spec.offline.is_some_and(|offline| offline.contains(&args.cell));
+        let also = is_named(&place.cluster().await?);
         let rest = if also { ", once spec.offline of the ChatCluster does not name it any more" } else { "" };
         say(format_args!("{name} takes ranges again{rest}"))?;
         return Ok(ExitCode::SUCCESS);
@@ -34,7 +36,7 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
         // Also for a cell that has nothing yet: a range may be on its way to it.
         refuse_if_paused(cluster)?;
         let now = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?;
-        if now.spec.offline != Some(true) && !cluster.spec.offline.iter().flatten().any(|cell| *cell == args.cell) {
+        if now.spec.offline != Some(true) && !is_named(cluster) {
             return Ok(State::GivenUp(format!("somebody has asked for something else of {name} meanwhile")));
         }
         let status = now.status.unwrap_or_default();
