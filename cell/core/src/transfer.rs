@@ -41,7 +41,7 @@ pub struct Incoming {
     pub range: KeyRange,
     /// At which the source owns it.
     pub epoch: Epoch,
-    /// Of the source's leader: what a deposed one sends is void.
+    /// Of the source's leader: what a deposed one sends is void. Of several leaders in one term only the last commits, and so copies.
     pub term: u64,
     pub progress: CopyProgress,
     /// Of the rows that are here.

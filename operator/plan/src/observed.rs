@@ -41,9 +41,10 @@ impl ObservedCell {
         self.slots.iter().filter_map(|(replica, slot)| Some((replica, slot.status.as_ref()?)))
     }
 
-    /// Of two that say they lead, the one with the higher term does.
+    /// Of two that say they lead, the one with the higher term does; in one term, the one with the higher node id.
     pub fn leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
-        self.answers().filter(|(_, status)| status.role == Role::Leader).max_by_key(|(_, status)| status.raft_term)
+        let leaders = self.answers().filter(|(_, status)| status.role == Role::Leader);
+        leaders.max_by_key(|(_, status)| (status.raft_term, status.node))
     }
 
     /// The leader of a cell that can do what it is asked.

@@ -307,6 +307,14 @@ fn a_slot_that_left_is_stopped_only_on_the_leaders_word() {
 }
 
 #[test]
+fn of_two_leaders_of_one_term_the_one_with_the_higher_node_id_is_believed() {
+    let mut seen = Seen::serving(3);
+    seen.status(2).role = Role::Leader;
+    seen.status(0).node = Some(cell_types::NodeId::new(4));
+    assert_eq!(seen.0.leader().map(|(leader, _)| leader), Some(&replica(0)));
+}
+
+#[test]
 fn of_two_leaders_the_one_with_the_higher_term_is_believed() {
     let mut seen = Seen::serving(3);
     seen.status(2).role = Role::Leader;

@@ -72,7 +72,8 @@ impl<C: Cells> Homes<C> {
         let owns =
             |status: &Status| status.ranges.iter().filter(|owned| owned.range.contains(key)).map(|o| o.epoch).max();
         let leaders = self.statuses.iter().filter(|(_, status)| status.role == Role::Leader);
-        let owners = leaders.filter_map(|(replica, status)| Some((owns(status)?, status.raft_term, replica)));
+        let owners =
+            leaders.filter_map(|(replica, status)| Some((owns(status)?, status.raft_term, status.node, replica)));
         owners.max().and_then(|(.., replica)| self.cells.client(replica))
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Lead {
     cell: CellName,
     replica: ReplicaName,
     /// Of the cell's card at that time, which may name an earlier leader.
-    term: u64,
+    leadership: Version,
 }
 
 impl Board {
@@ -88,13 +88,14 @@ impl Board {
 
     /// From now on this replica is taken for its cell's leader.
     pub(crate) fn lead(&self, cell: &CellName, replica: &ReplicaName) -> Lead {
-        let term = self.known().cards.get(cell).map_or(0, |card| card.version.0);
-        Lead { cell: cell.clone(), replica: replica.clone(), term }
+        let leadership = self.known().cards.get(cell).map_or_else(Version::default, |card| card.version.leadership());
+        Lead { cell: cell.clone(), replica: replica.clone(), leadership }
     }
 
     /// Whether another leader has been heard of since.
     pub(crate) fn is_replaced(&self, lead: &Lead) -> bool {
-        self.known().cards.get(&lead.cell).is_some_and(|card| card.version.0 > lead.term && card.leader != lead.replica)
+        let is_of_later = |card: &Card| card.version.leadership() > lead.leadership && card.leader != lead.replica;
+        self.known().cards.get(&lead.cell).is_some_and(is_of_later)
     }
 
     /// Waits for that. A leader that hangs, or whose machine is gone, closes no connection: this is known sooner than any time-out.
@@ -316,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_replaced_only_by_another_of_a_later_term() {
+    fn a_leader_is_replaced_only_by_a_later_one() {
         let (board, cell) = (Board::default(), "c0".parse().unwrap());
         let hear = |ordinal, version| {
             board.take_cards(vec![Card {
@@ -333,6 +334,9 @@ mod tests {
             hear(ordinal, version);
             assert_eq!(replaced.as_mut().now_or_never().is_some(), is_replaced, "{version:?}");
         }
+        let lead = board.lead(&cell, &ReplicaName::in_cell(&cell, 2));
+        hear(0, Version::of_leader(3, cell_types::NodeId::new(4)));
+        assert!(board.is_replaced(&lead), "also in the same term");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What a cell's leader tells the others of its cell.
 
-use cell_types::{CellName, Claim, Incarnation, ReplicaName, Timestamp};
+use cell_types::{CellName, Claim, Incarnation, NodeId, ReplicaName, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Of the cards in one message, which has two seconds to arrive: about 200 of young cells.
@@ -43,9 +43,22 @@ pub(crate) fn batches(mut cards: &[Card]) -> impl Iterator<Item = &[Card]> {
     })
 }
 
-/// The leader's Raft term, then how many cards it has written in it.
+/// The leader's Raft term; then its node id in the upper half, and in the lower how many cards it has written in that term.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Version(pub u64, pub u64);
+
+impl Version {
+    /// What a leader counts up from. With openraft's `leader_id_adv` several may lead in one term, one after the other, in the order
+    /// of their ids.
+    pub(super) fn of_leader(term: u64, node: NodeId) -> Self {
+        Self(term, node.get() << u32::BITS)
+    }
+
+    /// The same for all cards of one leader, and higher for those of a later one.
+    pub(super) fn leadership(self) -> Self {
+        Self::of_leader(self.0, NodeId::new(self.1 >> u32::BITS))
+    }
+}
 
 /// The public half of a key that signs resume tokens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,11 +34,12 @@ pub(crate) fn follow(
         let mut written: Option<Card> = None;
         let mut contested = BTreeSet::new();
         loop {
-            let (role, term) = {
+            let (role, term, node) = {
                 let status = status.borrow_and_update();
-                (status.role, status.term)
+                (status.role, status.term, status.node)
             };
-            if let Some(card) = look(&replica, &slots, &mesh, term) {
+            let version = node.map_or_else(Version::default, |node| Version::of_leader(term, node));
+            if let Some(card) = look(&replica, &slots, &mesh, version) {
                 board.take_claims(&card.claims);
                 if role == Role::Leader && knows_its_term(&replica, term) {
                     report_contested(&replica, &board, &card.cell, &mut contested);
@@ -72,10 +73,10 @@ pub(crate) fn follow(
 
 /// The card with its number, unless it says what the last one said. A new term is news by itself: another leader's card may lie between.
 fn successor(written: Option<&Card>, card: Card) -> Option<Card> {
-    let Version(term, _) = card.version;
+    let Version(term, first) = card.version;
     match written.filter(|before| before.version.0 == term) {
         Some(before) if *before == (Card { version: before.version, ..card.clone() }) => None,
-        before => Some(Card { version: Version(term, before.map_or(0, |before| before.version.1) + 1), ..card }),
+        before => Some(Card { version: Version(term, before.map_or(first, |before| before.version.1) + 1), ..card }),
     }
 }
 
@@ -105,7 +106,7 @@ fn report_contested(replica: &Replica, board: &Board, cell: &CellName, known: &m
 }
 
 /// The card as it would be written now; `None` before the cell is founded.
-fn look(replica: &Replica, slots: &[ReplicaName], mesh: &Mesh, term: u64) -> Option<Card> {
+fn look(replica: &Replica, slots: &[ReplicaName], mesh: &Mesh, version: Version) -> Option<Card> {
     let belonging = mesh.belonging();
     let keys = replica.query(|state| state.signing_keys()).unwrap_or_default();
     replica.read(|state| {
@@ -115,7 +116,7 @@ fn look(replica: &Replica, slots: &[ReplicaName], mesh: &Mesh, term: u64) -> Opt
         Some(Card {
             cell: belonging.cell.clone(),
             incarnation: belonging.incarnation,
-            version: Version(term, 0),
+            version,
             leader: belonging.replica.clone(),
             replicas: slots.iter().map(|slot| (slot.clone(), mesh.wire().address(slot))).collect(),
             claims: state.ranges().iter().map(own).chain(transfers.claims().iter().cloned()).collect(),
@@ -142,5 +143,18 @@ mod tests {
         assert_eq!(next(card(1, false)), None);
         assert_eq!(next(card(1, true)), Some(Version(1, 2)));
         assert_eq!(next(card(3, false)), Some(Version(3, 1)));
+    }
+
+    #[test]
+    fn of_two_who_lead_in_one_term_the_later_one_is_believed() {
+        let card = |node, is_retired| Card {
+            version: Version::of_leader(7, cell_types::NodeId::new(node)),
+            is_retired,
+            ..Card::example(0)
+        };
+        let (board, first) = (Board::default(), successor(None, card(1, false)).unwrap());
+        let (second, later) =
+            (successor(Some(&first), card(1, true)).unwrap(), successor(None, card(3, false)).unwrap());
+        assert_eq!(board.take_cards(vec![first, second.clone(), later.clone(), second]).last(), Some(&later));
     }
 }

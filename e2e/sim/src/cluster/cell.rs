@@ -122,7 +122,8 @@ impl Cell {
     pub fn leader(&self) -> Option<&Arc<Replica>> {
         let leads = |status: &Status| status.role == Role::Leader;
         let statuses = self.replicas.iter().filter_map(|replica| Some((replica.status()?, replica)));
-        statuses.filter(|(status, _)| leads(status)).max_by_key(|(status, _)| status.term).map(|(_, replica)| replica)
+        let leaders = statuses.filter(|(status, _)| leads(status));
+        leaders.max_by_key(|(status, _)| (status.term, status.node)).map(|(_, replica)| replica)
     }
 
     /// Whether some leader answers reads that a quorum stands behind.
