@@ -84,6 +84,10 @@ pub enum Refusal {
     #[error("{range} was on its way to {to}, and may have arrived: recover {to} first")]
     MayHaveMoved { range: KeyRange, to: CellName },
     #[error(
+        "{to} still waits for {range}, of whose move the replica that is left does not know. It gives up within two minutes: ask again then"
+    )]
+    StillAwaited { range: KeyRange, to: CellName },
+    #[error(
         "the replica that is left does not know of all ranges that came to its cell, and no other cell has them. Put back the files of a replica that does. Or add `{}`: what its log does not have then begins without any of its users' history",
         .0.iter().map(|range| format!("--empty {range}")).collect::<Vec<_>>().join(" ")
     )]
@@ -110,6 +114,7 @@ pub fn recover(
         check_serving(observed, (name, order), leader, status)?;
     }
     let status = what_is_left(seen, name, order.from.as_ref())?;
+    check_awaited(observed, name, status)?;
     let mut claims = owners(observed, name, status)?;
     // Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time.
     let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch: Epoch::new(now_s) };
@@ -162,6 +167,21 @@ fn check_serving(
     let is_contested = status.ranges.iter().any(|(range, epoch)| directory.highest_epoch(*range) >= Some(*epoch));
     let has_gap = !lost_ranges(observed, name, status, &order.empty)?.is_empty();
     if is_contested || has_gap { Ok(()) } else { Err(serves()) }
+}
+
+/// A target that gives a copy up says that the range is its source's at the next epoch. If the source has forgotten that move, it may
+/// give this very epoch to another cell meanwhile.
+fn check_awaited(observed: &Observed, name: &CellName, left: &ReplicaStatus) -> Result<(), Refusal> {
+    let leaders = || others(observed, name).filter_map(|(other, seen)| Some((other, seen.serving_leader()?.1)));
+    let known = || leaders().flat_map(|(_, source)| &source.moves).chain(&left.moves);
+    for (other, target) in leaders() {
+        let is_known = |range: &KeyRange| known().any(|of| of.range == *range && of.to == *other);
+        let is_own = |range: &KeyRange| left.ranges.iter().any(|(own, _)| own.overlaps(*range));
+        if let Some(range) = target.receives.iter().find(|range| is_own(range) && !is_known(range)) {
+            return Err(Refusal::StillAwaited { range: *range, to: other.clone() });
+        }
+    }
+    Ok(())
 }
 
 /// What others own; in a large cluster only where the replica has something or is being sent it. It compares the epochs itself, when it

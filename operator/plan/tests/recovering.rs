@@ -141,3 +141,23 @@ fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other()
     let first = Refusal::MayHaveMoved { range: range("0-40"), to: cell("c1") };
     assert_eq!(both(receiving, UPPER), Err(first));
 }
+
+#[test]
+fn a_move_that_only_its_target_knows_of_has_to_end_first() {
+    let mut seen = beside("0-80", UPPER);
+    status(&mut seen, "c1").receives = vec![range("0-40")];
+    assert_eq!(claims(&seen, None, &[]), Err(Refusal::StillAwaited { range: range("0-40"), to: cell("c1") }));
+    let left = seen.cells.get_mut(&cell("c0")).unwrap().slots.get_mut(&replica(1)).unwrap().status.as_mut().unwrap();
+    left.moves = vec![under_way("0-40", "c1", MovePhase::Copying, 0)];
+    assert!(claims(&seen, None, &[]).is_ok());
+}
+
+#[test]
+fn a_move_between_others_holds_no_recovery_up() {
+    let mut seen = beside("0-80", UPPER);
+    seen.cells.extend(observed(&[("c2", &[])]).cells);
+    status(&mut seen, "c1").ranges.push((range("0-40"), Epoch::new(2)));
+    status(&mut seen, "c1").moves = vec![under_way("0-40", "c2", MovePhase::Copying, 0)];
+    status(&mut seen, "c2").receives = vec![range("0-40")];
+    assert!(claims(&seen, None, &[]).is_ok());
+}
