@@ -166,9 +166,7 @@ async fn take_peers(
             Purpose::Raft(channel) => replica.serve(from, channel, connection),
             Purpose::Sessions => sessions.serve(from, connection),
             Purpose::Commands => {
-                let home = home.clone();
-                let is_idle = move || home.is_idle();
-                drop(spawn(calls::serve(replica.clone(), board.clone(), room.clone(), is_idle, from, connection)))
+                drop(spawn(calls::serve(replica.clone(), board.clone(), room.clone(), home.clone(), from, connection)))
             }
             Purpose::Gossip => drop(spawn(gossip::answer(board.clone(), mesh.clone(), connection))),
         }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use admit::Room;
 pub(crate) use line::{Caller, Failed, Line};
-pub(crate) use serve::serve;
+pub(crate) use serve::{Host, serve};
 
 /// What a cell answers to one command of another one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cell_core::record::Receipt;
+use cell_core::record::{DeviceAck, Receipt};
 use cell_core::{Command, Reply};
 use cell_raft::seams::Connection;
 use cell_raft::{Replica, Unavailable};
@@ -12,13 +12,21 @@ use super::admit::{Room, keep_own_time};
 use super::{Answer, Call, Postscript, Told};
 use crate::gossip::Board;
 
-/// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait for `room`, and
-/// their source is told whether this cell `is_idle`.
+/// What the leader has in memory, as far as other cells' commands have to do with it.
+pub(crate) trait Host {
+    /// Nobody gets messages in this cell: rows may come at any pace.
+    fn is_idle(&self) -> bool;
+
+    /// Acks of which an entry has settled only a part: they go again with this cell's own.
+    fn go_on_with(&self, acks: Vec<DeviceAck>);
+}
+
+/// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait for `room`.
 pub(crate) async fn serve(
     replica: Replica,
     board: Arc<Board>,
     room: Room,
-    is_idle: impl Fn() -> bool,
+    host: Arc<impl Host>,
     from: ReplicaName,
     mut connection: Connection,
 ) {
@@ -40,12 +48,16 @@ pub(crate) async fn serve(
         let is_taken =
             !are_rows || if call.is_awaited { !room.is_nearly_full() } else { room.is_there(&replica).await };
         let answer = if is_taken {
-            answer(replica.propose_many(call.commands).await)
+            let replies = replica.propose_many(call.commands).await;
+            if let Some(acks) = unsettled(&frame, &replies) {
+                host.go_on_with(acks);
+            }
+            answer(replies)
         } else {
             tracing::debug!(%from, "rows of a range are not taken now: the log is too long, or the volume nearly full");
             Answer::Unknown
         };
-        let (is_idle, lacks_room) = (are_rows && is_idle(), !is_taken && room.is_nearly_full());
+        let (is_idle, lacks_room) = (are_rows && host.is_idle(), !is_taken && room.is_nearly_full());
         let postscript = Postscript { owners: owners(&board, &frame, &answer), is_idle, lacks_room };
         if connection.outgoing.send(answer.encode(&postscript)).await.is_err() {
             return;
@@ -60,11 +72,21 @@ fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
     if !receipts.contains(&Receipt::Elsewhere) {
         return Vec::new();
     }
-    // The log has taken the commands; this is seldom, so they are read once more.
-    let Call { commands, .. } = postcard::from_bytes(asked).expect("they have been read before");
-    let [Command::TakeParcels(take)] = &commands[..] else { return Vec::new() };
+    let [Command::TakeParcels(take)] = &read_again(asked)[..] else { return Vec::new() };
     let in_vain = take.parcels.iter().zip(receipts).filter(|(_, receipt)| **receipt == Receipt::Elsewhere);
     board.claims_of(in_vain.map(|(parcel, _)| parcel.to.placement()))
+}
+
+/// Their former home says them once, and their devices may have gone.
+fn unsettled(asked: &[u8], replies: &[Result<Reply, Unavailable>]) -> Option<Vec<DeviceAck>> {
+    let [Ok(Reply::Acknowledged { again })] = replies else { return None };
+    let [Command::Acknowledge(acks)] = &read_again(asked)[..] else { return None };
+    Some(again.iter().map(|place| acks.devices[*place].clone()).collect())
+}
+
+/// The log has taken the commands of this frame. Few are needed afterwards, so none is copied.
+fn read_again(asked: &[u8]) -> Vec<Command> {
+    postcard::from_bytes::<Call>(asked).expect("they have been read before").commands
 }
 
 fn may_come_from_elsewhere(command: &Command) -> bool {
@@ -94,11 +116,23 @@ fn answer(replies: Vec<Result<Reply, Unavailable>>) -> Answer {
 
 #[cfg(test)]
 mod tests {
-    use cell_core::record::{Parcel, ParcelKind, TakeParcels};
+    use cell_core::record::{Acknowledge, Parcel, ParcelKind, TakeParcels};
     use cell_core::view::Lineage;
-    use cell_types::{ConversationId, Cseq, Epoch, KeyRange, UserId};
+    use cell_types::{ConversationId, Cseq, Epoch, KeyRange, Useq, UserId};
 
     use super::*;
+
+    #[test]
+    fn a_long_ack_that_has_followed_its_user_goes_on_here() {
+        let ack = |user: &str| DeviceAck {
+            user: user.parse().unwrap(),
+            device: "phone".parse().unwrap(),
+            acked: Useq::new(5_000),
+        };
+        let commands = vec![Command::Acknowledge(Acknowledge { devices: vec![ack("alice"), ack("bob")] })];
+        let asked = postcard::to_stdvec(&Call { commands, is_awaited: false }).unwrap();
+        assert_eq!(unsettled(&asked, &[Ok(Reply::Acknowledged { again: vec![1] })]), Some(vec![ack("bob")]));
+    }
 
     #[test]
     fn the_owners_of_those_who_have_gone_are_named_once_and_no_others() {

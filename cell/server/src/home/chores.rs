@@ -15,6 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 use super::keyring::Keys;
 use super::leaving::is_within;
 use super::service::Home;
+use crate::calls::Host;
 
 /// How often it is looked whether a message has ended by itself. In a cell where nothing else happens, its body is shown for so long
 /// after its end at most; where nothing is about to end, this costs nothing.
@@ -42,6 +43,18 @@ const CATCH_UP_PERIOD: Duration = Duration::from_millis(100);
 
 /// Its leader has no predecessor.
 const FIRST_TERM: u64 = 1;
+
+impl Host for Home {
+    fn is_idle(&self) -> bool {
+        self.is_idle()
+    }
+
+    fn go_on_with(&self, acks: Vec<DeviceAck>) {
+        if self.leads() {
+            self.lock().acks.put_back(acks);
+        }
+    }
+}
 
 impl Home {
     /// Runs until the process ends.
@@ -72,10 +85,7 @@ impl Home {
             if devices.is_empty() {
                 continue;
             }
-            let again = self.write_acks_until(devices, next_at).await;
-            if self.leads() {
-                self.lock().acks.put_back(again);
-            }
+            self.go_on_with(self.write_acks_until(devices, next_at).await);
         }
     }
 
