@@ -19,7 +19,8 @@ use super::table::{Entered, Place};
 impl Home {
     pub(super) fn open(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, open: Open) {
         // Before it could take the place of a session whose token is good.
-        if self.admits(&open) == Some(false) {
+        let admits = self.admits(&open);
+        if admits == Some(false) {
             return outlet.push(FromHome::Revoked { session: open.session });
         }
         let place: Place = (link, open.session);
@@ -36,7 +37,10 @@ impl Home {
         let mut inner = self.lock();
         match inner.table.enter(place, subscription) {
             Entered::In { replaced } => {
-                inner.presence.comes(&key, now);
+                // Only the user's home knows who may hear of it.
+                if admits.is_some() {
+                    inner.presence.comes(&key, now);
+                }
                 for ((_, session), older) in replaced {
                     // The same `hello` over another link is the same connection, whose gateway lost its link to us.
                     if older.order != (open.hello_at, open.hello_nonce) {

@@ -127,13 +127,18 @@ impl Presence {
         watched.watchers.insert(place, outlet);
     }
 
-    /// Somebody wants to know of a user and may not: it looks as if the user were away, and had never been there.
-    pub(super) fn turn_away(&mut self, (place, outlet): (Place, Arc<dyn Outlet>), user: UserId) {
+    /// Somebody wants to know of a user, and it is not known yet whether they may: they hear nothing but when to ask again.
+    pub(super) fn hold(&mut self, (place, outlet): (Place, Arc<dyn Outlet>), user: UserId) {
         let watched = self.watched.entry(user.key()).or_insert_with(|| Watched::new(user));
         watched.forget(place);
-        let view = PresenceView { user: watched.user.clone(), online: false, seen: None };
-        outlet.push(FromHome::Presence { session: place.1, view });
         watched.strangers.insert(place, outlet);
+    }
+
+    /// Somebody wants to know of a user and may not: it looks as if the user were away, and had never been there.
+    pub(super) fn turn_away(&mut self, (place, outlet): (Place, Arc<dyn Outlet>), user: UserId) {
+        let view = PresenceView { user: user.clone(), online: false, seen: None };
+        outlet.push(FromHome::Presence { session: place.1, view });
+        self.hold((place, outlet), user);
     }
 
     /// Whoever watches this user asks again, and may get another answer.
@@ -339,6 +344,17 @@ mod tests {
         world.parts_of_pass(false, false);
         assert_eq!(world.heard(), ["1 asks for bob again"]);
         assert!(world.pass(60, false).is_empty());
+    }
+
+    #[test]
+    fn whoever_is_not_known_to_be_allowed_hears_nothing_but_when_to_ask_again() {
+        let (mut world, bob) = (World::new(), "bob".parse::<UserId>().unwrap());
+        world.watch(1, true);
+        world.presence.hold(((LinkId(1), SessionId(1)), world.heard.clone()), bob.clone());
+        assert!(world.pass(1, false).is_empty() && world.pass(60, false).is_empty() && world.pass(1, true).is_empty());
+        world.presence.audience_changed(&bob.key());
+        world.parts_of_pass(false, true);
+        assert_eq!(world.heard(), ["1 asks for bob again"; 2]);
     }
 
     #[test]

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::acks::PendingAcks;
 use super::convert;
 use super::execute::Asked;
+use super::leaving::is_within;
 use super::loads::{ENTRY_BYTES_MIN, Loads};
 use super::missed::{Missed, Word};
 use super::outlet::{LinkId, Outlet};
@@ -218,9 +219,15 @@ impl Home {
     }
 
     fn watch(&self, place: Place, outlet: &Arc<dyn Outlet>, user: UserId, by: &UserId) {
-        // A replica that stops has no answer; the next leader is asked again.
-        let known = self.replica.query(|state| Ok((state.shows_presence(&user, by)?, state.last_seen(&user)?)));
-        let Some((may_see, seen)) = known else { return };
+        // First: a block that is applied after the query must find this watcher.
+        self.lock().presence.hold((place, outlet.clone()), user.clone());
+        let known = self.replica.query(|state| {
+            // A founding that is applied later would have nobody ask again.
+            let is_here = state.identity().is_none() || is_within(state.ranges(), user.placement());
+            Ok((is_here, state.shows_presence(&user, by)?, state.last_seen(&user)?))
+        });
+        // A former home has forgotten who may know, and a replica that stops has no answer: the watcher will ask again.
+        let Some((true, may_see, seen)) = known else { return };
         let now = self.moment();
         let mut inner = self.lock();
         if !may_see {
