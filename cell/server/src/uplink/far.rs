@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_gateway::Gateway;
 use cell_raft::seams::Connection;
 use cell_types::{CellName, Incarnation, ReplicaName};
-use tokio::time::{interval, sleep};
+use tokio::time::sleep;
 
 use super::down::Down;
 use super::frames;
@@ -72,12 +72,17 @@ impl Uplink {
     }
 
     async fn close_when_idle(&self, cell: &CellName) {
-        let mut looks = interval(LOOK_INTERVAL);
         loop {
-            looks.tick().await;
+            sleep(LOOK_INTERVAL).await;
             // Under one lock: what another thread sent in between would go into a queue that nobody writes out.
             let mut links = self.links();
-            if matches!(links.get(cell), Some(Link::Remote(remote)) if remote.is_idle()) {
+            let is_needless = match links.get(cell) {
+                Some(Link::Remote(remote)) => remote.is_idle(),
+                // It may have ended unheard.
+                Some(Link::Opening) => self.board.ranges_of(cell).is_empty(),
+                Some(Link::Wanted | Link::Local { .. }) | None => false,
+            };
+            if is_needless {
                 links.remove(cell);
                 return;
             }
