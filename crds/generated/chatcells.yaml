@@ -875,10 +875,11 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: "`Refused` and `WentBack` are for ever."
+                description: "`Blocked` waits for a person. `Refused` and `WentBack` are for ever."
                 enum:
                 - Moving
                 - Held
+                - Blocked
                 - Done
                 - WentBack
                 - Refused

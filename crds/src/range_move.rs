@@ -84,12 +84,13 @@ pub struct Origin {
     pub pause_ms: Option<i32>,
 }
 
-/// `Refused` and `WentBack` are for ever.
+/// `Blocked` waits for a person. `Refused` and `WentBack` are for ever.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum Phase {
     #[default]
     Moving,
     Held,
+    Blocked,
     Done,
     WentBack,
     Refused,

@@ -1,5 +1,6 @@
 //! What people ask for beside the cluster's wish: several moves at once, a way back, a recovery.
 
+use cell_types::Space;
 use serde_json::{Value, json};
 
 use crate::life::{Operator, in_its_time};
@@ -42,6 +43,20 @@ fn a_way_back_that_began_in_time_is_gone_to_its_end() {
             assert_eq!(status(&operator, "rangemoves", "wanted")["phase"], phase);
         });
     }
+}
+
+#[test]
+fn a_move_to_a_nearly_full_cell_says_that_it_waits_for_a_person() {
+    in_its_time(async {
+        let mut operator = two_cells().await;
+        operator.ask_for_move("wanted", "c0");
+        for (used_bytes, phase, words) in [(999, "Blocked", "nearly full"), (1, "Done", "c0 has it")] {
+            operator.server.way().kubernetes.cells.space = Some(Space { used_bytes, size_bytes: 1_000 });
+            operator.look_often(20).await;
+            let wanted = status(&operator, "rangemoves", "wanted");
+            assert!(wanted["phase"] == phase && wanted["message"].as_str().unwrap().contains(words), "{wanted}");
+        }
+    });
 }
 
 #[test]

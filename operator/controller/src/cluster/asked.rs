@@ -7,7 +7,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use operator_plan::asked::{self as wishes, ByHand, WantedMove, keeps_ranges, owners};
-use operator_plan::{Action, Desired, Observed};
+use operator_plan::{Action, Desired, Observed, Verb};
 use serde_json::json;
 
 use super::listing::list_known;
@@ -28,7 +28,7 @@ pub(crate) async fn list(client: &Client, namespace: &str, cluster: &str) -> kub
     let is_over = |asked: &RangeMoveObject| match asked.status.as_ref().map(|status| status.phase) {
         Some(Phase::Refused | Phase::WentBack) => true,
         Some(Phase::Done) => asked.spec.state != Some(State::Back),
-        Some(Phase::Moving | Phase::Held) | None => false,
+        Some(Phase::Moving | Phase::Held | Phase::Blocked) | None => false,
     };
     let mut ours: Vec<_> = all.into_iter().filter(|asked| asked.spec.cluster == cluster && !is_over(asked)).collect();
     ours.sort_by_key(|asked| (asked.creation_timestamp(), asked.name_any()));
@@ -106,6 +106,9 @@ fn next(
         return says(Phase::Refused, format!("{} {why}", goal.to));
     }
     let next = by_hand.add(&goals, observed);
+    if let Some(blocked) = next.iter().find(|action| matches!(action.verb, Verb::Blocked { .. })) {
+        return Status { progress, ..says(Phase::Blocked, blocked.to_string()) };
+    }
     let waits = next.iter().map(|action| format!("{}: {}", action.verb, action.why)).collect::<Vec<_>>();
     let message = if is_there { "the cell that had it is about to let go".into() } else { waits.join("; ") };
     Status { progress, ..says(Phase::Moving, message) }

@@ -30,6 +30,7 @@ pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCo
         Ok(match status.phase {
             Phase::Done => waiting::State::Done(status.message),
             Phase::Refused | Phase::WentBack => waiting::State::GivenUp(status.message),
+            Phase::Blocked => waiting::State::GivenUp(format!("{}; then rangemove/{name} goes on", status.message)),
             Phase::Moving | Phase::Held => waiting::State::GoesOn(format!("{} {}", status.progress, status.message)),
         })
     })
