@@ -23,7 +23,11 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return goes_on();
     }
-    let judge = |view: &View, actions: &[Action]| match converged(view, actions) {
+    wait(&args.data, |view, actions| judge(args, view, actions)).await
+}
+
+fn judge(args: &DrainArgs, view: &View, actions: &[Action]) -> State {
+    match converged(view, actions) {
         state if !view.observed.cells.contains_key(&args.cell) => {
             let ended = format!("{} was one too many, and has ended for good", args.cell);
             match state {
@@ -37,6 +41,31 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
         }
         State::Done(cells) if !args.undo => State::Done(format!("{} is offline and may stay so; {cells}", args.cell)),
         state => state,
-    };
-    wait(&args.data, judge).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::Data;
+    use crate::local::example::cell;
+
+    fn judged(name: &str, undo: bool, view: &View) -> State {
+        judge(&DrainArgs { cell: cell(name), undo, no_wait: false, data: Data { data: "".into() } }, view, &[])
+    }
+
+    #[test]
+    fn a_cell_that_has_ended_meanwhile_is_drained_and_cannot_be_brought_back() {
+        let ended = "c1 was one too many, and has ended for good";
+        assert_eq!(judged("c1", false, &View::example()), State::Done(format!("{ended}; 1 cell: c0 owns 1 range")));
+        assert!(matches!(judged("c1", true, &View::example()), State::GivenUp(why) if why.starts_with(ended)));
+    }
+
+    #[test]
+    fn a_wish_that_somebody_has_turned_round_is_given_up() {
+        let mut view = View::example();
+        assert!(matches!((judged("c0", false, &view), judged("c0", true, &view)), (State::GivenUp(_), State::Done(_))));
+        view.desired.offline.insert(cell("c0"));
+        assert!(matches!(judged("c0", true, &view), State::GivenUp(_)));
+    }
 }

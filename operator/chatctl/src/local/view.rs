@@ -98,3 +98,28 @@ impl View {
         })
     }
 }
+
+#[cfg(test)]
+impl View {
+    /// One cell of one replica, which owns everything.
+    pub(crate) fn example() -> Self {
+        use super::cluster_file::Addresses;
+        use super::example::observed;
+
+        let mut desired = Desired::default_of("local".parse().unwrap());
+        desired.replicas = cell_types::ReplicaCount::One;
+        let at = |port| std::net::SocketAddr::from(([127, 0, 0, 1], port));
+        let addresses = Addresses { client: at(8080), peer: at(41000), admin: at(41001), metrics: at(41002) };
+        let replica: ReplicaName = "c0-0".parse().unwrap();
+        let observed = observed(&[("c0", &["0-10000000000000000"])]);
+        Self {
+            cluster: ClusterFile::new(&desired, 1, at(8080), BTreeMap::from([(replica.clone(), addresses)])),
+            health: assess_every_cell(&desired, &observed),
+            desired,
+            observed,
+            statuses: BTreeMap::new(),
+            pids: BTreeMap::from([(replica, 4242)]),
+            failed: BTreeSet::new(),
+        }
+    }
+}

@@ -36,16 +36,39 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
         // Also for a cell that has nothing yet: a range may be on its way to it.
         refuse_if_paused(cluster)?;
         let now = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?;
-        if now.spec.offline != Some(true) && !is_named(cluster) {
-            return Ok(State::GivenUp(format!("somebody has asked for something else of {name} meanwhile")));
-        }
-        let status = now.status.unwrap_or_default();
-        Ok(match status.ranges {
-            // A cell without a leader does not say what it has.
-            0 if status.leader.is_some() => State::Done(format!("{name} is offline, and may stay so")),
-            0 => State::GoesOn(format!("{name} has no leader")),
-            ranges => State::GoesOn(format!("ranges that {name} still has: {ranges}")),
-        })
+        Ok(judge(&now, is_named(cluster)))
     })
     .await
+}
+
+/// `is_named`: in `spec.offline` of its cluster.
+fn judge(cell: &ChatCellObject, is_named: bool) -> State {
+    let name = &cell.spec.cell;
+    if cell.spec.offline != Some(true) && !is_named {
+        return State::GivenUp(format!("somebody has asked for something else of {name} meanwhile"));
+    }
+    let status = cell.status.clone().unwrap_or_default();
+    match status.ranges {
+        // A cell without a leader does not say what it has.
+        0 if status.leader.is_some() => State::Done(format!("{name} is offline, and may stay so")),
+        0 => State::GoesOn(format!("{name} has no leader")),
+        ranges => State::GoesOn(format!("ranges that {name} still has: {ranges}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::status::tests::cell;
+
+    #[test]
+    fn a_cell_is_drained_when_its_leader_says_so_unless_the_wish_was_withdrawn() {
+        let c1 = |offline, leader: Option<&str>, ranges: i32| {
+            cell("c1", &json!(offline), &json!({ "replicas": "3/3", "leader": leader, "ranges": ranges }))
+        };
+        assert!(matches!(judge(&c1(true, Some("c1-0"), 0), false), State::Done(_)));
+        assert_eq!(judge(&c1(true, None, 0), false), State::GoesOn("c1 has no leader".into()));
+        assert!(matches!(judge(&c1(false, Some("c1-0"), 2), true), State::GoesOn(_)));
+        assert!(matches!(judge(&c1(false, Some("c1-0"), 2), false), State::GivenUp(_)));
+    }
 }

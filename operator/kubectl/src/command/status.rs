@@ -84,7 +84,10 @@ fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
     lines.push(String::new());
     let table = align(&[HEADS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>());
     let under_way = moves.iter().filter_map(|wanted| {
-        let status = wanted.status.as_ref().filter(|status| matches!(status.phase, Phase::Moving | Phase::Held))?;
+        let status = wanted
+            .status
+            .as_ref()
+            .filter(|status| matches!(status.phase, Phase::Moving | Phase::Held | Phase::Blocked))?;
         Some(format!("{} to {}: {}, {}", wanted.spec.range, wanted.spec.to, status.progress, status.message))
     });
     [lines, table, under_way.collect()]
@@ -110,7 +113,7 @@ pub(super) mod tests {
         serde_json::from_value(object).unwrap()
     }
 
-    fn cell(name: &str, spec: &Value, status: &Value) -> ChatCellObject {
+    pub(in crate::command) fn cell(name: &str, spec: &Value, status: &Value) -> ChatCellObject {
         let mut object = json!({
             "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCell", "metadata": { "name": format!("demo-{name}") },
             "spec": { "cluster": "demo", "cell": name }, "status": status,

@@ -168,36 +168,15 @@ impl MoveForm {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
     use cell_types::MovePhase;
-    use operator_plan::{Desired, assess, assess_every_cell};
+    use operator_plan::assess_every_cell;
 
     use super::*;
-    use crate::local::cluster_file::{Addresses, ClusterFile};
     use crate::local::example::{observed, status, under_way};
-
-    fn view() -> View {
-        let mut desired = Desired::default_of("local".parse().unwrap());
-        desired.replicas = cell_types::ReplicaCount::One;
-        let at = |port| SocketAddr::from(([127, 0, 0, 1], port));
-        let addresses = Addresses { client: at(8080), peer: at(41000), admin: at(41001), metrics: at(41002) };
-        let replica: ReplicaName = "c0-0".parse().unwrap();
-        let observed = observed(&[("c0", &["0-10000000000000000"])]);
-        View {
-            cluster: ClusterFile::new(&desired, 1, at(8080), BTreeMap::from([(replica.clone(), addresses)])),
-            health: assess(&desired, &observed),
-            desired,
-            observed,
-            statuses: BTreeMap::new(),
-            pids: BTreeMap::from([(replica, 4242)]),
-            failed: BTreeSet::new(),
-        }
-    }
 
     #[test]
     fn the_shape_is_the_one_that_tools_read() {
-        let report = serde_json::to_value(Report::of(&view())).unwrap();
+        let report = serde_json::to_value(Report::of(&View::example())).unwrap();
         let mut conditions = report["conditions"].as_array().unwrap().clone();
         let ready = conditions.remove(0);
         assert_eq!((&ready["type"], &ready["status"]), (&"Ready".into(), &"True".into()));
@@ -220,7 +199,7 @@ mod tests {
 
     #[test]
     fn a_move_says_where_it_is_from_and_how_far() {
-        let mut view = view();
+        let mut view = View::example();
         status(&mut view.observed, "c0").moves = vec![under_way("0-8000000000000000", "c1", MovePhase::Copying, 400)];
         assert_eq!(
             serde_json::to_string(&Report::of(&view).moves).unwrap(),
@@ -230,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_move_that_was_asked_for_is_listed_once_until_it_has_arrived() {
-        let (mut view, half) = (view(), "0-8000000000000000");
+        let (mut view, half) = (View::example(), "0-8000000000000000");
         view.cluster.moves.add(WantedMove { range: half.parse().unwrap(), to: "c1".parse().unwrap() }).unwrap();
         let phases = |view: &View| Report::of(view).moves.into_iter().map(|listed| listed.phase).collect::<Vec<_>>();
         assert_eq!(phases(&view), ["Waiting"]);
@@ -244,7 +223,7 @@ mod tests {
 
     #[test]
     fn ranges_and_moves_are_listed_through_an_election() {
-        let mut view = view();
+        let mut view = View::example();
         let follower = status(&mut view.observed, "c0");
         follower.moves = vec![under_way("0-10000000000000000", "c1", MovePhase::Copying, 0)];
         follower.role = Role::Follower;
@@ -255,7 +234,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_is_left_says_what_its_cell_owns_whatever_its_place() {
-        let mut view = view();
+        let mut view = View::example();
         view.statuses.clear();
         status(&mut view.observed, "c0").role = Role::Down;
         let slots = &mut view.observed.cells.values_mut().next().unwrap().slots;
@@ -267,7 +246,7 @@ mod tests {
 
     #[test]
     fn every_cell_that_a_ready_cluster_lists_has_a_leader() {
-        let mut view = view();
+        let mut view = View::example();
         let ended = ObservedCell { founding_confirmed: true, end_confirmed: true, ..ObservedCell::default() };
         view.observed.cells.insert("c1".parse().unwrap(), ended);
         view.health = assess_every_cell(&view.desired, &view.observed);
@@ -277,7 +256,7 @@ mod tests {
 
     #[test]
     fn a_cell_without_a_leader_says_null_and_so_does_a_replica_without_a_process() {
-        let mut view = view();
+        let mut view = View::example();
         view.observed.cells.values_mut().for_each(|cell| cell.slots.clear());
         view.health = assess_every_cell(&view.desired, &view.observed);
         view.pids.clear();
