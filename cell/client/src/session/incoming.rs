@@ -227,14 +227,19 @@ impl Session {
             tracing::warn!(%conversation, "the server's answer to a pull is none");
             return self.not_pulled(now, conversation, None);
         };
+        if self.pulls.goes_back(conversation, &messages) {
+            return;
+        }
         for event in self.pulls.page(conversation, messages, eseq) {
             if let ClientEvent::Message(message) = &event {
                 self.note_own(message);
             }
             self.feed.push_pulled(event);
         }
-        let until = self.pulls.until(conversation, self.feed.pulled());
-        self.places.comes(conversation, self.pulls.shown(conversation), until);
+        if !(more && self.pulls.is_in_history(conversation)) {
+            let until = self.pulls.until(conversation, self.feed.pulled());
+            self.places.comes(conversation, self.pulls.shown(conversation), until);
+        }
         if !more {
             self.pulls.finish(conversation, self.feed.pulled());
             self.note_taken();

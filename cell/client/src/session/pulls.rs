@@ -18,7 +18,7 @@ use super::places::Until;
 use crate::event::ClientEvent;
 use crate::store::{GroupPlace, Record};
 
-/// Events that are looked through for the beginning of a group that the snapshot left out.
+/// Events that are looked through first for the beginning of a group that the snapshot left out.
 const LOOK_BACK: u64 = 200;
 
 /// Pages under way at a time: gateways ask for no more at once, and the application's queries need room.
@@ -40,6 +40,8 @@ pub(super) struct Pulls {
     left_out_since: Option<Timestamp>,
     /// Such groups, until they are shown, with the message that told of each first.
     left_out: BTreeMap<ConversationId, Cseq>,
+    /// Those of them whose beginning is not found yet, and how many events further back to look next.
+    looking: BTreeMap<ConversationId, u64>,
 }
 
 #[derive(Debug)]
@@ -70,7 +72,9 @@ impl Pulls {
         owed: BTreeMap<ConversationId, Cseq>,
         left_out_since: Option<Timestamp>,
     ) -> Self {
-        let mut pulls = Self { shown, left_out_since, ..Self::default() };
+        let is_exact = |place: &GroupPlace| place.eseq > Eseq::ZERO && place.eseq == place.known_eseq();
+        let exact = shown.iter().filter(|(_, place)| is_exact(place)).map(|(group, _)| *group).collect();
+        let mut pulls = Self { shown, exact, left_out_since, ..Self::default() };
         for (group, head) in owed {
             pulls.begin(group, (head, Eseq::ZERO));
             pulls.behind.push_back(Behind { owed: head, ..Behind::new(group, head, Vec::new()) });
@@ -81,7 +85,8 @@ impl Pulls {
     /// A snapshot comes: what was missing is void, also for the store. `left_out_since`: when it was made, if it is not complete.
     #[must_use]
     pub(super) fn reset(&mut self, left_out_since: Option<Timestamp>) -> Vec<Record> {
-        let before = std::mem::take(self);
+        let mut before = std::mem::take(self);
+        before.shown.retain(|group, _| !before.left_out.contains_key(group));
         (self.shown, self.left_out_since) = (before.shown, left_out_since);
         let left_out = (left_out_since != before.left_out_since).then_some(Record::LeftOut(left_out_since));
         before.behind.iter().filter_map(Behind::void).chain(left_out).collect()
@@ -109,6 +114,11 @@ impl Pulls {
     /// How far a group was shown.
     pub(super) fn shown(&self, group: ConversationId) -> GroupPlace {
         self.shown.get(&group).copied().unwrap_or_default()
+    }
+
+    /// Its pages have brought only history so far. A next start must not go on from there: it would take the rest of that for news.
+    pub(super) fn is_in_history(&self, group: ConversationId) -> bool {
+        self.left_out.contains_key(&group)
     }
 
     /// Groups of which something is missing.
@@ -147,13 +157,10 @@ impl Pulls {
         let is_left_out = self.left_out_since.is_some() && !self.shown.contains_key(&conversation);
         if is_left_out {
             self.left_out.insert(conversation, cseq);
+            self.looking.insert(conversation, LOOK_BACK);
         }
         let back = if is_left_out { LOOK_BACK } else { 1 };
-        let before = GroupPlace {
-            cseq: Cseq::new(cseq.get().saturating_sub(back)),
-            eseq: Eseq::new(eseq.get().saturating_sub(back)),
-        };
-        *self.shown.entry(conversation).or_insert(before)
+        *self.shown.entry(conversation).or_insert(before(GroupPlace { cseq, eseq }, back))
     }
 
     /// A group has messages and events up to here.
@@ -187,6 +194,27 @@ impl Pulls {
         Some((conversation, since))
     }
 
+    /// True if this is the first page of a group that was left out, and may not reach back to the snapshot: it is asked for again,
+    /// from twice as far back.
+    #[must_use]
+    pub(super) fn goes_back(&mut self, from: ConversationId, messages: &[MessageView]) -> bool {
+        let Some(back) = self.looking.remove(&from) else { return false };
+        let (Some(since), Some(place)) = (self.left_out_since, self.position(from)) else { return false };
+        // An old message that has changed may be here for that.
+        let is_from_before = |message: &MessageView| message.ts < since && !has_changed(message);
+        if let Some(old) = messages.iter().rfind(|message| is_from_before(message)) {
+            self.shown.entry(from).and_modify(|shown| shown.cseq = shown.cseq.min(old.cseq));
+            return false;
+        }
+        if self.since(from) == Eseq::ZERO {
+            return false;
+        }
+        self.shown.insert(from, before(self.shown(from), back));
+        self.looking.insert(from, back.saturating_mul(2));
+        (self.behind[place].is_asked, self.behind[place].due) = (false, Duration::ZERO);
+        true
+    }
+
     /// A page came that reaches up to `eseq`: what of it was not shown yet, and what has changed.
     pub(super) fn page(&mut self, from: ConversationId, messages: Vec<MessageView>, eseq: Eseq) -> Vec<ClientEvent> {
         // A snapshot may have come in between.
@@ -203,11 +231,14 @@ impl Pulls {
             if message.cseq > shown.cseq {
                 return (!is_history(&message)).then_some(ClientEvent::Message(message));
             }
-            (is_exact || message.rev > 0 || !message.reactions.is_empty()).then_some(ClientEvent::Changed(message))
+            (is_exact || has_changed(&message)).then_some(ClientEvent::Changed(message))
         };
         let new: Vec<_> = messages.into_iter().filter_map(news).collect();
         shown.cseq = last;
         shown.eseq = shown.eseq.max(eseq);
+        if new.iter().any(|event| matches!(event, ClientEvent::Message(_))) {
+            self.left_out.remove(&from);
+        }
         new
     }
 
@@ -309,6 +340,18 @@ impl Pulls {
 
     fn position(&self, conversation: ConversationId) -> Option<usize> {
         self.behind.iter().position(|behind| behind.conversation == conversation)
+    }
+}
+
+fn has_changed(message: &MessageView) -> bool {
+    message.rev > 0 || !message.reactions.is_empty()
+}
+
+/// So many events earlier, and so as many messages at most.
+fn before(place: GroupPlace, events: u64) -> GroupPlace {
+    GroupPlace {
+        cseq: Cseq::new(place.cseq.get().saturating_sub(events)),
+        eseq: Eseq::new(place.eseq.get().saturating_sub(events)),
     }
 }
 

@@ -240,7 +240,8 @@ impl Talk {
         let mut wants = Vec::from_iter(self.groups.are_some_unheard.then_some(Do::LearnNames));
         for conversation in &snapshot.conversations {
             self.groups.note(conversation);
-            if self.here() == Some(conversation.id) {
+            // A big group comes without messages.
+            if self.here() == Some(conversation.id) && !conversation.last.is_empty() {
                 let recent = conversation.last.len().saturating_sub(RECENT_LEN);
                 for message in &conversation.last[recent..] {
                     wants.extend(self.message(message));

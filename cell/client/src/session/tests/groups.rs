@@ -445,3 +445,43 @@ fn changes_of_membership_are_told() {
     let [ClientEvent::Member { conversation, user: of, role, .. }] = &rig.take_all()[..] else { panic!("one event") };
     assert_eq!((*conversation, of, *role), (group(1), &user("bob"), Some(MemberRole::Admin)));
 }
+
+#[test]
+fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
+    let mut rig = Rig::new();
+    rig.connect();
+    let next = Some("more".into());
+    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default() };
+    rig.server([welcome("k1", Some(WhyFresh::New)), ServerFrame::Snapshot(snapshot), live(9)]);
+    rig.server([head(10, group(1), 300, 310)]);
+    assert_eq!(pulls(&mut rig), [(1, group(1), 110)]);
+    rig.server([page(1, group(1), 101..=200, true, 210)]);
+    assert_eq!(pulls(&mut rig), [(2, group(1), 0)]);
+    rig.server([page(2, group(1), 1..=100, true, 110)]);
+    assert_eq!(messages(&rig.take_all()), (1..=100).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_next_start_does_not_go_on_in_the_history_of_a_group_that_was_left_out() {
+    let mut rig = Rig::new();
+    rig.connect();
+    let ServerFrame::Welcome(mut late) = welcome("k1", Some(WhyFresh::New)) else { panic!() };
+    late.now = Timestamp::from_millis(u32::MAX.into());
+    let next = Some("more".into());
+    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default() };
+    rig.server([ServerFrame::Welcome(late), ServerFrame::Snapshot(snapshot), live(9)]);
+    rig.server([head(10, group(1), 300, 310), page(1, group(1), 101..=200, true, 210)]);
+    assert!(messages(&rig.take_all()).is_empty());
+    rig.refuse(2, ErrorCode::Unavailable, None);
+    rig.pass(Duration::from_millis(200));
+    assert_eq!(saved(&rig, Saved::default()).groups.get(&group(1)), None);
+}
+
+#[test]
+fn a_reaction_that_was_taken_back_is_told_also_after_a_restart() {
+    let mut next = restart(&Saved { cursor: Some(cursor("k1", 11)), ..saved(&reader(), Saved::default()) });
+    next.server([head(12, group(1), 4, 7)]);
+    assert_eq!(pulls(&mut next), [(1, group(1), 6)]);
+    next.server([page(1, group(1), 4..=4, false, 7)]);
+    assert!(next.take_all().contains(&ClientEvent::Changed(said(group(1), 4))));
+}

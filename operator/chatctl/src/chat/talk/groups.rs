@@ -14,6 +14,8 @@ const UNNAMED: &str = "group";
 #[derive(Default)]
 pub(super) struct Groups {
     names: BTreeMap<ConversationId, String>,
+    /// Of those that one has gone from: a big group's last messages come after that.
+    former: BTreeMap<ConversationId, String>,
     /// Those of the last list; the first has the number 1.
     listed: Vec<ConversationId>,
     /// Then a name that seems to be one group's may be another one's, too.
@@ -40,7 +42,7 @@ impl Groups {
     }
 
     pub(super) fn name(&self, group: ConversationId) -> &str {
-        self.names.get(&group).map_or(UNNAMED, String::as_str)
+        self.names.get(&group).or_else(|| self.former.get(&group)).map_or(UNNAMED, String::as_str)
     }
 
     /// How lines show it.
@@ -110,7 +112,9 @@ impl Talk {
     /// One belongs to the group no more; false when that was known.
     fn forget(&mut self, group: ConversationId) -> bool {
         self.peer.take_if(|peer| *peer == SendTarget::Conversation(group));
-        self.groups.names.remove(&group).is_some()
+        let Some(name) = self.groups.names.remove(&group) else { return false };
+        self.groups.former.insert(group, name);
+        true
     }
 
     pub(super) fn conversation(&mut self, view: &ConversationView) -> Vec<Do> {

@@ -353,3 +353,20 @@ fn what_is_decided_for_oneself_is_asked_for_and_shown_when_it_is_so() {
     let hidden = ClientEvent::Hidden { conversation: conversation(), cseq: Cseq::new(3) };
     assert_eq!(printed(talk.heard(hidden)), ["  ~ message 3: (deleted)"]);
 }
+
+#[test]
+fn what_a_snapshot_does_not_show_of_the_group_one_is_turned_to_is_counted() {
+    let mut talk = alice_in_team();
+    let conversations = vec![view(team(), "team", 2)];
+    let snapshot = Snapshot { at: Default::default(), conversations, next: None, shown_to: Default::default() };
+    let reset = ClientEvent::Reset { why: WhyFresh::Trimmed, snapshot };
+    assert_eq!(printed(talk.heard(reset)), ["2 unread in [team]: /group team"]);
+}
+
+#[test]
+fn the_last_messages_of_a_big_group_name_it_after_one_has_gone() {
+    let mut talk = alice_in_team();
+    talk.heard(changed("alice", MemberChange::Remove, "bob"));
+    assert_eq!(printed(talk.heard(in_team("bob", 1, "bye"))), ["[team] bob: bye"]);
+    assert!(talk.find_group("team").is_err());
+}
