@@ -16,6 +16,8 @@ interface Call {
   due: number;
   tries: number;
   isAsked: boolean;
+  /** Its cell did not serve when it was asked last. */
+  isDown?: boolean;
 }
 
 export class Calls {
@@ -26,14 +28,14 @@ export class Calls {
     this.#clock = clock;
   }
 
-  /** How many have been refused for now, and are tried again. */
-  refused(): number {
-    return this.#calls.filter((call) => call.tries).length;
+  /** How many wait for a cell that is down. They take nobody's place: other cells are not. */
+  get down(): number {
+    return this.#calls.filter((call) => call.isDown).length;
   }
 
   /** `done` gets an answer or an error. An errand of the client itself has no time-out, and always finds room. */
   add(command: Command, done: Call["done"], isErrand = false): void {
-    if (!isErrand && this.#calls.length >= CALLS_MAX) return done(undefined, new Error("too many commands wait"));
+    if (!isErrand && this.#calls.length >= CALLS_MAX + this.down) return done(undefined, new Error("too many commands wait"));
     const until = isErrand ? Infinity : this.#clock.now() + CALL_TIME_MAX_MS;
     this.#calls.push({ command, done, until, due: 0, tries: 0, isAsked: false });
   }
@@ -53,7 +55,7 @@ export class Calls {
     if (answer.t !== "err") return this.#end(call, answer, undefined);
     const due = this.#clock.now() + Math.max(backoff(++call.tries, this.#clock), answer.retry_ms ?? 0);
     // The same command goes again, with the same `mid` if it has one: it is applied once.
-    if (answer.temp && due < call.until) Object.assign(call, { due, isAsked: false });
+    if (answer.temp && due < call.until) Object.assign(call, { due, isAsked: false, isDown: answer.code === 503 });
     else this.#end(call, undefined, refusal(answer));
   }
 

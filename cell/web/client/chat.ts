@@ -62,7 +62,9 @@ export class Client implements Chat {
   }
 
   async send(conv: string, body: Body, { re }: { readonly re?: number } = {}): Promise<Message> {
-    const mid = this.#post(this.#target(conv), jsonText(body), re);
+    // Direct conversations go by their user's name, so that it does not matter when they get their id.
+    const known = this.#state.archive.get(this.#id(conv));
+    const mid = this.#post(known ? nameOf(known) : conv, jsonText(body), re);
     const message = this.messages(conv).find((message) => message.mid === mid)!;
     await this.#driver.durable();
     return message;
@@ -161,12 +163,6 @@ export class Client implements Chat {
 
   #id(conv: string): string {
     return this.#state.archive.resolve(conv);
-  }
-
-  /** Direct conversations go by their user's name, so that it does not matter when they get their id. */
-  #target(name: string): string {
-    const conv = this.#state.archive.get(this.#id(name));
-    return conv ? nameOf(conv) : name;
   }
 }
 

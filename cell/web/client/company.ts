@@ -10,11 +10,13 @@ const TYPING_MS = 6000;
 /** And says it so often. */
 const TYPING_EVERY_MS = 3000;
 const WATCHED_MAX = 200;
+/** After a refusal that names no time. */
+const WATCH_AGAIN_MS = 1000;
 
 export class Company {
   #watched: readonly string[] = [];
-  /** The server has not been told whom. */
-  #isWatchDue = false;
+  /** When the server is to be told whom. */
+  #watchAt = Infinity;
   readonly #clock: Clock;
   readonly #effects: Effects;
   /** By conversation, who types until when. */
@@ -68,15 +70,17 @@ export class Company {
     const wanted = users.slice(0, WATCHED_MAX);
     if (wanted.join("\n") === this.#watched.join("\n")) return;
     this.#watched = wanted;
-    this.#isWatchDue = true;
+    this.#watchAt = 0;
     this.#present = new Map([...this.#present].filter(([user]) => wanted.includes(user)));
   }
 
   send(link: Link): void {
-    if (!this.#isWatchDue || link.room <= 0) return;
-    this.#isWatchDue = false;
+    if (this.#watchAt > this.#clock.now() || link.room <= 0) return;
+    this.#watchAt = Infinity;
     // A server that does not know it says so, and nobody's presence is known.
-    link.ask({ t: "watch", users: this.#watched }, () => {});
+    link.ask({ t: "watch", users: this.#watched }, (answer) => {
+      if (answer.t === "err" && answer.temp) this.#watchAt = this.#clock.now() + (answer.retry_ms || WATCH_AGAIN_MS);
+    });
   }
 
   /** Without a connection nothing is known. */
@@ -86,7 +90,7 @@ export class Company {
     this.#typing.clear();
     this.#present.clear();
     this.#told.clear();
-    this.#isWatchDue = this.#watched.length > 0;
+    this.#watchAt = this.#watched.length ? 0 : Infinity;
   }
 
   expire(): void {
@@ -98,6 +102,8 @@ export class Company {
   }
 
   deadline(): number {
-    return Math.min(...[...this.#typing.values()].flatMap((users) => [...users.values()]));
+    // What is due already waits for a connection, or for room in it.
+    const watchAt = this.#watchAt > this.#clock.now() ? this.#watchAt : Infinity;
+    return Math.min(watchAt, ...[...this.#typing.values()].flatMap((users) => [...users.values()]));
   }
 }

@@ -15,7 +15,7 @@ export class Dialer {
   #hint: string | undefined;
   #tries = 0;
   /** A resume token, or what the application gave. */
-  #token: string | undefined;
+  token: string | undefined;
   /** The application gave it just now: to ask for another one would not help. */
   #isFresh = false;
   #refusal: string | undefined;
@@ -38,17 +38,13 @@ export class Dialer {
     return url;
   }
 
-  get token(): string | undefined {
-    return this.#token;
-  }
-
   given(token: string): void {
-    this.#token = token;
+    this.token = token;
     this.#isFresh = true;
   }
 
   welcome(resumeToken: string): void {
-    this.#token = resumeToken;
+    this.token = resumeToken;
     this.#isFresh = false;
     this.#refusal = undefined;
   }
@@ -71,24 +67,16 @@ export class Dialer {
     const wasFresh = this.#isFresh;
     this.#isFresh = false;
     this.#refusal = undefined;
-    if (refusal) this.#token = undefined;
+    if (refusal) this.token = undefined;
     if (code === 4105) return { stop: "replaced", message: "this device is connected somewhere else" };
     const wait = this.wait();
-    switch (Math.floor((code ?? 0) / 100)) {
-      case 41:
-        return { wait: wait + LATER_MS };
-      case 42:
-        this.#token = undefined;
-        return { wait };
-      case 43:
-        return { wait, dropCursor: true };
-      case 44:
-        // We say hello at once: it was the way there that took too long.
-        if (code === 4401) return { wait };
-        if (!refusal) return { stop: "protocol", message: `the server ended the session with ${code}` };
-        return wasFresh ? { stop: "token", message: refusal } : { wait };
-      default:
-        return { wait };
+    const kind = Math.floor((code ?? 0) / 100);
+    if (kind === 42) this.token = undefined;
+    // 4401: we say hello at once, so it was the way there that took too long.
+    if (kind === 44 && code !== 4401) {
+      if (!refusal) return { stop: "protocol", message: `the server ended the session with ${code}` };
+      if (wasFresh) return { stop: "token", message: refusal };
     }
+    return { wait: kind === 41 ? wait + LATER_MS : wait, dropCursor: kind === 43 };
   }
 }

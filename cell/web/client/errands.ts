@@ -6,8 +6,6 @@ import type { Mailbox } from "./mailbox.ts";
 
 /** A gateway lets four wait for a cell that is down, and asks for two pages at once. The application's own commands need room. */
 const ERRANDS_MAX = 6;
-/** So many more may wait to be tried again. */
-const REFUSED_MAX = 30;
 const PAGE_LEN = 50;
 /** Who is more events behind starts with the newest page; what lies between is fetched when somebody scrolls there. */
 const CATCH_UP_MAX = 500;
@@ -38,7 +36,7 @@ export class Errands {
     if (strange.length) this.#meet(null);
     if (next && this.#archive.size < wanted) this.#more(next);
     for (const id of this.#archive.due) {
-      if (this.#running.size >= ERRANDS_MAX + Math.min(this.#calls.refused(), REFUSED_MAX)) return;
+      if (this.#running.size >= ERRANDS_MAX + this.#calls.down) return;
       const conv = this.#archive.get(id)!;
       if (conv.behind) this.#pull(conv, conv.behind);
       if (conv.read > conv.told) this.#tell(conv);

@@ -21,7 +21,7 @@ export const open: Open = async (options) => {
     const prefix = `${owner}/${slot?.number ?? 0}/`;
     if (slot) await takeLeftovers(store, `${NAME}/${owner}`, owner, slot.number);
     const entries = (await store.list(prefix)).map(([key, value]) => [key.slice(prefix.length), value] as const);
-    const state = new State(CLOCK, { urls, user: options.user, device: options.device }, entries);
+    const state = new State(CLOCK, { ...options, urls }, entries);
     const end = () => {
       store.close();
       slot?.release();

@@ -233,9 +233,9 @@ export class Session {
   }
 
   #event(event: Extract<ServerFrame, { t: "ev" }>): void {
-    const { ep, useq } = this.cursor ?? { ep: "", useq: -Infinity };
     // None is missing.
-    expect(this.#isReplaying && event.u - useq <= (event.n ?? 1), event);
+    expect(this.#isReplaying && event.u - this.cursor!.useq <= (event.n ?? 1), event);
+    const { ep, useq } = this.cursor!;
     this.#link.received = Math.max(this.#link.received, event.u);
     // Seen before: the store did not have it yet when the connection was lost.
     if (event.u <= useq) return;

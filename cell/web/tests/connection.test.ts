@@ -123,3 +123,16 @@ test("whom one watches is told again on every connection", () => {
   assert.deepEqual(bench.resume().map((frame) => [frame.t, frame.users]), [["watch", ["bob"]]]);
   assert.equal(company.presence("bob"), undefined);
 });
+
+test("a watch that is refused for now is told again, and no other", () => {
+  const bench = new Bench();
+  bench.live();
+  const { session } = bench.state;
+  session.company.watch(["bob"]);
+  assert.deepEqual(bench.say({ t: "err", id: bench.step()[0]!.id, code: 429, name: "slow_down", temp: true, retry_ms: 500 }), []);
+  assert.equal(session.deadline, bench.clock.time + 500);
+  const [again] = bench.pass(500);
+  assert.deepEqual([again?.t, again?.users], ["watch", ["bob"]]);
+  bench.say({ t: "err", id: again!.id, code: 400, name: "unknown_command", temp: false });
+  assert.deepEqual(bench.pass(5000), []);
+});

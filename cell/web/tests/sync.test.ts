@@ -264,3 +264,18 @@ test("every conversation that gets its id in one step is told of", () => {
   bench.say(met(11, "carol"), met(12, "dave"));
   assert.deepEqual(bench.changes.flatMap((change) => (change.kind === "named" ? [change.from] : [])).slice(-2), ["user:carol", "user:dave"]);
 });
+
+test("however many read marks are refused, other messages are fetched", () => {
+  const bench = new Bench();
+  bench.live();
+  const { archive } = bench.state;
+  let u = 10;
+  const group = (conv: string, last: object[]) => bench.say({ t: "ev", u: ++u, k: "conv", conv, kind: "group", head: 1, read: 0, last });
+  for (let n = 0; n < 40; n++) {
+    const conv = `g${n}`;
+    group(conv, [message(1, "bob", "hey", { conv })]);
+    archive.put({ ...archive.get(conv)!, read: 1 });
+    for (const { id } of bench.step()) bench.say({ t: "err", id, code: 503, name: "unavailable", temp: true, retry_ms: 1000 });
+  }
+  assert.deepEqual(group("z", []).map(({ t, conv }) => [t, conv]), [["hist", "z"]]);
+});
