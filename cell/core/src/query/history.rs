@@ -41,7 +41,8 @@ impl State {
             return Ok(Err(rejection));
         }
         let Some((conversation, floor)) = self.tables.visible(user, id)? else {
-            let (HistoryPage::Since(since), Some(stay)) = (page, EndedStay::of(&self.tables, user, id)?) else {
+            let HistoryPage::Since(since) = page else { return Ok(Err(Rejection::NoSuchConversation)) };
+            let Some(stay) = EndedStay::of(&self.tables, user, id)? else {
                 return Ok(Err(Rejection::NoSuchConversation));
             };
             let mut pager = Pager::new(self, (user, id), stay.floor, limit, bytes_max)?;
