@@ -44,7 +44,7 @@ pub struct Status {
     pub voter: bool,
     /// The founding of the cell is applied.
     pub founded: bool,
-    /// Since this process started, it has led, or a leader has brought its log up to date and nearly all of that is applied. Follows from numbers, and is no news.
+    /// Since this process started, it has led and applied its log, or a leader has brought its log up to date and nearly all of that is applied. Follows from numbers, and is no news.
     pub has_caught_up: bool,
     /// A voter that knows no leader, or for some seconds has not heard that one or a majority. It cannot tell whether the others
     /// are dead or go on without it.

@@ -97,12 +97,15 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         let has_applied = index(metrics.last_applied) + CAUGHT_UP_ENTRIES_MAX >= committed.index;
         has_applied && metrics.last_log_index >= Some(committed.index)
     });
+    // Until then a leader that has started again knows only its last checkpoint, and the planner would believe it.
+    let knows_its_term = metrics.last_applied.is_some_and(|id| id.leader_id.term == metrics.current_term);
+    let is_up_to_date = if role == Role::Leader { knows_its_term } else { is_level };
     Status {
         lifecycle: Lifecycle::Running,
         role,
         voter,
         founded: running.machine.read(|state| state.identity().is_some()),
-        has_caught_up: is_level || role == Role::Leader || inner.status.borrow().has_caught_up,
+        has_caught_up: is_up_to_date || inner.status.borrow().has_caught_up,
         is_cut_off: cut_off.is_some(),
         term: metrics.current_term,
         leader: metrics.current_leader.as_ref().and_then(slot),

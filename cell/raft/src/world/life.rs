@@ -349,6 +349,20 @@ fn a_restarted_replica_has_caught_up_once_a_leader_has_reached_it() {
 }
 
 #[test]
+fn a_restarted_leader_has_caught_up_once_it_has_applied_its_log() {
+    run(|| async {
+        let mut world = World::founded(1).await;
+        let before = world.until(0, "it leads", |status| status.role == Role::Leader).await.last_log;
+        world.send().await;
+        let applied = world.until(0, "it has applied that", |status| status.applied > before).await.applied;
+        world.kill(0);
+        set_disk_delay(Duration::from_millis(100));
+        world.start(0).await;
+        assert!(world.until(0, "it has caught up", |status| status.has_caught_up).await.applied >= applied);
+    });
+}
+
+#[test]
 fn commands_that_wait_through_a_stall_are_applied_in_order_and_none_is_refused() {
     run(|| async {
         let world = World::founded(3).await;

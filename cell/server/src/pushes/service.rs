@@ -123,8 +123,11 @@ impl Pushes {
         self.inner.lock().expect("no panic happens under this lock")
     }
 
+    /// Not before its log is applied: its checkpoint has messages that were deleted since.
     fn term_led(&self) -> Option<u64> {
-        self.replica.status().borrow().term_led()
+        let status = self.replica.status();
+        let status = status.borrow();
+        status.term_led().filter(|_| status.has_caught_up)
     }
 
     async fn run(self: Arc<Self>) {
