@@ -188,7 +188,7 @@ fn check_awaited(observed: &Observed, name: &CellName, left: &ReplicaStatus) -> 
 /// has applied its log, which may bring more than it has said.
 fn owners(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Result<Vec<Claim>, Refusal> {
     let mut directory = ownership::directory(others(observed, name));
-    for (other, seen) in others(observed, name).filter(|(_, seen)| seen.leader().is_none()) {
+    for (other, seen) in others(observed, name).filter(|(_, seen)| seen.serving_leader().is_none()) {
         if !seen.has_lost_most() {
             return Err(Refusal::Unheard(other.clone()));
         }

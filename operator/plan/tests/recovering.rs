@@ -139,7 +139,15 @@ fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other()
     }
     receiving.status(1).receives = vec![range("0-40")];
     let first = Refusal::MayHaveMoved { range: range("0-40"), to: cell("c1") };
-    assert_eq!(both(receiving, UPPER), Err(first));
+    assert_eq!(both(receiving.clone(), UPPER), Err(first.clone()));
+
+    // A leader that is cut off goes on saying that it leads.
+    let leading = |mut seen: Seen| {
+        seen.status(1).role = cell_types::Role::Leader;
+        seen
+    };
+    assert_eq!(both(leading(lost().silent(2)), UPPER), Err(Refusal::Unheard(cell("c1"))));
+    assert_eq!(both(leading(receiving), UPPER), Err(first));
 }
 
 #[test]
