@@ -55,7 +55,8 @@ impl Client {
         }
     }
 
-    /// Adds at most 256 members to a group, as an admin of it.
+    /// Adds at most 256 members to a group, as an admin of it. It can overtake messages in the outbox: wait until those are sent that
+    /// the new members are not to get.
     ///
     /// # Errors
     /// As for [`Self::history`], and [`Error::TooLarge`].
@@ -81,7 +82,7 @@ impl Client {
         self.change(Command::RemoveMembers { mid, conversation: Ok(conversation), users }).await
     }
 
-    /// Leaves a group. Who is no member of it any more has left it.
+    /// Leaves a group, once nothing for it is left in the outbox. Who is no member of it any more has left it.
     ///
     /// # Errors
     /// As for [`Self::history`].

@@ -38,8 +38,13 @@ impl Session {
 
     fn flush_queries(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let State::Open(link) = &mut self.state else { return };
+        // What is still to be sent to a group would be refused afterwards.
+        let waits = |command: &Command| match command {
+            Command::Leave { conversation: Ok(group) } => self.sends.has_any_for(&(*group).into()),
+            _ => false,
+        };
         while link.is_welcome() && link.room() > 0 {
-            let Some((request, command)) = self.queries.next() else { return };
+            let Some((request, command)) = self.queries.next(waits) else { return };
             match frame_for(link, Asked::Query(request), command, now) {
                 Some(frame) => frames.push(frame),
                 None if self.queries.answered(request) => {

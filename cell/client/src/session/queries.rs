@@ -36,8 +36,10 @@ impl Queries {
         true
     }
 
-    pub(super) fn next(&mut self) -> Option<(RequestId, Command)> {
-        let (request, query) = self.waiting.pop_front()?;
+    /// The oldest one that need not wait.
+    pub(super) fn next(&mut self, waits: impl Fn(&Command) -> bool) -> Option<(RequestId, Command)> {
+        let place = self.waiting.iter().position(|(_, query)| !waits(&query.command))?;
+        let (request, query) = self.waiting.remove(place)?;
         let command = query.command.clone();
         self.asked.insert(request, query);
         Some((request, command))

@@ -96,6 +96,10 @@ impl Sends {
         self.entries.len()
     }
 
+    pub(super) fn has_any_for(&self, to: &SendTarget) -> bool {
+        self.entries.iter().any(|entry| entry.send.to == *to)
+    }
+
     pub(super) fn push(&mut self, send: SavedSend, request: RequestId) {
         self.entries.push_back(Entry::new(send, Some(request)));
     }

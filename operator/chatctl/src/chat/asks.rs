@@ -115,9 +115,28 @@ pub(super) async fn hide(client: Client, conversation: ConversationId, cseq: Cse
 async fn insist<T>(ask: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     for _ in 1..ATTEMPTS {
         match ask().await {
+            Err(Error::Refused(refusal)) if refusal.code.is_temporary() => {
+                sleep(refusal.retry_ms.map_or(PAUSE, Duration::from_millis).max(PAUSE)).await;
+            }
             Err(error) if error.is_temporary() => sleep(PAUSE).await,
             result => return result,
         }
     }
     ask().await
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_client::{ErrorCode, ErrorFrame};
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_is_asked_for_again_when_the_server_says() {
+        let allowed = Instant::now() + Duration::from_millis(3_200);
+        let refusal = ErrorFrame { id: None, code: ErrorCode::SlowDown, retry_ms: Some(3_200), message: String::new() };
+        let ask = async || if Instant::now() < allowed { Err(Error::Refused(refusal.clone())) } else { Ok(()) };
+        assert!(insist(ask).await.is_ok());
+    }
 }

@@ -5,7 +5,7 @@ mod groups;
 mod tests;
 mod typed;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cell_client::{
     ClientEvent, ConversationId, Cseq, MessageId, MessageView, SendTarget, Sent, Snapshot, StopReason, UserId, WhyFresh,
@@ -60,6 +60,8 @@ pub(super) struct Talk {
     groups: Groups,
     /// In the outbox, not answered.
     waiting: BTreeMap<MessageId, String>,
+    /// Those of them that were refused: the client tells of each once more.
+    refused: BTreeSet<MessageId>,
     /// Answered; the newest last.
     followed: VecDeque<Own>,
     /// Up to where each conversation was shown.
@@ -92,6 +94,7 @@ impl Talk {
             peer: peer.map(SendTarget::User),
             groups: Groups::default(),
             waiting: BTreeMap::new(),
+            refused: BTreeSet::new(),
             followed: VecDeque::new(),
             shown: BTreeMap::new(),
             counted: BTreeMap::new(),
@@ -161,6 +164,7 @@ impl Talk {
     }
 
     pub(super) fn not_sent(&mut self, mid: MessageId, why: &str) -> Vec<Do> {
+        self.refused.insert(mid);
         let text = self.waiting.remove(&mid);
         text.map(|text| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
     }
@@ -201,7 +205,9 @@ impl Talk {
             }
             ClientEvent::Read { conversation, user, upto } => self.ticked(conversation, &user, upto, Ticks::Read),
             // The handle of the send says so too, unless it was sent in an earlier run.
-            ClientEvent::SendFailed { mid, why, .. } if !self.waiting.contains_key(&mid) => {
+            ClientEvent::SendFailed { mid, why, .. }
+                if !self.waiting.contains_key(&mid) && !self.refused.contains(&mid) =>
+            {
                 vec![print(format!("! a message of an earlier run was not sent: {why}"))]
             }
             ClientEvent::SendFailed { .. } => Vec::new(),

@@ -93,3 +93,20 @@ fn a_query_too_large_for_this_server_fails_instead_of_closing_the_connection() {
     ping(&mut rig, 2);
     assert_eq!((rig.frames.len(), ids(&mut rig).len()), (2, 1), "the hello and the ping");
 }
+
+#[test]
+fn leaving_waits_for_what_was_sent_to_the_group() {
+    let (mut rig, group) = (Rig::live(9), ConversationId::group(&user("alice"), MessageId::from_u128(1)));
+    rig.close(None);
+    rig.input(Input::Send { request: 1, to: group.into(), body: to_body("bye").unwrap(), re: None });
+    rig.input(Input::Query { request: 2, command: Command::Leave { conversation: Ok(group) } });
+    let is_leave =
+        |frame: &ClientFrame| matches!(frame.message, ClientMessage::Command { command: Command::Leave { .. }, .. });
+    rig.connect();
+    rig.server([welcome("k1", None)]);
+    rig.server([live(9)]);
+    assert!(!rig.frames.iter().any(is_leave));
+    let id = rig.sends()[0].0;
+    rig.ok(id, 1);
+    assert!(rig.frames.iter().any(is_leave));
+}

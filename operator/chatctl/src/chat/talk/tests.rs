@@ -370,3 +370,13 @@ fn the_last_messages_of_a_big_group_name_it_after_one_has_gone() {
     assert_eq!(printed(talk.heard(in_team("bob", 1, "bye"))), ["[team] bob: bye"]);
     assert!(talk.find_group("team").is_err());
 }
+
+#[test]
+fn a_message_that_is_refused_is_told_of_once() {
+    let (mut talk, mid) = (alice_in_team(), MessageId::from_u128(1));
+    let failed = || ClientEvent::SendFailed { mid, to: team().into(), why: cell_client::SendFailure::TooLarge };
+    talk.in_outbox(mid, "hi".into());
+    assert_eq!(talk.not_sent(mid, "no").len(), 1);
+    assert!(talk.heard(failed()).is_empty());
+    assert_eq!(alice_in_team().heard(failed()).len(), 1, "one of an earlier run has no other way");
+}
