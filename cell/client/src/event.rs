@@ -59,7 +59,7 @@ pub enum ClientEvent {
     /// [`ClientEvent::Message`], in their order, and changes of earlier ones as [`ClientEvent::Changed`].
     Head { conversation: ConversationId, cseq: Cseq },
     /// A message of a large group as it is now: it was edited, deleted or reacted to since it was shown, or since before the
-    /// application came to know the group. May come again for the same change.
+    /// application came to know the group. May come again for the same change, and after a restart for none.
     Changed(MessageView),
     /// This send will not be tried again; it left the outbox.
     SendFailed { mid: MessageId, to: SendTarget, why: SendFailure },

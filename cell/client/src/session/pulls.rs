@@ -200,9 +200,10 @@ impl Pulls {
     pub(super) fn goes_back(&mut self, from: ConversationId, messages: &[MessageView]) -> bool {
         let Some(back) = self.looking.remove(&from) else { return false };
         let (Some(since), Some(place)) = (self.left_out_since, self.position(from)) else { return false };
-        // An old message that has changed may be here for that.
+        // An old message may be here because it has changed, also if that was undone: then there is a gap after it.
         let is_from_before = |message: &MessageView| message.ts < since && !has_changed(message);
-        if let Some(old) = messages.iter().rfind(|message| is_from_before(message)) {
+        let last_run = messages.chunk_by(|one, next| one.cseq.next() == next.cseq).next_back().unwrap_or_default();
+        if let Some(old) = last_run.iter().rfind(|message| is_from_before(message)) {
             self.shown.entry(from).and_modify(|shown| shown.cseq = shown.cseq.min(old.cseq));
             return false;
         }
@@ -280,6 +281,7 @@ impl Pulls {
         let place = self.position(from)?;
         if error.is_some_and(|error| !error.code.is_temporary()) {
             // The user has left it, most likely.
+            self.looking.remove(&from);
             return self.behind.remove(place)?.void();
         }
         let behind = &mut self.behind[place];

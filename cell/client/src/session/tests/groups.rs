@@ -270,17 +270,7 @@ fn a_snapshot_says_from_where_its_groups_go_on() {
 
 #[test]
 fn a_group_that_the_snapshot_left_out_begins_with_what_was_said_since() {
-    let mut rig = Rig::new();
-    rig.connect();
-    let ServerFrame::Welcome(mut at_ten) = welcome("k1", Some(WhyFresh::New)) else { panic!() };
-    at_ten.now = Timestamp::from_millis(10_000);
-    let next = Some("more".into());
-    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default() };
-    rig.server([ServerFrame::Welcome(at_ten), ServerFrame::Snapshot(snapshot), live(9)]);
-
-    // One head for three messages; the page goes further back.
-    rig.server([head(10, group(1), 300, 310)]);
-    assert_eq!(pulls(&mut rig), [(1, group(1), 110)]);
+    let mut rig = left_out();
     let mut next = restart(&Saved { cursor: Some(cursor("k1", 11)), ..saved(&rig, Saved::default()) });
     next.server([head(12, group(2), 300, 310)]);
     assert_eq!(pulls(&mut next), [(1, group(2), 110)], "also for the next start");
@@ -446,35 +436,45 @@ fn changes_of_membership_are_told() {
     assert_eq!((*conversation, of, *role), (group(1), &user("bob"), Some(MemberRole::Admin)));
 }
 
-#[test]
-fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
+/// The snapshot, made at 10 s, left the first group out. Now that tells of 300 messages, and is asked for its last 200 events.
+fn left_out() -> Rig {
     let mut rig = Rig::new();
     rig.connect();
+    let ServerFrame::Welcome(mut at_ten) = welcome("k1", Some(WhyFresh::New)) else { panic!() };
+    at_ten.now = Timestamp::from_millis(10_000);
     let next = Some("more".into());
     let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default() };
-    rig.server([welcome("k1", Some(WhyFresh::New)), ServerFrame::Snapshot(snapshot), live(9)]);
+    rig.server([ServerFrame::Welcome(at_ten), ServerFrame::Snapshot(snapshot), live(9)]);
     rig.server([head(10, group(1), 300, 310)]);
     assert_eq!(pulls(&mut rig), [(1, group(1), 110)]);
-    rig.server([page(1, group(1), 101..=200, true, 210)]);
-    assert_eq!(pulls(&mut rig), [(2, group(1), 0)]);
-    rig.server([page(2, group(1), 1..=100, true, 110)]);
-    assert_eq!(messages(&rig.take_all()), (1..=100).collect::<Vec<_>>());
+    rig
+}
+
+/// Of the first group, whose messages after the seventh were said since that snapshot.
+fn page_around_snapshot(id: u32, cseqs: impl Iterator<Item = u64>, eseq: u64) -> ServerFrame {
+    let ts = |cseq| Timestamp::from_millis(if cseq > 7 { 11_000 } else { 1_000 });
+    let messages = cseqs.map(|cseq| MessageView { ts: ts(cseq), ..said(group(1), cseq) }).collect();
+    let more = PageMore::Since { more: true, eseq: Eseq::new(eseq) };
+    ServerFrame::Answer { id, answer: Answer::Page { conversation: group(1), messages, more } }
+}
+
+#[test]
+fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
+    let mut rig = left_out();
+    rig.server([page_around_snapshot(1, [3].into_iter().chain(101..200), 210)]);
+    assert_eq!(pulls(&mut rig), [(2, group(1), 0)], "the third is there for a reaction that was taken back");
+    rig.server([page_around_snapshot(2, 1..=100, 110)]);
+    assert_eq!(messages(&rig.take_all()), (8..=100).collect::<Vec<_>>());
 }
 
 #[test]
 fn a_next_start_does_not_go_on_in_the_history_of_a_group_that_was_left_out() {
-    let mut rig = Rig::new();
-    rig.connect();
-    let ServerFrame::Welcome(mut late) = welcome("k1", Some(WhyFresh::New)) else { panic!() };
-    late.now = Timestamp::from_millis(u32::MAX.into());
-    let next = Some("more".into());
-    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default() };
-    rig.server([ServerFrame::Welcome(late), ServerFrame::Snapshot(snapshot), live(9)]);
-    rig.server([head(10, group(1), 300, 310), page(1, group(1), 101..=200, true, 210)]);
+    let mut rig = left_out();
+    rig.server([page_around_snapshot(1, 1..=5, 210)]);
     assert!(messages(&rig.take_all()).is_empty());
     rig.refuse(2, ErrorCode::Unavailable, None);
     rig.pass(Duration::from_millis(200));
-    assert_eq!(saved(&rig, Saved::default()).groups.get(&group(1)), None);
+    assert_eq!((rig.acks(), saved(&rig, Saved::default()).groups.get(&group(1))), (vec![10], None));
 }
 
 #[test]
