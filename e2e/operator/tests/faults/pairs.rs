@@ -66,7 +66,8 @@ async fn live(one: Operation, other: Operation, looks: usize) -> Result<(), Stri
     operator.check().await?;
     let way = operator.server.way();
     let asked = way.kubernetes.api.get("rangemoves", "wanted");
-    if let Some(status) = asked.map(|asked| &asked["status"]).filter(|status| status["phase"] == "Moving") {
+    let is_open = |status: &&serde_json::Value| matches!(status["phase"].as_str(), Some("Moving" | "Blocked"));
+    if let Some(status) = asked.map(|asked| &asked["status"]).filter(is_open) {
         return Err(format!("the move does not end: {status}"));
     }
     way.kubernetes.cells.broken.first().map_or(Ok(()), |what| Err(what.clone()))

@@ -164,7 +164,10 @@ impl Operator {
         if api.term_went_back {
             return Err("an older operator's term was written over a newer one".into());
         }
-        let moving = api.all("rangemoves").into_iter().find(|wanted| wanted["status"]["phase"] == "Moving");
+        let moving = api
+            .all("rangemoves")
+            .into_iter()
+            .find(|wanted| matches!(wanted["status"]["phase"].as_str(), Some("Moving" | "Blocked")));
         moving
             .map_or(Ok(()), |wanted| Err(format!("a move that somebody asked for does not end: {}", wanted["status"])))
     }
