@@ -35,8 +35,9 @@ export class Errands {
     const { strange, next, wanted } = this.#mailbox;
     if (strange.length) this.#meet(null);
     if (next && this.#archive.size < wanted) this.#more(next);
+    const places = ERRANDS_MAX + this.#calls.down;
     for (const id of this.#archive.due) {
-      if (this.#running.size >= ERRANDS_MAX + this.#calls.down) return;
+      if (this.#running.size >= places) return;
       const conv = this.#archive.get(id)!;
       if (conv.behind) this.#pull(conv, conv.behind);
       if (conv.read > conv.told) this.#tell(conv);
