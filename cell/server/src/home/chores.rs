@@ -8,7 +8,7 @@ use cell_core::record::{Acknowledge, DeviceAck};
 use cell_core::{Command, Reply, State};
 use cell_raft::runtime::spawn;
 use cell_raft::{Role, Unavailable};
-use cell_types::{DeviceId, Useq, UserId, UserKey};
+use cell_types::{DeviceId, KeyRange, Useq, UserId, UserKey};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
@@ -220,7 +220,7 @@ impl Home {
                 }
                 if let Some(term) = leads {
                     self.measure_anew(term);
-                    spawn(self.clone().measure_when_caught_up(term));
+                    spawn(self.clone().begin_when_caught_up(term));
                 }
                 term_led = leads;
             }
@@ -230,11 +230,15 @@ impl Home {
         }
     }
 
-    /// A replica that has started again applies up to half a minute of its log as a leader: that is no load of now.
-    async fn measure_when_caught_up(self: Arc<Self>, term: u64) {
+    /// A replica that has started again applies up to half a minute of its log as a leader: that is no load of now, and until then
+    /// it does not know who may see whom.
+    async fn begin_when_caught_up(self: Arc<Self>, term: u64) {
         while self.leads() && self.replica.status().borrow().term == term {
             if self.replica.read_index().await.is_ok() {
-                return self.measure_anew(term);
+                self.measure_anew(term);
+                let mut inner = self.lock();
+                inner.caught_up_in = inner.caught_up_in.max(Some(term));
+                return inner.presence.send_away(KeyRange::ALL);
             }
             sleep(CATCH_UP_PERIOD).await;
         }

@@ -23,3 +23,6 @@ mod table;
 pub use keyring::Keys;
 pub use outlet::{LinkId, Outlet};
 pub use service::{Home, HomeSlot, Limits, Stats};
+
+#[cfg(test)]
+mod tests;

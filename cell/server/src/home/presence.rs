@@ -209,7 +209,7 @@ impl Presence {
         next
     }
 
-    /// Whoever asked for a user of this range asks again: this leader had not applied yet that it has come.
+    /// Whoever asked for a user of this range asks again: this leader had not applied all of its rows yet.
     pub(super) fn send_away(&mut self, range: KeyRange) {
         let keys = UserKey { placement: range.start(), ..UserKey::FIRST }..=UserKey {
             placement: range.last(),

@@ -63,6 +63,8 @@ pub(super) struct Inner {
     pub(super) acks: PendingAcks,
     pub(super) presence: Presence,
     pub(super) missed: Missed,
+    /// The last term in which this replica led and had applied all that its predecessors had.
+    pub(super) caught_up_in: Option<u64>,
 }
 
 /// What one user, or one conversation, may take of a home.
@@ -219,8 +221,15 @@ impl Home {
     }
 
     fn watch(&self, place: Place, outlet: &Arc<dyn Outlet>, user: UserId, by: &UserId) {
+        let term_led = self.replica.status().borrow().term_led();
+        let mut inner = self.lock();
         // First: a block that is applied after the query must find this watcher.
-        self.lock().presence.hold((place, outlet.clone()), user.clone());
+        inner.presence.hold((place, outlet.clone()), user.clone());
+        // A block may be in what is not applied yet. The watcher is asked to come again after that.
+        if term_led.is_none() || term_led != inner.caught_up_in {
+            return;
+        }
+        drop(inner);
         let known = self.replica.query(|state| {
             // A founding that is applied later would have nobody ask again.
             let is_here = state.identity().is_none() || is_within(state.ranges(), user.placement());

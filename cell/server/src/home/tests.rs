@@ -1,0 +1,144 @@
+//! A home over a real replica that is alone in its cell, where the moment matters more than a simulated world can arrange.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cell_core::Command;
+use cell_core::record::Block;
+use cell_gateway::home::{FromHome, Open, OpenFrom, SessionId, Stay, ToHome};
+use cell_raft::seams::{Channel, Connection, Peers};
+use cell_raft::{FoundingRecord, Options, Replica, Seams, Status};
+use cell_types::{Epoch, Incarnation, KeyRange, ReplicaName, UserId};
+use futures_util::future::BoxFuture;
+use tokio::sync::mpsc;
+use tokio::task::yield_now;
+use tokio::time::timeout;
+
+use super::{Home, HomeSlot, Keys, Limits, LinkId, Outlet};
+use crate::os::clock::SystemClock;
+use crate::os::entropy::SystemEntropy;
+use crate::os::volume::FolderVolume;
+
+/// Only a test that fails waits for so long.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+struct Nobody;
+
+impl Peers for Nobody {
+    fn connect(&self, _: &ReplicaName, _: Channel) -> BoxFuture<'_, io::Result<Connection>> {
+        Box::pin(async { Err(io::ErrorKind::NotFound.into()) })
+    }
+}
+
+impl Outlet for mpsc::UnboundedSender<FromHome> {
+    fn push(&self, message: FromHome) {
+        self.send(message).expect("the test listens while its process lives");
+    }
+}
+
+/// A process with one gateway's link.
+struct Process {
+    options: Options,
+    home: Arc<Home>,
+    outlet: Arc<dyn Outlet>,
+    told: mpsc::UnboundedReceiver<FromHome>,
+}
+
+impl Process {
+    /// From its start until it is killed: no last checkpoint is taken.
+    fn lives(folder: &Path, life: impl AsyncFnOnce(&mut Self)) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        runtime.block_on(async {
+            let mut process = Self::start(folder).await;
+            timeout(PATIENCE, life(&mut process)).await.expect("it waits for what does not come");
+        });
+    }
+
+    async fn start(folder: &Path) -> Self {
+        let own: ReplicaName = "c0-0".parse().unwrap();
+        let cell = ("test".parse().unwrap(), "c0".parse().unwrap(), Incarnation::new(1));
+        let options = Options::new(cell, own.clone(), vec![own]);
+        let (volume, entropy) = (Arc::new(FolderVolume::open(folder).unwrap()), Arc::new(SystemEntropy));
+        let seams = Seams { volume, peers: Arc::new(Nobody), clock: Arc::new(SystemClock), entropy: entropy.clone() };
+        let slot = Arc::new(HomeSlot::default());
+        let replica = Replica::start(options.clone(), seams, slot.clone()).await.unwrap();
+        let home = Home::new(replica, Limits::default(), Arc::default(), &slot);
+        home.start_chores(Keys::new(entropy, false));
+        let (outlet, told) = mpsc::unbounded_channel();
+        Self { options, home, outlet: Arc::new(outlet), told }
+    }
+
+    async fn until(&self, is_so: impl FnMut(&Status) -> bool) -> Status {
+        self.home.replica.status().wait_for(is_so).await.unwrap().clone()
+    }
+
+    async fn found(&self) {
+        let volume = self.until(|status| status.volume.is_some()).await.volume.unwrap();
+        let Options { cluster, cell, incarnation, replica, .. } = self.options.clone();
+        let (founders, ranges) = (vec![(replica, volume)], vec![(KeyRange::ALL, Epoch::new(1))]);
+        let record = FoundingRecord { cluster, cell, incarnation, founders, voters: 1, ranges };
+        self.home.replica.found(record).await.unwrap();
+        self.until(|status| status.founded).await;
+    }
+
+    fn connects(&self, session: SessionId, user: UserId) {
+        let now = self.home.replica.time();
+        let open = Open {
+            session,
+            user,
+            device: "phone".parse().unwrap(),
+            hello_at: now,
+            hello_nonce: 0,
+            attempt: 1,
+            stay: Stay::Connection,
+            from: OpenFrom::Nothing,
+            unacked: Vec::new(),
+            is_stream: false,
+            issued_at: now,
+        };
+        self.home.take(LinkId(1), &self.outlet, ToHome::Open(open));
+    }
+
+    /// What the watcher is told first. It asks again when it is told to, as a gateway does.
+    async fn sees_online(&mut self, session: SessionId, user: UserId, by: UserId) -> bool {
+        loop {
+            let watch = ToHome::Watch { session, user: user.clone(), by: Some(by.clone()) };
+            self.home.take(LinkId(1), &self.outlet, watch);
+            loop {
+                match self.told.recv().await.unwrap() {
+                    FromHome::Presence { session: to, view } if to == session => return view.online,
+                    FromHome::AudienceChanged { session: to, .. } if to == session => break,
+                    _ => {}
+                }
+            }
+        }
+    }
+}
+
+fn user(name: &str) -> UserId {
+    name.parse().unwrap()
+}
+
+#[test]
+fn a_restarted_leader_shows_nobody_before_it_has_applied_who_is_blocked() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        assert!(process.home.replica.checkpoint().await);
+        let block = Block { by: user("bob"), user: user("mallory"), on: true };
+        process.home.replica.propose(Command::Block(block)).await.unwrap();
+    });
+    Process::lives(folder.path(), async |process| {
+        let shows = || process.home.replica.query(|state| state.shows_presence(&user("bob"), &user("mallory")));
+        while shows().is_none() {
+            yield_now().await;
+        }
+        assert_eq!(shows(), Some(true), "the block is not applied yet");
+        process.connects(SessionId(1), user("bob"));
+        assert!(!process.sees_online(SessionId(2), user("bob"), user("mallory")).await);
+        process.connects(SessionId(3), user("bob"));
+        assert!(process.sees_online(SessionId(4), user("bob"), user("alice")).await);
+    });
+}
