@@ -29,8 +29,9 @@ pub(super) struct VolumeFile {
     file: File,
     /// Never held while the disk is waited for: readers need it.
     gathered: Mutex<Gathered>,
-    /// Held by whoever changes something.
-    writing: Mutex<()>,
+    /// Held by whoever changes something. Has the first failure: redb's readers write too, to make room in its cache, and ignore
+    /// errors. The next commit would count as durable without the pages that a failed sync has lost.
+    writing: Mutex<Option<io::Error>>,
 }
 
 impl VolumeFile {
@@ -42,12 +43,17 @@ impl VolumeFile {
         self.gathered.lock().expect("no panic happens under this lock")
     }
 
-    fn writing(&self) -> MutexGuard<'_, ()> {
-        self.writing.lock().expect("no panic happens under this lock")
+    /// One at a time, and none after one that failed.
+    fn change(&self, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let mut failed = self.writing.lock().expect("no panic happens under this lock");
+        if failed.is_none() {
+            *failed = change().err();
+        }
+        failed.as_ref().map_or(Ok(()), |error| Err(io::Error::new(error.kind(), error.to_string())))
     }
 
     /// Makes all that is gathered durable. What it syncs too early does no harm: redb relies on the order of its own syncs only.
-    fn write_out(&self, _writing: &MutexGuard<'_, ()>) -> io::Result<()> {
+    fn write_out(&self) -> io::Result<()> {
         let mut unsynced = 0;
         loop {
             let Some((offset, run)) = self.gathered().first_run(UNSYNCED_BYTES_MAX) else { break };
@@ -98,20 +104,23 @@ impl StorageBackend for VolumeFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        let _writing = self.writing();
-        self.gathered().forget(len..u64::MAX);
-        self.file.set_len(len)
+        self.change(|| {
+            self.gathered().forget(len..u64::MAX);
+            self.file.set_len(len)
+        })
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.write_out(&self.writing())
+        self.change(|| self.write_out())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         give_way();
-        let (writing, data) = (self.writing(), Bytes::copy_from_slice(data));
-        self.gathered().put(offset, data);
-        if self.gathered().bytes() >= GATHERED_BYTES_MAX { self.write_out(&writing) } else { Ok(()) }
+        let data = Bytes::copy_from_slice(data);
+        self.change(|| {
+            self.gathered().put(offset, data);
+            if self.gathered().bytes() >= GATHERED_BYTES_MAX { self.write_out() } else { Ok(()) }
+        })
     }
 }
 
@@ -140,6 +149,15 @@ mod tests {
         (0..GATHERED_BYTES_MAX).step_by(page.len()).for_each(|offset| file.write(offset as u64, &page).unwrap());
         assert_eq!(file.gathered().bytes(), 0);
         assert!(on_disk(&file).chunks(page.len()).all(|written| written == page));
+    }
+
+    #[test]
+    fn no_sync_succeeds_after_one_that_failed_in_a_write() {
+        // It takes all writes and refuses to sync.
+        let mut file = VolumeFile::new(File::options().write(true).open("/dev/null").unwrap());
+        let failed = file.write(0, &vec![7; GATHERED_BYTES_MAX]).unwrap_err();
+        file.file = tempfile::tempfile().unwrap();
+        assert_eq!(file.sync_data().unwrap_err().kind(), failed.kind());
     }
 
     proptest! {
