@@ -28,7 +28,8 @@ impl Fault {
     pub(crate) fn of_io(what: &str, error: &std::io::Error) -> Self {
         let sentence = format!("{what}: {error}");
         match error.kind() {
-            std::io::ErrorKind::InvalidData => Self::Corrupt(sentence),
+            // A damaged pointer leads beyond the end of its file.
+            std::io::ErrorKind::InvalidData | std::io::ErrorKind::UnexpectedEof => Self::Corrupt(sentence),
             std::io::ErrorKind::StorageFull => Self::Storage(format!("the disk is full: {sentence}")),
             _ => Self::Storage(sentence),
         }

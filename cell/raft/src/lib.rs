@@ -30,7 +30,7 @@ pub use options::Options;
 pub use replica::Replica;
 pub use seams::Seams;
 pub use status::{Holdings, Lifecycle, MemberStatus, Role, Status};
-pub use volume::open_database;
+pub use volume::{check_at_next_start, open_database};
 
 #[cfg(test)]
 mod world;

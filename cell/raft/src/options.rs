@@ -33,6 +33,8 @@ pub struct Options {
     pub election: (Duration, Duration),
     /// redb's page cache for the state file, in bytes.
     pub state_cache_bytes: usize,
+    /// A state file of up to so many bytes is verified page by page when it is opened.
+    pub checked_bytes_max: u64,
     /// Log entries kept in memory, in bytes: what followers and apply read without touching the file. A second or two of
     /// a cell at full load; a follower that is further behind is served from the file.
     pub log_cache_bytes: usize,
@@ -60,6 +62,7 @@ impl Options {
             heartbeat: Duration::from_millis(75),
             election: (Duration::from_millis(225), Duration::from_millis(450)),
             state_cache_bytes: 64 << 20,
+            checked_bytes_max: crate::volume::CHECK_ON_OPEN_LEN_MAX,
             log_cache_bytes: 16 << 20,
             checkpoint_bytes: 32 << 20,
             log_tail_bytes: 32 << 20,

@@ -113,9 +113,11 @@ async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
     let keys = token_keys(&options)?;
     let rules = JwtRules::new(keys.clone(), options.token_issuer.as_deref(), options.token_audience.as_deref());
     let pusher = options.push.as_deref().map(pusher).transpose()?.map(Arc::new);
+    let volume = Arc::new(FolderVolume::open(&options.data)?);
+    crate::os::abort::note_on(&volume);
     let machine = Machine {
         wire: Arc::new(TcpWire::new(ports.peer, &options.peers, &options.seeds)),
-        volume: Arc::new(FolderVolume::open(&options.data)?),
+        volume,
         clock: Arc::new(SystemClock),
         entropy: Arc::new(SystemEntropy),
         carrier: pusher.clone().map(|pusher| pusher as Arc<dyn Carrier>),

@@ -1,15 +1,14 @@
 //! The state file: the only place that knows redb's tables. A [`Disk`] is the view of one durable checkpoint.
 
+use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use cell_types::KeyRange;
 use cell_types::planted::{Planted, is_planted};
-use redb::{
-    Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition,
-};
+use redb::{Database, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition};
 
 use super::codec::{self, Row};
-use super::guarded::{self, Found, storage};
+use super::guarded::{Found, Guarded, storage};
 use super::key::{RowKey, hex};
 use super::sizes::{Growth, Sizes};
 use crate::Error;
@@ -54,12 +53,12 @@ impl Part {
 }
 
 /// A row as it was found in the file.
-pub(crate) struct StoredRow {
-    key: Found,
-    value: Found,
+pub(crate) struct StoredRow<'d> {
+    key: Found<'d>,
+    value: Found<'d>,
 }
 
-impl StoredRow {
+impl StoredRow<'_> {
     pub(crate) fn decode<R: Row>(&self) -> Result<R, Error> {
         codec::decode(self.key.value(), self.value.value())
     }
@@ -67,8 +66,8 @@ impl StoredRow {
 
 /// A read view that does not change, and keeps the database open.
 pub(crate) struct Disk {
-    rows: ReadOnlyTable<Bytes, Bytes>,
-    cell: ReadOnlyTable<Bytes, Bytes>,
+    rows: Guarded,
+    cell: Guarded,
     sizes: Sizes,
     database: Arc<Database>,
 }
@@ -77,6 +76,7 @@ impl Disk {
     /// Opens the state in a database, and makes an empty one in an empty database. A file of a program that did not count sizes is read
     /// through once.
     pub(crate) fn open(database: Database) -> Result<Arc<Self>, Error> {
+        check_tables(&database)?;
         let write = database.begin_write().map_err(storage)?;
         let is_ready = {
             let writer = Writer::open(&write)?;
@@ -96,8 +96,8 @@ impl Disk {
 
     fn view(database: Arc<Database>) -> Result<Arc<Self>, Error> {
         let read = database.begin_read().map_err(storage)?;
-        let rows = read.open_table(ROWS).map_err(storage)?;
-        let cell = read.open_table(CELL).map_err(storage)?;
+        let rows = Guarded::with_sums(read.open_table(ROWS).map_err(storage)?);
+        let cell = Guarded::without_sums(read.open_table(CELL).map_err(storage)?);
         let sizes = read.open_table(SIZES).map_err(storage)?;
         let sizes = sizes.iter().map_err(storage)?.filter_map(|row| match row {
             Ok((key, _)) if key.value() == Position::KEY => None,
@@ -115,18 +115,22 @@ impl Disk {
 
     pub(crate) fn get<K: RowKey, R: Row>(&self, key: &K) -> Result<Option<R>, Error> {
         let key = key.to_bytes();
-        let found = guarded::get(&self.rows, key.as_slice())?;
+        let found = self.rows.get(key.as_slice())?;
         found.map(|bytes| codec::decode(key.as_slice(), bytes.value())).transpose()
     }
 
     pub(crate) fn get_cell<R: Row>(&self, key: &[u8]) -> Result<Option<R>, Error> {
-        let found = guarded::get(&self.cell, key)?;
+        let found = self.cell.get(key)?;
+        // Its neighbours may have no sums, but its own one is bound to the key that it had. Only new and very old files lack a row.
+        if found.is_none() && !self.scan(Part::Cell, &[], |_, value| codec::check_sum(key, value).is_err())? {
+            return Err(Error::Corrupt(format!("the key of the {} row is damaged", R::NAME)));
+        }
         found.map(|bytes| codec::decode(key, bytes.value())).transpose()
     }
 
     /// The stored bytes of a row that is led by a placement key.
     pub(crate) fn raw(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        Ok(guarded::get(&self.rows, key)?.map(|value| value.value().to_vec()))
+        Ok(self.rows.get(key)?.map(|value| value.value().to_vec()))
     }
 
     /// Rows from `first` to `last`, both included, in key order. None is decoded yet.
@@ -134,9 +138,10 @@ impl Disk {
         &self,
         first: &K,
         last: &K,
-    ) -> Result<impl Iterator<Item = Result<(K, StoredRow), Error>> + use<K>, Error> {
+    ) -> Result<impl Iterator<Item = Result<(K, StoredRow<'_>), Error>> + use<'_, K>, Error> {
         let (first, last) = (first.to_bytes(), last.to_bytes());
-        let rows = guarded::range(&self.rows, first.as_slice()..=last.as_slice())?;
+        let rows = self.rows.from(Included(first.as_slice()))?;
+        let rows = rows.take_while(move |row| !row.as_ref().is_ok_and(|(key, _)| key.value() > last.as_slice()));
         Ok(rows.map(|row| {
             let (key, value) = row?;
             let typed = K::from_bytes(key.value())
@@ -147,13 +152,13 @@ impl Disk {
 
     /// The first key of `rows` at or after these bytes.
     pub(crate) fn seek(&self, from: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        let first = guarded::range(&self.rows, from..)?.next().transpose()?;
+        let first = self.rows.from(Included(from))?.next().transpose()?;
         Ok(first.map(|(key, _)| key.value().to_vec()))
     }
 
     /// Rows of both tables.
     pub(crate) fn len(&self) -> Result<u64, Error> {
-        Ok(self.rows.len().map_err(storage)? + self.cell.len().map_err(storage)?)
+        Ok(self.rows.len()? + self.cell.len()?)
     }
 
     /// Raw rows of one table after a key, until `take` says that it has enough. True at the table's end.
@@ -163,9 +168,8 @@ impl Disk {
         after: &[u8],
         mut take: impl FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<bool, Error> {
-        use std::ops::Bound::{Excluded, Unbounded};
         let table = if part == Part::Cell { &self.cell } else { &self.rows };
-        for row in guarded::range(table, (Excluded(after), Unbounded))? {
+        for row in table.from(Excluded(after))? {
             let (key, value) = row?;
             if !take(key.value(), value.value()) {
                 return Ok(false);
@@ -300,6 +304,15 @@ pub(crate) fn progress(database: &Database) -> Result<Option<Vec<u8>>, Error> {
     }
 }
 
+/// A writer would make an empty table in place of one whose name is damaged.
+fn check_tables(database: &Database) -> Result<(), Error> {
+    let read = database.begin_read().map_err(storage)?;
+    if read.list_tables().map_err(storage)?.next().is_none() {
+        return Ok(());
+    }
+    [ROWS, CELL].into_iter().try_for_each(|table| read.open_table(table).map(drop).map_err(storage))
+}
+
 fn check_format(cell: &impl ReadableTable<Bytes, Bytes>) -> Result<(), Error> {
     let Some(found) = cell.get(FORMAT_KEY).map_err(storage)? else { return Ok(()) };
     let found = found
@@ -381,6 +394,18 @@ mod tests {
             crate::SnapshotReader::new(Disk::open(damaged(b"transfers")).unwrap(), &Default::default()).unwrap();
         assert!(matches!(reader.chunk(None, usize::MAX), Err(Error::Corrupt(_))));
         assert!(matches!(State::open(damaged(b"end/?")), Err(Error::Corrupt(why)) if why.contains("index")));
+    }
+
+    #[test]
+    fn a_row_of_the_cell_whose_key_is_damaged_does_not_count_as_never_written() {
+        let mut cell = TestCell::new();
+        cell.checkpoint();
+        let (_, value) = cell.dump().into_iter().find(|(key, _)| key[1..] == *b"transfers").unwrap();
+        let memory = cell.memory.clone();
+        drop(cell);
+        write(&memory.database(), |writer| writer.delete(Part::Cell, b"transfers")).unwrap();
+        put(&memory, Part::Cell, b"transferS", &value);
+        assert!(matches!(State::open(memory.database()), Err(Error::Corrupt(why)) if why.contains("key")));
     }
 
     #[test]

@@ -1,46 +1,139 @@
-//! Reading redb's tables, which panics at a damaged page where we want an error.
+//! Reading redb's tables, which trusts its pages: at a damaged one it panics, or looks for a row in the wrong place. Both are errors here.
 //!
-//! Only redb runs in here. A panic of our own code would be the same on every replica, and must not have them all set their volumes aside.
+//! Only redb's panics are caught. One of our own code would be the same on every replica, and must not have them all set their volumes aside.
 
-use std::ops::RangeBounds;
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::ops::{Bound, RangeBounds};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
-use redb::{AccessGuard, ReadOnlyTable, StorageError};
+use redb::{AccessGuard, Cursor, ReadOnlyTable, ReadableTable, ReadableTableMetadata, StorageError};
 
+use super::codec::check_sum;
+use super::key::hex;
 use crate::Error;
+
+/// A longer row is checked once: that of a large group lies beside a place that is searched for each of its members.
+const SHORT_LEN_MAX: usize = 8 << 10;
+
+/// Long rows that are known to be whole; then all are forgotten.
+const CHECKED_MAX: usize = 1_024;
 
 type Bytes = &'static [u8];
 
 /// A key or a value in its page; it can be looked at without a panic.
-pub(super) type Found = AccessGuard<'static, Bytes>;
+pub(super) type Found<'t> = AccessGuard<'t, Bytes>;
 
-pub(super) fn get(table: &ReadOnlyTable<Bytes, Bytes>, key: &[u8]) -> Result<Option<Found>, Error> {
-    guarded(|| Ok(table.get(key)?.map(looked_at)))
+/// A key and its value.
+type Row<'t> = (Found<'t>, Found<'t>);
+
+/// A table of which no row is left out unnoticed.
+///
+/// A row's sum says nothing of a row that is not found. But a search that one damaged key has misled ends beside that key, or between
+/// two rows where the sought one cannot be: so the rows on both sides are checked.
+pub(super) struct Guarded {
+    table: ReadOnlyTable<Bytes, Bytes>,
+    /// All of its rows have. Else only their order is checked.
+    has_sums: bool,
+    checked: Mutex<BTreeSet<Vec<u8>>>,
 }
 
-/// Keys and values in key order.
-pub(super) fn range<'a, R: RangeBounds<&'a [u8]> + 'a>(
-    table: &ReadOnlyTable<Bytes, Bytes>,
-    keys: R,
-) -> Result<Rows, Error> {
-    guarded(|| table.range::<&[u8]>(keys)).map(Rows)
-}
+impl Guarded {
+    pub(super) fn with_sums(table: ReadOnlyTable<Bytes, Bytes>) -> Self {
+        Self { table, has_sums: true, checked: Mutex::default() }
+    }
 
-pub(super) struct Rows(redb::Range<'static, Bytes, Bytes>);
+    pub(super) fn without_sums(table: ReadOnlyTable<Bytes, Bytes>) -> Self {
+        Self { has_sums: false, ..Self::with_sums(table) }
+    }
 
-impl Iterator for Rows {
-    type Item = Result<(Found, Found), Error>;
+    pub(super) fn len(&self) -> Result<u64, Error> {
+        self.table.len().map_err(storage)
+    }
 
-    fn next(&mut self) -> Option<Self::Item> {
-        guarded(|| Ok(self.0.next().transpose()?.map(|(key, value)| (looked_at(key), looked_at(value))))).transpose()
+    /// The sum of what is found is not checked yet.
+    pub(super) fn get(&self, key: &[u8]) -> Result<Option<Found<'_>>, Error> {
+        let mut cursor = guarded(|| self.table.lower_bound(Bound::Included(key)))?;
+        match looked_at(|| cursor.peek_next())? {
+            Some((found, value)) if found.value() == key => return Ok(Some(value)),
+            Some(next) => self.check(&next, next.0.value() > key)?,
+            None => {}
+        }
+        self.check_before(&mut cursor, Bound::Included(key)).map(|()| None)
+    }
+
+    /// Keys and values from there to the table's end, in key order.
+    pub(super) fn from(&self, first: Bound<&[u8]>) -> Result<Rows<'_>, Error> {
+        let mut cursor = guarded(|| self.table.lower_bound(first))?;
+        self.check_before(&mut cursor, first)?;
+        Ok(Rows { of: self, cursor, first: first.map(<[u8]>::to_vec) })
+    }
+
+    fn check_before(&self, cursor: &mut Cursor<'_, Bytes, Bytes>, first: Bound<&[u8]>) -> Result<(), Error> {
+        looked_at(|| cursor.peek_prev())?.map_or(Ok(()), |row| self.check(&row, !admits(first, row.0.value())))
+    }
+
+    fn check(&self, (key, value): &Row<'_>, is_in_order: bool) -> Result<(), Error> {
+        if !is_in_order {
+            return Err(Error::Corrupt(format!("row {} is out of order", hex(key.value()))));
+        }
+        match (key.value(), value.value()) {
+            _ if !self.has_sums => Ok(()),
+            (key, value) if value.len() <= SHORT_LEN_MAX => check_sum(key, value),
+            (key, value) => self.check_once(key, value),
+        }
+    }
+
+    fn check_once(&self, key: &[u8], value: &[u8]) -> Result<(), Error> {
+        let checked = || self.checked.lock().expect("no panic happens under this lock");
+        if !checked().contains(key) {
+            check_sum(key, value)?;
+            let mut checked = checked();
+            if checked.len() == CHECKED_MAX {
+                checked.clear();
+            }
+            checked.insert(key.to_vec());
+        }
+        Ok(())
     }
 }
 
-/// Its place in the page is checked only when it is looked at.
-fn looked_at(found: Found) -> Found {
-    found.value();
-    found
+pub(super) struct Rows<'t> {
+    of: &'t Guarded,
+    cursor: Cursor<'t, Bytes, Bytes>,
+    /// Where the next row may be.
+    first: Bound<Vec<u8>>,
+}
+
+impl<'t> Iterator for Rows<'t> {
+    type Item = Result<Row<'t>, Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let row = looked_at(|| self.cursor.next()).transpose()?;
+        Some(row.and_then(|row| {
+            let key = row.0.value();
+            self.of.check(&row, admits(self.first.as_ref().map(Vec::as_slice), key))?;
+            match &mut self.first {
+                Bound::Excluded(last) => key.clone_into(last),
+                first => *first = Bound::Excluded(key.to_vec()),
+            }
+            Ok(row)
+        }))
+    }
+}
+
+fn admits(first: Bound<&[u8]>, key: &[u8]) -> bool {
+    RangeBounds::<[u8]>::contains(&(first, Bound::Unbounded), key)
+}
+
+/// A row's place in its page is checked only when it is looked at.
+fn looked_at<'t>(read: impl FnOnce() -> Result<Option<Row<'t>>, StorageError>) -> Result<Option<Row<'t>>, Error> {
+    let look = |(key, value): &Row<'_>| {
+        key.value();
+        value.value();
+    };
+    guarded(|| Ok(read()?.inspect(look)))
 }
 
 fn guarded<T>(read: impl FnOnce() -> Result<T, StorageError>) -> Result<T, Error> {
@@ -51,19 +144,39 @@ fn guarded<T>(read: impl FnOnce() -> Result<T, StorageError>) -> Result<T, Error
 pub(super) fn storage(error: impl Into<redb::Error>) -> Error {
     match error.into() {
         redb::Error::Corrupted(why) => Error::Corrupt(why),
+        redb::Error::Io(error) if error.kind() == ErrorKind::UnexpectedEof => {
+            Error::Corrupt("a page points beyond the end of the file".to_owned())
+        }
+        error @ (redb::Error::TableDoesNotExist(_)
+        | redb::Error::TableTypeMismatch { .. }
+        | redb::Error::TableIsMultimap(_)
+        | redb::Error::TypeDefinitionChanged { .. }) => Error::Corrupt(error.to_string()),
         error => Error::Storage(Arc::new(error)),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use redb::{Database, StorageBackend};
 
     use super::*;
     use crate::State;
+    use crate::store::disk::{Disk, Part};
     use crate::test_cell::*;
 
     const PAGE: u64 = 4_096;
+
+    fn uncached(memory: &Memory) -> Arc<Disk> {
+        Disk::open(Database::builder().set_cache_size(0).create_with_backend(memory.clone()).unwrap()).unwrap()
+    }
+
+    fn whole(memory: &Memory) -> Vec<u8> {
+        let mut file = vec![0; memory.len().unwrap() as usize];
+        memory.read(0, &mut file).unwrap();
+        file
+    }
 
     #[test]
     fn a_damaged_page_is_an_error() {
@@ -85,5 +198,57 @@ mod tests {
         assert!(matches!(state.snapshot().unwrap().chunk(None, usize::MAX), Err(Error::Corrupt(_))));
         // Closing writes.
         pages.for_each(damage);
+    }
+
+    /// Keys that are searched by are in pages of two kinds; the first byte says which.
+    #[test]
+    fn no_flipped_bit_in_a_key_hides_a_row() {
+        let mut cell = TestCell::new();
+        (0..20).for_each(|number| drop(cell.send("alice", &format!("user{number}"), "hello")));
+        cell.checkpoint();
+        let rows = cell.dump().into_iter().filter(|(key, _)| key[0] == Part::Rows.code());
+        let keys: Vec<_> = rows.map(|(key, _)| key[1..].to_vec()).collect();
+        let memory = cell.memory.clone();
+        drop(cell);
+        let (disk, file) = (uncached(&memory), whole(&memory));
+        let begins: BTreeSet<_> = keys.iter().map(|key| &key[..8]).collect();
+        let places = (0..file.len() - 8).filter(|at| begins.contains(&file[*at..at + 8]));
+        let mut noticed_in = BTreeSet::new();
+        for (at, bit) in places.flat_map(|at| [(at, 0x80), (at, 0x04)]) {
+            memory.write(at as u64, &[file[at] ^ bit]).unwrap();
+            for key in &keys {
+                for is_found in
+                    [disk.raw(key).map(|row| row.is_some()), disk.seek(key).map(|at| at.as_ref() == Some(key))]
+                {
+                    match is_found {
+                        Err(Error::Corrupt(_)) => drop(noticed_in.insert(file[at - at % PAGE as usize])),
+                        found => assert!(found.unwrap(), "a bit at {at} hides {}", hex(key)),
+                    }
+                }
+            }
+            memory.write(at as u64, &[file[at]]).unwrap();
+        }
+        assert_eq!(noticed_in.len(), 2, "in leaves and in branches");
+    }
+
+    #[test]
+    fn a_long_neighbour_is_checked_once_and_by_every_scrub() {
+        let mut cell = TestCell::new();
+        cell.send("alice", "bob", &"x".repeat(2 * SHORT_LEN_MAX));
+        cell.checkpoint();
+        let (key, _) = cell.dump().into_iter().find(|(_, value)| value.len() > SHORT_LEN_MAX).unwrap();
+        let (beside, memory) = ([&key[1..], &[0]].concat(), cell.memory.clone());
+        drop(cell);
+        let (disk, file) = (uncached(&memory), whole(&memory));
+        assert_eq!(disk.raw(&beside).unwrap(), None);
+        memory.write(file.windows(64).position(|bytes| bytes == [b'x'; 64]).unwrap() as u64, b"y").unwrap();
+        assert_eq!(disk.raw(&beside).unwrap(), None);
+        let scrub = crate::SnapshotReader::new(disk, &Default::default()).unwrap();
+        assert!(matches!(scrub.chunk(None, usize::MAX), Err(Error::Corrupt(_))));
+    }
+
+    #[test]
+    fn a_page_beyond_the_end_of_the_file_is_damage() {
+        assert!(matches!(storage(StorageError::Io(ErrorKind::UnexpectedEof.into())), Error::Corrupt(_)));
     }
 }

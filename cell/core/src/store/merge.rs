@@ -13,7 +13,7 @@ use crate::Error;
 /// Where the uppermost source has a row. One that nobody reads is not decoded.
 pub(crate) enum Found<'a, V> {
     InMemory(&'a Value<V>),
-    OnDisk(StoredRow),
+    OnDisk(StoredRow<'a>),
 }
 
 impl<V: Row> Found<'_, V> {
@@ -26,13 +26,13 @@ impl<V: Row> Found<'_, V> {
 }
 
 /// Rows in key order.
-pub(crate) struct Merged<'a, K, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> {
+pub(crate) struct Merged<'a, K, V, D: Iterator<Item = Result<(K, StoredRow<'a>), Error>>> {
     active: Peekable<btree_map::Range<'a, K, Slot<V>>>,
     base: Peekable<btree_map::Range<'a, K, Slot<V>>>,
     disk: Peekable<D>,
 }
 
-impl<'a, K, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Merged<'a, K, V, D> {
+impl<'a, K, V, D: Iterator<Item = Result<(K, StoredRow<'a>), Error>>> Merged<'a, K, V, D> {
     pub(crate) fn new(
         active: btree_map::Range<'a, K, Slot<V>>,
         base: btree_map::Range<'a, K, Slot<V>>,
@@ -42,7 +42,7 @@ impl<'a, K, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Merged<'a, K, 
     }
 }
 
-impl<'a, K: Copy + Ord, V, D: Iterator<Item = Result<(K, StoredRow), Error>>> Iterator for Merged<'a, K, V, D> {
+impl<'a, K: Copy + Ord, V, D: Iterator<Item = Result<(K, StoredRow<'a>), Error>>> Iterator for Merged<'a, K, V, D> {
     type Item = Result<(K, Found<'a, V>), Error>;
 
     fn next(&mut self) -> Option<Self::Item> {

@@ -16,6 +16,7 @@ mod scrub;
 mod ticks;
 
 use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use cell_core::view::Registered;
 use cell_types::{BootCount, NodeId, ReplicaName};
+use futures_util::FutureExt;
 use tokio::sync::{mpsc, watch};
 
 use crate::fault::{Fault, Faults};
@@ -73,7 +75,9 @@ enum End {
 pub(crate) async fn run(inner: Arc<Inner>, mut orders: mpsc::Receiver<FoundOrder>, mut stop: watch::Receiver<bool>) {
     let mut set_aside = 0;
     loop {
-        let mut end = run_once(&inner, &mut orders, &mut stop).await;
+        // redb may panic when it closes a damaged file. Else nobody would hear of it, and the process would seem alive.
+        let end = AssertUnwindSafe(run_once(&inner, &mut orders, &mut stop)).catch_unwind().await;
+        let mut end = end.unwrap_or_else(|_| End::Failed("the replica panicked; the log says where".to_owned()));
         inner.set_base(None);
         if let End::SetAside(reason) = &end {
             set_aside = if inner.was_voter() { 1 } else { set_aside + 1 };
@@ -144,11 +148,14 @@ async fn run_once(
         Err(fault) => return ended(inner, fault).await,
     };
     let fault = serve(inner, &base, &running, tasks, orders, stop).await;
-    close(inner, &base, running, fault.is_none()).await;
-    match fault {
+    let is_orderly = fault.is_none();
+    // First: closing a damaged file may not return.
+    let end = match fault {
         None => End::Stopped,
         Some(fault) => ended(inner, fault).await,
-    }
+    };
+    close(inner, &base, running, is_orderly).await;
+    end
 }
 
 /// Opens the volume and counts the start.

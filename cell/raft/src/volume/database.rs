@@ -9,14 +9,24 @@ use redb::{BackendError, Builder, Database, StorageBackend};
 use crate::codec::corrupt;
 use crate::seams::Volume;
 
-/// Files up to this size are verified page by page at each open (about 0.1 s); larger ones by the background scrub,
-/// because a 1 GB store must open in under a second.
-const CHECK_ON_OPEN_LEN_MAX: u64 = 128 << 20;
+/// Files up to this size are verified page by page at each open (about 0.1 s); larger ones as they are read, and by the background
+/// scrub, because a 1 GB store must open in under a second.
+pub(crate) const CHECK_ON_OPEN_LEN_MAX: u64 = 128 << 20;
 
 /// Opens `name`; if it is missing it is created under a temporary name, filled by `fill` and renamed, because a power
 /// loss during redb's first creation leaves a file that it refuses. Public because the simulated world cuts the power
 /// in it.
 pub fn open_database(
+    volume: &dyn Volume,
+    name: &str,
+    cache_bytes: usize,
+    fill: impl FnOnce(&Database) -> io::Result<()>,
+) -> io::Result<Database> {
+    open_checking_up_to(CHECK_ON_OPEN_LEN_MAX, volume, name, cache_bytes, fill)
+}
+
+pub(super) fn open_checking_up_to(
+    checked_len_max: u64,
     volume: &dyn Volume,
     name: &str,
     cache_bytes: usize,
@@ -40,7 +50,7 @@ pub fn open_database(
     if len == 0 {
         return Err(corrupt(format!("{name} is empty")));
     }
-    guarded(|| open_backend(backend, cache_bytes, len <= CHECK_ON_OPEN_LEN_MAX))
+    guarded(|| open_backend(backend, cache_bytes, len <= checked_len_max))
 }
 
 fn open_backend(backend: Box<dyn StorageBackend>, cache_bytes: usize, check: bool) -> io::Result<Database> {

@@ -12,9 +12,8 @@ mod recover;
 mod store;
 
 pub(crate) use aside::{mark, remove_if_there, remove_set_aside, set_aside};
-pub(crate) use database::guarded;
 pub use database::open_database;
-pub(crate) use database::storage_error;
+pub(crate) use database::{CHECK_ON_OPEN_LEN_MAX, guarded, storage_error};
 pub(crate) use open::{Opened, core_error, open};
 pub(crate) use store::{KnownBoot, Store};
 
@@ -31,6 +30,8 @@ pub(crate) const INCOMING_FILE: &str = "incoming.redb";
 pub(crate) const CORRUPT_MARKER: &str = "corrupt.marker";
 /// Written when the digest differed: a person decides which replica is right.
 pub(crate) const DIVERGED_MARKER: &str = "diverged.marker";
+/// Written when a process aborts: the next one verifies the state file, however large it is.
+const CHECK_MARKER: &str = "check.marker";
 
 /// Of the rows and tables described in `docs/storage-format.md`.
 pub(crate) const FORMAT: u32 = 2;
@@ -72,6 +73,14 @@ impl Error {
             _ => Self::Io(error),
         }
     }
+}
+
+/// For a process that aborts. redb does where its own lists of pages are damaged, and would again after every start.
+///
+/// # Errors
+/// When no file can be made on the volume.
+pub fn check_at_next_start(volume: &dyn Volume) -> std::io::Result<()> {
+    volume.open(CHECK_MARKER).map(drop)
 }
 
 /// Makes a whole file or none; a name is durable only by a rename.

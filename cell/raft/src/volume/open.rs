@@ -3,10 +3,11 @@
 use cell_core::State;
 use cell_types::VolumeId;
 
-use super::aside::marked;
+use super::aside::{marked, remove_if_there};
+use super::database::open_checking_up_to;
 use super::recover::{is_what_is_left, recover};
 use super::store::Identity;
-use super::{CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, Error, FORMAT, LOG_FILE, STATE_FILE, Store};
+use super::{CHECK_MARKER, CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, Error, FORMAT, LOG_FILE, STATE_FILE, Store};
 use super::{guarded, open_database};
 use crate::codec::corrupt;
 use crate::options::Options;
@@ -59,8 +60,16 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
         let name = super::set_aside(volume)?;
         tracing::warn!(%name, "a state file without its log was set aside");
     }
-    let state = open_database(volume, STATE_FILE, options.state_cache_bytes, |_| Ok(()))
+    let mut checked_bytes_max = options.checked_bytes_max;
+    if volume.exists(CHECK_MARKER)? {
+        tracing::warn!(
+            "the last process aborted; the state file is verified, which takes some seconds for each gigabyte"
+        );
+        checked_bytes_max = u64::MAX;
+    }
+    let state = open_checking_up_to(checked_bytes_max, volume, STATE_FILE, options.state_cache_bytes, |_| Ok(()))
         .map_err(|e| Error::from_io(STATE_FILE, e))?;
+    remove_if_there(volume, CHECK_MARKER)?;
     let id = VolumeId::new(entropy.u128());
     let log = open_database(volume, LOG_FILE, LOG_PAGES_BYTES, |database| Store::fill(database, options, id))
         .map_err(|e| Error::from_io(LOG_FILE, e))?;

@@ -33,6 +33,8 @@ pub(crate) struct Slot {
     pub(crate) incarnation: Incarnation,
     pub(crate) recover: Option<VolumeId>,
     pub(crate) log_tail_bytes: u64,
+    /// Its state file counts as too large to be verified when it is opened.
+    pub(crate) is_large: bool,
 }
 
 /// Paused time plus a skew.
@@ -289,6 +291,7 @@ impl Slot {
             incarnation: Incarnation::new(1),
             recover: None,
             log_tail_bytes: 1 << 20,
+            is_large: false,
         }
     }
 
@@ -313,6 +316,9 @@ impl Slot {
         options.checkpoint_bytes = 2 << 20;
         options.log_tail_bytes = self.log_tail_bytes;
         options.state_cache_bytes = 1 << 20;
+        if self.is_large {
+            options.checked_bytes_max = 0;
+        }
         let seams = Seams {
             volume: Arc::new(self.volume.clone()),
             peers,

@@ -8,6 +8,7 @@ mod volume;
 
 mod clocks;
 mod failures;
+mod large_files;
 mod life;
 mod overload;
 mod recovery;

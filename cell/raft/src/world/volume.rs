@@ -15,6 +15,7 @@ struct Disk {
     /// Handles of an earlier process are dead.
     power: u64,
     sync_fails: bool,
+    closing_panics: bool,
     is_full: bool,
     syncs: u64,
 }
@@ -38,6 +39,11 @@ impl MemoryVolume {
 
     pub(crate) fn fail_syncs(&self, fails: bool) {
         self.disk().sync_fails = fails;
+    }
+
+    /// As redb does after some kinds of damage. Once.
+    pub(crate) fn panic_at_closing(&self) {
+        self.disk().closing_panics = true;
     }
 
     pub(crate) fn fill_up(&self, full: bool) {
@@ -155,6 +161,12 @@ impl StorageBackend for Handle {
         let mut disk = self.volume.disk();
         disk.syncs += 1;
         if disk.sync_fails { Err(io::Error::other("fsync failed")) } else { Ok(()) }
+    }
+
+    fn close(&self) -> io::Result<()> {
+        let panics = std::mem::take(&mut self.volume.disk().closing_panics);
+        assert!(!panics, "as if a lock were poisoned");
+        Ok(())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {

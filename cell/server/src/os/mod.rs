@@ -1,5 +1,6 @@
 //! The machine behind the seams: the only place in a cell's process that touches sockets, files, clocks, randomness.
 
+pub mod abort;
 pub mod clients;
 pub mod clock;
 pub mod drain;

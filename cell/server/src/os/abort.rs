@@ -1,0 +1,57 @@
+//! What a process leaves behind when it panics in a way that nobody can catch.
+
+use std::panic::{set_hook, take_hook};
+use std::sync::Arc;
+
+use super::volume::FolderVolume;
+
+/// What the standard library says before it aborts. Its `can_unwind` would tell too, and is not stable.
+const PANIC_IN_A_PANIC: &str = "panic in a destructor during cleanup";
+
+/// From now on an abort has the next process verify this volume.
+pub fn note_on(volume: &Arc<FolderVolume>) {
+    let (volume, usual) = (Arc::downgrade(volume), take_hook());
+    set_hook(Box::new(move |panic| {
+        usual(panic);
+        if panic.payload_as_str() == Some(PANIC_IN_A_PANIC)
+            && let Some(volume) = volume.upgrade()
+            && let Err(error) = cell_raft::check_at_next_start(&*volume)
+        {
+            tracing::error!(%error, "failed to note the abort on the volume");
+        }
+    }));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    /// Set in the process that aborts, which is this test once more.
+    const FOLDER: &str = "FOLDER_OF_AN_ABORT";
+
+    struct Panics;
+
+    impl Drop for Panics {
+        fn drop(&mut self) {
+            panic!("in a destructor");
+        }
+    }
+
+    #[test]
+    fn an_abort_is_noted_and_no_other_panic() {
+        if let Some(folder) = std::env::var_os(FOLDER) {
+            let volume = Arc::new(FolderVolume::open(folder.as_ref()).unwrap());
+            note_on(&volume);
+            assert!(std::panic::catch_unwind(|| drop(Panics)).is_err());
+            assert!(!std::path::Path::new(&folder).join("check.marker").exists());
+            let _both = (Panics, Panics);
+            return;
+        }
+        let (folder, name) = (tempfile::tempdir().unwrap(), std::thread::current().name().unwrap().to_owned());
+        let mut again = Command::new(std::env::current_exe().unwrap());
+        let ended = again.args(["--exact", &name]).current_dir(&folder).env(FOLDER, folder.path()).output().unwrap();
+        assert!(folder.path().join("check.marker").exists(), "{ended:?}");
+    }
+}
