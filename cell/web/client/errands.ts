@@ -45,9 +45,12 @@ export class Errands {
   }
 
   #pull(conv: Kept, behind: NonNullable<Kept["behind"]>): void {
-    const isNear = conv.eseq > 0 && behind.eseq - conv.eseq <= CATCH_UP_MAX;
-    const since = isNear ? conv.eseq : undefined;
-    this.#start({ t: "hist", conv: conv.id, since, limit: isNear ? 2 * PAGE_LEN : PAGE_LEN }, (answer) => {
+    // A message's number is never above that of its event.
+    const from = conv.eseq || (behind.eseq && this.#archive.list(conv.id).length && conv.head);
+    const since = behind.eseq - from > CATCH_UP_MAX ? 0 : from;
+    // What is written meanwhile comes by an event of its own, as news.
+    const page = since ? { since, limit: 2 * PAGE_LEN } : { before: behind.cseq + 1, limit: PAGE_LEN };
+    this.#start({ t: "hist", conv: conv.id, ...page }, (answer) => {
       // If it is still due, it is put last: it has had its turn.
       this.#archive.due.delete(conv.id);
       if (answer) return this.#mailbox.pulled(conv.id, answer as Page, behind, since);

@@ -3,7 +3,7 @@ import { type Archive, type Kept, nameOf } from "./archive.ts";
 import type { Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
 import type { Amendment, Event, Page, Snapshot, WireConversation, WireMessage } from "./frames.ts";
-import { amend, indexFrom, merge, placed, type Placed } from "./messages.ts";
+import { amend, merge, placed, type Placed } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** Changes that are applied again to pages: one may have been read before them and come after them. */
@@ -44,8 +44,11 @@ export class Mailbox {
    */
   snapshot(snap: Snapshot, isSameEpoch: boolean): void {
     this.wanted = this.#archive.size;
-    const before = new Map(isSameEpoch ? this.#archive.all().map((conv) => [conv.id, conv]) : []);
-    for (const conv of this.#archive.all()) this.#archive.remove(conv.id);
+    const before = new Map<string, Kept>();
+    for (const conv of this.#archive.all()) {
+      if (isSameEpoch) before.set(conv.id, conv);
+      this.#archive.remove(conv.id);
+    }
     // A snapshot has them, or their events are still to come.
     this.#outbox.settle();
     this.strange = [];
@@ -110,8 +113,8 @@ export class Mailbox {
     }
   }
 
-  /** The answer to what {@link Kept.behind} asked for; `since` is where it began, absent for the newest page. */
-  pulled(id: string, page: Page, asked: NonNullable<Kept["behind"]>, since?: number): void {
+  /** The answer to what {@link Kept.behind} asked for; `since` is where it began, 0 for the newest page. */
+  pulled(id: string, page: Page, asked: NonNullable<Kept["behind"]>, since: number): void {
     const conv = this.#archive.get(id);
     if (!conv) return;
     const oldest = this.#archive.list(id)[0];
@@ -129,9 +132,8 @@ export class Mailbox {
     }
     const after = this.#archive.get(id)!;
     const eseq = Math.max(after.eseq, since ? (page.eseq ?? 0) : asked.eseq);
-    const goesOn = since && page.more && eseq > since;
-    const isDone = !goesOn && after.behind === asked;
-    this.#archive.put({ ...after, eseq, behind: isDone ? undefined : after.behind });
+    const goesOn = (since && page.more && eseq > since) || after.behind !== asked;
+    this.#archive.put({ ...after, eseq, behind: goesOn ? after.behind : undefined });
   }
 
   /** A page of what is before the list that began with `first`. */
@@ -247,9 +249,7 @@ export class Mailbox {
       const state = this.#archive.state(after, message.from, message.cseq);
       return state === message.state ? message : { ...message, state };
     };
-    const list = this.#archive.list(conv.id);
-    const at = indexFrom(list, conv.theirs[kind] + 1);
-    this.#archive.setList(conv.id, list.slice(0, at).concat(list.slice(at).map(restate)));
+    this.#archive.setList(conv.id, this.#archive.list(conv.id).map(restate));
   }
 
   #member(conv: Kept, user: string, op: string): void {

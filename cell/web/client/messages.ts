@@ -30,7 +30,8 @@ export function placed(wire: WireMessage, state: MessageState, ahead: number): P
 
 /** Brings a page or a new message in. Where the two do not join, the newer one is what stays. */
 export function merge(list: readonly Placed[], page: readonly Placed[]): readonly Placed[] {
-  const [first, begin] = [list[0], page[0]];
+  const first = list[0];
+  const begin = page[0];
   if (!first || !begin) return first ? list : page;
   const [older, newer] = begin.cseq < first.cseq ? [page, list] : [list, page];
   const join = newer[0]!.cseq;

@@ -101,7 +101,7 @@ export type Change =
   | { readonly kind: "messages"; readonly conv: string }
   /** A direct conversation got its id from the server: `from` (`user:NAME`) is `to` now. */
   | { readonly kind: "named"; readonly from: string; readonly to: string }
-  /** A message came in that this user has not read, from somebody else: what a notification shows. */
+  /** A message came in that this user has not read, from somebody else: what a notification shows. Who sends has read what was before, also what a large group has not brought yet. */
   | { readonly kind: "incoming"; readonly conv: string; readonly message: Message }
   /** Who is typing in this conversation. */
   | { readonly kind: "typing"; readonly conv: string }

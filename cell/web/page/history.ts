@@ -65,7 +65,7 @@ export class History {
 
   /** False: it is too far back, or gone. */
   async loadBackTo(cseq: number): Promise<boolean> {
-    for (let page = 0; page < SEARCH_PAGES_MAX && (this.#messages[0]?.cseq ?? 0) > cseq; page += 1) {
+    for (let page = 0; page < SEARCH_PAGES_MAX && (this.#messages[0]?.cseq ?? Infinity) > cseq; page += 1) {
       if (!(await this.loadOlder())) break;
     }
     return this.find(cseq) !== undefined;

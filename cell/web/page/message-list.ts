@@ -47,6 +47,8 @@ export class MessageList {
   #atEnd = true;
   /** The first new message is still being fetched: nothing counts as seen before it is shown. */
   #isSearching = false;
+  /** Only older messages are here yet, and the client fetches the new ones by itself: a large group only says that there is something. */
+  #waits = false;
 
   constructor(chat: Chat, place: string, around: Surroundings, onscroll: () => void) {
     this.#chat = chat;
@@ -77,8 +79,10 @@ export class MessageList {
     this.#history.refresh();
     this.#newFrom = conversation && conversation.unread > 0 ? this.#history.firstAfter(conversation.read) : undefined;
     this.#isSearching = this.#newFrom !== undefined && !this.#history.find(this.#newFrom);
+    const newest = this.#messages[indexOf(this.#messages, Infinity) - 1]?.cseq;
+    this.#waits = this.#isSearching && newest !== undefined && newest < this.#newFrom!;
     this.#begin();
-    if (this.#isSearching) void this.#search(this.#newFrom!);
+    if (this.#isSearching && !this.#waits) void this.#search(this.#newFrom!);
   }
 
   #begin(): void {
@@ -111,6 +115,9 @@ export class MessageList {
   /** The messages of the conversation have changed. */
   update(): void {
     const atEnd = this.#atEnd;
+    if (this.#waits && atEnd) return this.open();
+    // One has begun to read elsewhere.
+    if (this.#waits) this.#waits = this.#isSearching = false;
     this.#history.refresh();
     const [from, to] = this.#window();
     if (atEnd) this.#show(Math.max(from, to - WINDOW_MAX), to);

@@ -23,3 +23,26 @@ test("what has ended unseen is not unread, however much it was", { skip }, async
   const page = await open(t, as(alice));
   await page.getByRole("link", { name: bob }).getByText(/^1 unread/).waitFor();
 });
+
+test("in a large group one begins to read at the first new message, and the rest stays unread", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const bot = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
+  t.after(() => bot.close());
+  const conv = await bot.makeGroup("crowd", [alice]);
+  await bot.addMembers(conv, Array.from({ length: 256 }, (_, number) => `${bob}-${number}`));
+  await bot.send(conv, "seen");
+  const page = await open(t, as(alice));
+  await page.getByRole("link", { name: "crowd" }).click();
+  await page.getByRole("list", { name: "Messages" }).getByText("seen").waitFor();
+  await page.getByRole("link", { name: "crowd" }).getByText(/unread/).waitFor({ state: "detached" });
+  const url = page.url();
+  await page.goto("about:blank");
+  await Promise.all(Array.from({ length: 80 }, (_, number) => bot.send(conv, `new ${number}`)));
+  await until(bot, "all are sent", () => bot.conversation(conv)?.head === 81);
+  const other = await openChat({ token: () => token(alice), urls: [`ws://${await address()}`], transport: "websocket" });
+  t.after(() => other.close());
+  await until(other, "her home has all", () => other.conversation(conv)?.head === 81);
+  await page.goto(url);
+  await page.getByText("New messages").waitFor();
+  await page.getByRole("link", { name: "crowd" }).getByText(/^\d+ unread/).waitFor();
+});

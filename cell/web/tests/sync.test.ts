@@ -104,6 +104,27 @@ test("the message of a large group that the snapshot did not name is news, and o
   assert.deepEqual(bench.changes.flatMap((change) => (change.kind === "incoming" ? [change.message.body] : [])), ["m5"]);
 });
 
+test("a message that is written while a large group is first fetched is news", () => {
+  const bench = new Bench();
+  bench.live();
+  const said = (cseq: number) => ({ ...message(cseq, "bob", `m${cseq}`), conv: "g" });
+  const answer = ({ id, before = Infinity }: Frame) => ({ t: "page", id, msgs: [1, 2].filter((cseq) => cseq < before).map(said), more: false, eseq: 9 });
+  const [first] = bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", members: 300, head: 1, read: 1, last: [] });
+  bench.say(answer(first!));
+  bench.say(answer(bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 2, eseq: 9 })[0]!));
+  assert.deepEqual(bench.changes.flatMap((change) => (change.kind === "incoming" ? [change.message.body] : [])), ["m2"]);
+});
+
+test("the first head of a group that has grown large leaves what is here", () => {
+  const bench = new Bench();
+  bench.live();
+  const said = (cseq: number) => ({ ...message(cseq, "bob", `m${cseq}`), conv: "g" });
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", members: 256, head: 2, read: 2, last: [said(1), said(2)] });
+  const [pull] = bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 3, eseq: 260 });
+  bench.say({ t: "page", id: pull!.id, conv: "g", msgs: [said(3)], more: false, eseq: 260 });
+  assert.deepEqual([pull?.since, bench.shown("g")], [2, ["1 m1 sent", "2 m2 sent", "3 m3 sent"]]);
+});
+
 test("however many commands of the application wait, what is missing is fetched", () => {
   const bench = new Bench();
   bench.live();
