@@ -8,5 +8,6 @@ pub mod lease;
 pub mod ops;
 pub mod replicas;
 mod run;
+mod watches;
 
 pub use run::{Options, run};

@@ -6,21 +6,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use crds::ChatCellObject;
-use crds::range_move::RangeMoveObject;
 use futures_util::StreamExt;
-use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Service, ServiceAccount};
-use k8s_openapi::api::networking::v1::NetworkPolicy;
-use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::jiff::Timestamp;
 use kube::client::ClientBuilder;
-use kube::core::PartialObjectMeta;
-use kube::runtime::Controller;
 use kube::runtime::controller::{Action, Config};
 use kube::runtime::reflector::ObjectRef;
-use kube::{Api, Client, ResourceExt};
+use kube::{Client, ResourceExt};
 use rand::TryRng;
 use rand::rngs::SysRng;
 use tokio::net::TcpListener;
@@ -32,13 +23,14 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing_subscriber::EnvFilter;
 
-use crate::api_calls::{self, Counted, watching};
+use crate::api_calls::{self, Counted};
 use crate::backoff::Backoff;
 use crate::clock::Clock;
-use crate::cluster::{self, CLUSTER_LABEL, Context, Error, Guarded};
+use crate::cluster::{self, Context, Error, Guarded};
 use crate::lease::{Candidate, Held};
 use crate::ops::{self, Meters, Outcome};
 use crate::replicas::OverNetwork;
+use crate::watches::Watches;
 
 /// Clusters that are looked at in one moment.
 const CONCURRENCY: usize = 32;
@@ -160,57 +152,13 @@ fn act(
         terms: Default::default(),
         memory: Arc::default(),
     };
-    let context = Arc::new(context);
-    let all = |client| match &options.watch_namespace {
-        Some(namespace) => Api::<Guarded>::namespaced(client, namespace),
-        None => Api::all(client),
-    };
-    let controller = Controller::new(all(client), watching())
-        // The places are given here, so that those who wait for one can be counted.
-        .with_config(Config::default().concurrency(0));
-    let controller = watch::<StatefulSet>(controller, &context, options);
-    let controller = watch::<Pod>(controller, &context, options);
-    let controller = watch::<PersistentVolumeClaim>(controller, &context, options);
-    let controller = watch::<Service>(controller, &context, options);
-    let controller = watch::<ServiceAccount>(controller, &context, options);
-    let controller = watch::<PodDisruptionBudget>(controller, &context, options);
-    let controller = watch::<NetworkPolicy>(controller, &context, options);
-    let controller = watch::<ChatCellObject>(controller, &context, options);
-    let hears = context.clone();
-    let moves = constrained(context.client.clone(), options);
-    let controller = controller
-        .watches(moves, watching(), move |wanted: RangeMoveObject| hear(&hears, &wanted, &wanted.spec.cluster));
+    let watches = Watches { client, namespace: options.watch_namespace.clone(), memory: context.memory.clone() };
+    // The places are given here, so that those who wait for one can be counted.
+    let controller = watches.controller().with_config(Config::default().concurrency(0));
     meters.leads(Some(controller.store()));
-    let acting = Acting { context, backoff: Backoff::default(), places: Semaphore::new(CONCURRENCY) };
+    let acting =
+        Acting { context: Arc::new(context), backoff: Backoff::default(), places: Semaphore::new(CONCURRENCY) };
     controller.run(look, retry, Arc::new(acting)).for_each(async |_| {})
-}
-
-/// Looks at a cluster whenever something of this kind changes that belongs to it. Their metadata tell that.
-fn watch<K>(controller: Controller<Guarded>, context: &Arc<Context>, options: &Options) -> Controller<Guarded>
-where
-    K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + std::fmt::Debug + Send + 'static,
-{
-    let (api, context) = (constrained(context.client.clone(), options), context.clone());
-    controller.watches(api, watching().labels(CLUSTER_LABEL), move |object: PartialObjectMeta<K>| {
-        hear(&context, &object, object.labels().get(CLUSTER_LABEL)?)
-    })
-}
-
-/// None if it is no news.
-fn hear(context: &Context, object: &impl kube::Resource, cluster: &str) -> Option<ObjectRef<Guarded>> {
-    let namespace = object.meta().namespace.as_deref()?;
-    let is_news = context.memory.heard(namespace, cluster, object.meta());
-    is_news.then(|| ObjectRef::new(cluster).within(namespace))
-}
-
-fn constrained<K>(client: Client, options: &Options) -> Api<K>
-where
-    K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-{
-    match &options.watch_namespace {
-        Some(namespace) => Api::namespaced(client, namespace),
-        None => Api::all(client),
-    }
 }
 
 /// One leadership.

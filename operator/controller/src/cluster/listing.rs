@@ -20,7 +20,7 @@ pub(super) async fn list_known<K: Listed>(
 }
 
 /// A kind of object that lives in a namespace.
-pub(super) trait Listed:
+pub(crate) trait Listed:
     kube::Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
     + Clone
     + std::fmt::Debug

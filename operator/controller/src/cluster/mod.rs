@@ -36,6 +36,7 @@ use tokio::time::Instant;
 
 pub use context::Context;
 pub use dereference::Guarded;
+pub(crate) use listing::Listed;
 pub use memory::{KNOWN_FOR, Memory};
 pub use names::CLUSTER_LABEL;
 

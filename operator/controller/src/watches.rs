@@ -1,0 +1,179 @@
+//! What has the operator look at a cluster: its own changes, and those of what belongs to it.
+//!
+//! Each watch backs off by itself. kube's controller would pause all of them while one fails, and a kind may be missing for good.
+
+use std::future::ready;
+use std::sync::Arc;
+
+use crds::ChatCellObject;
+use crds::range_move::RangeMoveObject;
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use http::StatusCode;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use kube::core::PartialObjectMeta;
+use kube::runtime::reflector::{self, ObjectRef};
+use kube::runtime::watcher::{self, Event, watcher};
+use kube::runtime::{Controller, WatchStreamExt};
+use kube::{Api, Client, Resource, ResourceExt};
+
+use crate::api_calls::watching;
+use crate::cluster::{CLUSTER_LABEL, Guarded, Listed, Memory};
+
+/// Where things are watched.
+pub(crate) struct Watches {
+    pub(crate) client: Client,
+    /// All of them if none.
+    pub(crate) namespace: Option<String>,
+    pub(crate) memory: Arc<Memory>,
+}
+
+impl Watches {
+    pub(crate) fn controller(&self) -> Controller<Guarded> {
+        let controller = self.clusters();
+        let controller = self.labelled::<StatefulSet>(controller);
+        let controller = self.labelled::<Pod>(controller);
+        let controller = self.labelled::<PersistentVolumeClaim>(controller);
+        let controller = self.labelled::<Service>(controller);
+        let controller = self.labelled::<ServiceAccount>(controller);
+        let controller = self.labelled::<PodDisruptionBudget>(controller);
+        let controller = self.labelled::<NetworkPolicy>(controller);
+        let controller = self.labelled::<ChatCellObject>(controller);
+        let (moves, memory) = (self.events(watching()).touched_objects(), self.memory.clone());
+        controller.watches_stream(patiently(moves), move |wanted: RangeMoveObject| {
+            hear(&memory, &wanted, &wanted.spec.cluster)
+        })
+    }
+
+    /// Those of a list are looked at when it is whole. Only then the store has them, and a look at one that it lacks is dropped.
+    fn clusters(&self) -> Controller<Guarded> {
+        let (store, writer) = reflector::store::<Guarded>();
+        let listed = store.clone();
+        let changed = self.events(watching()).reflect(writer).map_ok(move |event| {
+            let changed = match event {
+                Event::Apply(cluster) => vec![cluster],
+                Event::InitDone => listed.state().into_iter().map(Arc::unwrap_or_clone).collect(),
+                Event::Init | Event::InitApply(_) | Event::Delete(_) => Vec::new(),
+            };
+            stream::iter(changed).map(Ok)
+        });
+        Controller::for_stream(patiently(changed.try_flatten()), store)
+    }
+
+    /// Looks at a cluster whenever something of this kind changes that belongs to it. Their metadata tell that.
+    fn labelled<K: Listed + Send + 'static>(&self, controller: Controller<Guarded>) -> Controller<Guarded> {
+        let (objects, memory) = (self.events(watching().labels(CLUSTER_LABEL)).touched_objects(), self.memory.clone());
+        controller.watches_stream(patiently(objects), move |object: PartialObjectMeta<K>| {
+            hear(&memory, &object, object.labels().get(CLUSTER_LABEL)?)
+        })
+    }
+
+    fn events<K>(&self, config: watcher::Config) -> impl Stream<Item = watcher::Result<Event<K>>> + use<K>
+    where
+        K: Listed + Send + 'static,
+    {
+        let api = match &self.namespace {
+            Some(namespace) => Api::namespaced(self.client.clone(), namespace),
+            None => Api::all(self.client.clone()),
+        };
+        watcher(api, config)
+    }
+}
+
+/// Backs off after an error, and passes none on. Of objects and not of events: one that says a list begins would count as a success.
+fn patiently<K: Listed>(objects: impl Stream<Item = watcher::Result<K>>) -> impl Stream<Item = watcher::Result<K>> {
+    objects.default_backoff().filter(|object| {
+        match object {
+            // It is too far behind, and lists anew.
+            Err(watcher::Error::WatchError(status)) if status.code == StatusCode::GONE => {}
+            Err(error) => {
+                tracing::warn!(kind = %K::kind(&()), %error, "failed to watch; changes of this kind are noticed late")
+            }
+            Ok(_) => {}
+        }
+        ready(object.is_ok())
+    })
+}
+
+/// None if it is no news.
+fn hear(memory: &Memory, object: &impl Resource, cluster: &str) -> Option<ObjectRef<Guarded>> {
+    let namespace = object.meta().namespace.as_deref()?;
+    memory.heard(namespace, cluster, object.meta()).then(|| ObjectRef::new(cluster).within(namespace))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+    use std::future::pending;
+    use std::pin::pin;
+    use std::sync::Mutex;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::time::Duration;
+
+    use http::{Request, Response};
+    use kube::client::Body;
+    use kube::runtime::controller::Action;
+    use serde_json::{Value, json};
+    use tokio::time::{Instant, sleep_until, timeout};
+
+    use super::*;
+
+    fn cluster(name: &str) -> Value {
+        let metadata = json!({ "name": name, "namespace": "chat", "resourceVersion": "2" });
+        json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "metadata": metadata, "spec": {} })
+    }
+
+    fn page(items: &[Value], next: Option<&str>) -> Value {
+        json!({ "metadata": { "resourceVersion": "1", "continue": next }, "items": items })
+    }
+
+    /// After how many seconds clusters are looked at. Requests for them get these answers, at these seconds; other kinds are `missing`,
+    /// or say nothing.
+    async fn looks(answers: Vec<(u64, Value)>, missing: &'static str) -> Vec<u64> {
+        let (began, answers) = (Instant::now(), Arc::new(Mutex::new(answers.into_iter())));
+        let in_vain = Arc::new(AtomicUsize::new(0));
+        let count = in_vain.clone();
+        let server = tower::service_fn(move |request: Request<Body>| {
+            let kind = request.uri().path().rsplit('/').next().unwrap();
+            count.fetch_add(usize::from(kind == missing), Ordering::Relaxed);
+            let answer = match kind {
+                "chatclusters" => answers.lock().unwrap().next().map(|(at, body)| (at, 200, body)),
+                kind => (kind == missing).then(|| (0, 404, json!({ "status": "Failure", "code": 404 }))),
+            };
+            async move {
+                let Some((at, code, body)) = answer else { return pending().await };
+                sleep_until(began + Duration::from_secs(at)).await;
+                Response::builder().status(code).body(Body::from(format!("{body}\n").into_bytes()))
+            }
+        });
+        let watches = Watches { client: Client::new(server, "chat"), namespace: None, memory: Arc::default() };
+        let look = async |_, _| Ok::<_, Infallible>(Action::await_change());
+        let mut looked = pin!(watches.controller().run(look, |_, _, _| Action::await_change(), Arc::new(())));
+        let mut looks = Vec::new();
+        while let Ok(look) = timeout(Duration::from_secs(600), looked.next()).await {
+            looks.extend(look.unwrap().map(|_| began.elapsed().as_secs()));
+            if began.elapsed() > Duration::from_secs(600) {
+                break;
+            }
+        }
+        assert!(in_vain.load(Ordering::Relaxed) < 60, "a missing kind is asked for less and less often");
+        looks
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_kind_that_is_missing_delays_no_other() {
+        let added = |at: u64| (at, json!({ "type": "ADDED", "object": cluster(&format!("at-{at}")) }));
+        let answers = vec![(0, page(&[], None)), added(50), added(100), added(107), added(150)];
+        assert_eq!(looks(answers, "rangemoves").await, [50, 100, 107, 150]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cluster_that_is_first_seen_in_a_later_list_is_looked_at() {
+        let gone = json!({ "type": "ERROR", "object": { "status": "Failure", "code": 410 } });
+        let answers =
+            vec![(0, page(&[], None)), (1, gone), (5, page(&[cluster("new")], Some("more"))), (9, page(&[], None))];
+        assert_eq!(looks(answers, "none").await, [9]);
+    }
+}
