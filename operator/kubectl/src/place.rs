@@ -1,5 +1,7 @@
 //! Which `ChatCluster` is meant, and reading what belongs to it.
 
+use std::time::Duration;
+
 use anyhow::{Context, bail};
 use cell_types::CellName;
 use crds::range_move::RangeMoveObject;
@@ -14,6 +16,10 @@ use crate::cli::PlaceArgs;
 /// Names the `ChatCluster` of everything that belongs to one.
 const CLUSTER_LABEL: &str = "chatcells.dev/cluster";
 
+/// An API server whose machine has gone says nothing, for ever. The time for which a connection has rested before counts too: up to 90 s
+/// in hyper's pool.
+const SILENCE_MAX: Duration = Duration::from_secs(130);
+
 /// One `ChatCluster`, and the way to it.
 pub(crate) struct Place {
     pub(crate) client: Client,
@@ -23,7 +29,8 @@ pub(crate) struct Place {
 
 impl Place {
     pub(crate) async fn find(args: &PlaceArgs) -> anyhow::Result<Self> {
-        let config = config(args).await?;
+        let mut config = config(args).await?;
+        config.read_timeout = Some(SILENCE_MAX);
         let namespace = args.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
         let client = Client::try_from(config).context("the kubeconfig is of no use")?;
         let clusters: Api<ChatClusterObject> = Api::namespaced(client.clone(), &namespace);
