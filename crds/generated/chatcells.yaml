@@ -675,6 +675,7 @@ spec:
                       One more than `status.incarnation`. Once that says the same, this has no effect
                       any more.
                     format: int32
+                    maximum: 1000000.0
                     minimum: 1.0
                     type: integer
                 required:

@@ -47,7 +47,7 @@ pub struct Spec {
 #[serde(rename_all = "camelCase")]
 pub struct Recovery {
     /// One more than `status.incarnation`. Once that says the same, this has no effect any more.
-    #[schemars(with = "i32", range(min = 1))]
+    #[schemars(with = "i32", range(min = 1, max = 1_000_000))]
     pub incarnation: u32,
     /// The replica to go on from, for example `c0-1`; not needed where only one is left.
     pub from: Option<String>,
