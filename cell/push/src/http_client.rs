@@ -14,6 +14,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::{ClientConfig, RootCertStore};
 
 use crate::outcome::{Answer, Outcome};
+use crate::resolver::Resolver;
 
 /// Half of what a push may take, so that another address of the same name still gets its chance.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
@@ -35,7 +36,7 @@ const EXCERPT_CHARS_MAX: usize = 200;
 /// A provider that asks for more than a day is asked again after a day.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3600);
 
-type Connections = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
+type Connections = Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>;
 
 /// Keeps connections to all providers.
 pub(crate) struct HttpClient {
@@ -114,7 +115,7 @@ fn with_causes(error: &dyn std::error::Error) -> String {
     text
 }
 
-fn connections(connector: HttpsConnector<HttpConnector>, http2_only: bool) -> Connections {
+fn connections(connector: HttpsConnector<HttpConnector<Resolver>>, http2_only: bool) -> Connections {
     Client::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
@@ -125,8 +126,8 @@ fn connections(connector: HttpsConnector<HttpConnector>, http2_only: bool) -> Co
         .build(connector)
 }
 
-fn tcp() -> HttpConnector {
-    let mut tcp = HttpConnector::new();
+fn tcp() -> HttpConnector<Resolver> {
+    let mut tcp = HttpConnector::new_with_resolver(Resolver::new());
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     tcp.set_connect_timeout(Some(CONNECT_WITHIN));

@@ -50,6 +50,7 @@ mod notification;
 mod outcome;
 mod provider;
 mod pusher;
+mod resolver;
 mod web_push;
 mod webhook;
 
