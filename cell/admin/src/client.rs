@@ -22,6 +22,9 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// A change waits for a quorum and, in the worst case, for one election.
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A call's own time-out ends where its answer begins. A replica that falls silent after that is pinged, and given up.
+const PING_AFTER: Duration = Duration::from_secs(2);
+
 /// Why a call did not succeed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -59,7 +62,9 @@ impl Client {
     pub fn new(address: &str, token: &Token, fence: Fence) -> Result<Self, Error> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|source| Error::Address { address: address.to_owned(), source })?
-            .connect_timeout(CONNECT_TIMEOUT);
+            .connect_timeout(CONNECT_TIMEOUT)
+            .http2_keep_alive_interval(PING_AFTER)
+            .keep_alive_timeout(CHANGE_TIMEOUT);
         let channel = endpoint.connect_lazy();
         let (inner, users) = (AdminClient::new(channel.clone()), UsersClient::new(channel));
         Ok(Self { inner, users, bearer: token.bearer(), fence })

@@ -241,3 +241,25 @@ async fn a_port_where_nothing_listens_is_unreachable() {
     let client = client(&unused.to_string(), TOKEN, identity("local", "c0", 1), 1);
     assert!(matches!(client.status().await, Err(Error::Unreachable(_))));
 }
+
+#[tokio::test]
+async fn a_replica_that_falls_silent_within_its_answer_is_given_up() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = client(&listener.local_addr().unwrap().to_string(), TOKEN, identity("local", "c0", 1), 1);
+    let replica = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let mut asked = Vec::new();
+        // The cluster's name is in the body of the request.
+        while !asked.windows(5).any(|bytes| bytes == b"local") {
+            assert!(stream.read_buf(&mut asked).await.unwrap() > 0);
+        }
+        // RFC 9113: SETTINGS, and the HEADERS of stream 1 with `:status: 200`.
+        stream.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 1, 1, 4, 0, 0, 0, 1, 0x88]).await.unwrap();
+        stream
+    };
+    let (_open, status) =
+        tokio::join!(replica, tokio::time::timeout(std::time::Duration::from_secs(30), client.status()));
+    assert!(matches!(status, Ok(Err(Error::Unreachable(_)))), "{status:?}");
+}

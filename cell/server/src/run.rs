@@ -233,6 +233,7 @@ fn serve_admin(
     let admin = ReplicaAdmin::new(identity, options.replica.clone(), assembly);
     let service = cell_admin::service(admin, token);
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_keepalive(Some(PLANNER_PROBED_AFTER));
+    let incoming = incoming.with_nodelay(Some(true));
     // The library would try again at once.
     let incoming = incoming.then(|accepted| async move {
         if let Err(error) = &accepted {
