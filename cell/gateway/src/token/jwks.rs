@@ -20,6 +20,9 @@ const KEYS_MAX: usize = 64;
 /// Characters of a modulus of 2,048 bits in base64url; what is shorter can be broken (RFC 7518, 3.3).
 const RSA_MODULUS_LEN_MIN: usize = 342;
 
+/// Characters of 32 bytes in base64url. The library takes a shorter key, and panics when it is used.
+const ED25519_KEY_LEN: usize = 43;
+
 /// A key and the one algorithm that it is for.
 pub struct JwtKey {
     /// `kid`. A key without one may have signed any token.
@@ -50,7 +53,11 @@ impl JwtKey {
         let algorithm = match &key.algorithm {
             AlgorithmParameters::RSA(rsa) if rsa.n.len() >= RSA_MODULUS_LEN_MIN => Algorithm::RS256,
             AlgorithmParameters::EllipticCurve(key) if key.curve == EllipticCurve::P256 => Algorithm::ES256,
-            AlgorithmParameters::OctetKeyPair(key) if key.curve == EllipticCurve::Ed25519 => Algorithm::EdDSA,
+            AlgorithmParameters::OctetKeyPair(key)
+                if key.curve == EllipticCurve::Ed25519 && key.x.len() == ED25519_KEY_LEN =>
+            {
+                Algorithm::EdDSA
+            }
             _ => return None,
         };
         let is_for_this = key.common.key_algorithm.is_none_or(|named| named == KeyAlgorithm::from(algorithm));
@@ -224,6 +231,7 @@ mod tests {
     #[test]
     fn what_is_no_set_of_usable_keys_says_why() {
         let why = |text: &str| read_jwks(text.as_bytes()).unwrap_err().to_string();
+        assert!(why(r#"{"keys":[{"kty":"OKP","crv":"Ed25519","x":"AAAA"}]}"#).contains("none of its 1 keys"));
         assert!(why(r#"{"keys":[{"$serde_json::private::RawValue":"1"}]}"#).contains("further JSON"));
         assert!(why("<html>").starts_with("it is no JSON Web Key Set"));
         assert!(why("{}").contains("missing field `keys`"));
