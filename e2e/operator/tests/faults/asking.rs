@@ -3,6 +3,7 @@
 use cell_types::Space;
 use serde_json::{Value, json};
 
+use crate::fault::{Fault, Mode};
 use crate::life::{Operator, in_its_time};
 
 /// c1 has the first keys, and nothing moves unless it is asked for.
@@ -68,5 +69,53 @@ fn one_order_to_recover_does_not_stand_for_several() {
         operator.look_often(2).await;
         let why = status(&operator, "chatcells", "demo-c0")["notRecovered"].to_string();
         assert!(why.contains("must be 2"), "{why}");
+    });
+}
+
+/// The last write of the look that follows `ask` is held back, and arrives after `correct`.
+async fn corrected_meanwhile(ask: impl Fn(&Operator), correct: impl Fn(&Operator)) -> Operator {
+    let mut last_write = None;
+    loop {
+        let mut operator = two_cells().await;
+        operator.look_often(2).await;
+        ask(&operator);
+        operator.server.way().fault = last_write.map(|at| Fault { at, mode: Mode::Late });
+        operator.look().await;
+        let late = operator.server.way().late.take();
+        if let Some(late) = late {
+            correct(&operator);
+            operator.server.way().kubernetes.api.answer(&late);
+            return operator;
+        }
+        assert_eq!(last_write, None, "both lives are alike");
+        last_write = Some(*operator.server.way().writes.last().unwrap());
+    }
+}
+
+#[test]
+fn a_move_that_is_made_anew_does_not_get_the_refusal_of_the_former_one() {
+    in_its_time(async {
+        let correct = |operator: &Operator| {
+            operator.server.way().kubernetes.api.remove("rangemoves", "wanted");
+            operator.ask_for_move("wanted", "c0");
+        };
+        let mut operator = corrected_meanwhile(|operator| operator.ask_for_move("wanted", "no cell"), correct).await;
+        operator.look_often(20).await;
+        assert_eq!(status(&operator, "rangemoves", "wanted")["phase"], "Done");
+    });
+}
+
+#[test]
+fn a_corrected_order_to_recover_is_not_withdrawn_in_place_of_the_former_one() {
+    in_its_time(async {
+        let order = |incarnation: u32| {
+            move |operator: &Operator| {
+                let order = |cell: &mut Value| cell["spec"]["recovery"] = json!({ "incarnation": incarnation });
+                operator.server.way().kubernetes.api.change("chatcells", "demo-c0", order);
+            }
+        };
+        let operator = corrected_meanwhile(order(5), order(2)).await;
+        let cell = operator.server.way().kubernetes.api.get("chatcells", "demo-c0").cloned().unwrap();
+        assert_eq!(cell["spec"]["recovery"]["incarnation"], 2);
     });
 }

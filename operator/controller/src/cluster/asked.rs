@@ -165,7 +165,8 @@ pub(crate) async fn tell(
 ) -> kube::Result<()> {
     let api: Api<RangeMoveObject> = Api::namespaced(client.clone(), namespace);
     for (asked, status) in asked.iter().zip(statuses).filter(|(asked, status)| asked.status.as_ref() != Some(status)) {
-        let patch = json!({ "metadata": { "uid": asked.metadata.uid }, "status": status });
+        // A uid counts for nothing in a change of status: one that is made anew would get its predecessor's.
+        let patch = json!({ "metadata": { "resourceVersion": asked.resource_version() }, "status": status });
         api.patch_status(&asked.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
     }
     Ok(())

@@ -85,14 +85,14 @@ async fn withdraw_refused(api: &Api<ChatCellObject>, found: &mut Found, recoveri
     let is_refused =
         |cell: &ChatCellObject| recoveries.iter().any(|(name, how)| how.is_err() && name.as_str() == cell.spec.cell);
     for cell in found.cells.iter_mut().flatten().filter(|cell| is_refused(cell)) {
-        let patch = json!({ "metadata": { "uid": cell.metadata.uid }, "spec": { "recovery": null } });
+        let patch = json!({ "metadata": { "resourceVersion": cell.resource_version() }, "spec": { "recovery": null } });
         *cell = api.patch(&cell.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
     }
     Ok(())
 }
 
 async fn tell_one(api: &Api<ChatCellObject>, cell: &mut ChatCellObject, status: &Status) -> kube::Result<()> {
-    let patch = json!({ "metadata": { "uid": cell.metadata.uid }, "status": status });
+    let patch = json!({ "metadata": { "resourceVersion": cell.resource_version() }, "status": status });
     match api.patch_status(&cell.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await {
         // Its cell has ended just now.
         Err(kube::Error::Api(status)) if status.is_not_found() => {}
