@@ -49,9 +49,9 @@ mod tests {
             let _both = (Panics, Panics);
             return;
         }
-        let (folder, name) = (tempfile::tempdir().unwrap(), std::thread::current().name().unwrap().to_owned());
+        let (folder, name) = (tempfile::tempdir().unwrap(), "an_abort_is_noted_and_no_other_panic");
         let mut again = Command::new(std::env::current_exe().unwrap());
-        let ended = again.args(["--exact", &name]).current_dir(&folder).env(FOLDER, folder.path()).output().unwrap();
+        let ended = again.arg(name).current_dir(&folder).env(FOLDER, folder.path()).output().unwrap();
         assert!(folder.path().join("check.marker").exists(), "{ended:?}");
     }
 }
