@@ -7,12 +7,13 @@ use crate::tree::{self, TextFile};
 const SIMULATED: &str = "cell/";
 
 /// Where a machine may be touched, and why. A folder ends with `/`.
-const ALLOWED: [(&str, &str); 10] = [
+const ALLOWED: [(&str, &str); 11] = [
     ("cell/server/src/os/", "the production side of the seams"),
     ("cell/server/src/main.rs", "reads flags and key files before there is a replica"),
     ("cell/server/src/run.rs", "binds the ports; a simulation assembles the same parts without it"),
     ("cell/server/src/ops/http.rs", "the operators' port, which no simulated machine has"),
     ("cell/raft/src/runtime.rs", "the runtime seam"),
+    ("cell/push/src/resolver.rs", "the production side of `Carrier`; a simulation has its own"),
     ("cell/gateway/src/transport/", "its tests make sockets in memory"),
     ("cell/client/src/shell/", "the client's own machine; a simulation drives the session itself"),
     ("cell/client/src/clock.rs", "the client's own machine"),
