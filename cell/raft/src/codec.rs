@@ -79,6 +79,11 @@ pub(crate) fn corrupt(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.into())
 }
 
+/// The file is not as it was written, whatever its disk does. One that is cut short, or has a damaged pointer, ends too early.
+pub(crate) fn is_damage(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
+}
+
 /// A small row of the volume: its value, checked.
 pub(crate) fn encode_row<T: serde::Serialize>(value: &T) -> Vec<u8> {
     let mut row = postcard::to_stdvec(value).expect("rows are plain data");

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+use crate::codec::is_damage;
+
 /// Why a run of this replica has to end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
@@ -28,8 +30,7 @@ impl Fault {
     pub(crate) fn of_io(what: &str, error: &std::io::Error) -> Self {
         let sentence = format!("{what}: {error}");
         match error.kind() {
-            // A damaged pointer leads beyond the end of its file.
-            std::io::ErrorKind::InvalidData | std::io::ErrorKind::UnexpectedEof => Self::Corrupt(sentence),
+            _ if is_damage(error) => Self::Corrupt(sentence),
             std::io::ErrorKind::StorageFull => Self::Storage(format!("the disk is full: {sentence}")),
             _ => Self::Storage(sentence),
         }

@@ -19,6 +19,7 @@ pub(crate) use store::{KnownBoot, Store};
 
 use cell_types::{Incarnation, VolumeId};
 
+use crate::codec::is_damage;
 use crate::seams::Volume;
 
 pub(crate) const LOG_FILE: &str = "log.redb";
@@ -66,12 +67,7 @@ pub(crate) enum Error {
 impl Error {
     /// I/O errors that mean damage become [`Error::Corrupt`].
     pub(crate) fn from_io(what: &str, error: std::io::Error) -> Self {
-        match error.kind() {
-            std::io::ErrorKind::InvalidData | std::io::ErrorKind::UnexpectedEof => {
-                Self::Corrupt(format!("{what}: {error}"))
-            }
-            _ => Self::Io(error),
-        }
+        if is_damage(&error) { Self::Corrupt(format!("{what}: {error}")) } else { Self::Io(error) }
     }
 }
 
