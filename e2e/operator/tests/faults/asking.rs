@@ -74,22 +74,20 @@ fn one_order_to_recover_does_not_stand_for_several() {
 
 /// The last write of the look that follows `ask` is held back, and arrives after `correct`.
 async fn corrected_meanwhile(ask: impl Fn(&Operator), correct: impl Fn(&Operator)) -> Operator {
-    let mut last_write = None;
-    loop {
+    let looked = async |fault: Option<Fault>| {
         let mut operator = two_cells().await;
         operator.look_often(2).await;
         ask(&operator);
-        operator.server.way().fault = last_write.map(|at| Fault { at, mode: Mode::Late });
+        operator.server.way().fault = fault;
         operator.look().await;
-        let late = operator.server.way().late.take();
-        if let Some(late) = late {
-            correct(&operator);
-            operator.server.way().kubernetes.api.answer(&late);
-            return operator;
-        }
-        assert_eq!(last_write, None, "both lives are alike");
-        last_write = Some(*operator.server.way().writes.last().unwrap());
-    }
+        operator
+    };
+    let last_write = *looked(None).await.server.way().writes.last().unwrap();
+    let operator = looked(Some(Fault { at: last_write, mode: Mode::Late })).await;
+    let late = operator.server.way().late.take().expect("both lives are alike");
+    correct(&operator);
+    operator.server.way().kubernetes.api.answer(&late);
+    operator
 }
 
 #[test]
