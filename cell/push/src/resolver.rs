@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// Of 512 threads.
+/// Of 512 threads, for each of the two pools of connections.
 const LOOK_UPS_MAX: usize = 32;
 
 /// Then a connection is given up, so that those who wait do not pile up.
