@@ -243,6 +243,11 @@ impl State {
         self.tables.position.digest
     }
 
+    /// What [`Self::digest`] was after one of the last 1,024 entries since the start.
+    pub fn digest_after(&self, index: u64) -> Option<u64> {
+        self.digests.get(index)
+    }
+
     pub fn stats(&self) -> Stats {
         let (rows_changed, rows_clean) = self.tables.rows_in_memory();
         Stats { rows_changed, rows_clean, bytes_changed: self.changed.1, bytes_clean: self.clean.1 }

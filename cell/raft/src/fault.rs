@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 use crate::codec::is_damage;
+use crate::runtime::spawn_watched;
 
 /// Why a run of this replica has to end.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +58,12 @@ impl Faults {
             }
             is_first
         });
+    }
+
+    /// Starts a task that the run cannot do without.
+    pub(crate) fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+        let faults = self.clone();
+        spawn_watched(task, move || faults.raise(Fault::Panicked))
     }
 
     pub(crate) fn first(&self) -> Option<Fault> {

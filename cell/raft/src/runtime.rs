@@ -63,6 +63,28 @@ where
     })
 }
 
+/// As [`spawn`], for a task whose loss nobody else would notice. `panicked` is called while its panic unwinds.
+pub fn spawn_watched<F>(future: F, panicked: impl Fn() + Send + 'static) -> tokio::task::JoinHandle<F::Output>
+where
+    F: Future + Send + 'static,
+    F::Output: Send + 'static,
+{
+    struct Watch<P: Fn()>(P);
+
+    impl<P: Fn()> Drop for Watch<P> {
+        fn drop(&mut self) {
+            if std::thread::panicking() {
+                self.0();
+            }
+        }
+    }
+
+    spawn(async move {
+        let _watch = Watch(panicked);
+        future.await
+    })
+}
+
 /// Runs work that blocks (file access) off the reactor. It happens even if nobody waits for it any more. In a simulation
 /// it is one step, on the only thread, after the time that the disk takes.
 pub async fn run_blocking<T, F>(work: F) -> T

@@ -49,6 +49,8 @@ pub struct Status {
     /// A voter that knows no leader, or for some seconds has not heard that one or a majority. It cannot tell whether the others
     /// are dead or go on without it.
     pub is_cut_off: bool,
+    /// The scrub has found damage, and the cell cannot spare this replica: it serves until somebody needs that row.
+    pub is_damaged: bool,
     pub term: u64,
     pub leader: Option<ReplicaName>,
     pub node: Option<NodeId>,

@@ -5,7 +5,7 @@ use cell_core::view::Registered;
 use cell_core::{Command, Rejection, Reply};
 use cell_types::{NodeId, ReplicaName, VolumeId};
 
-use super::{Base, Inner, Running, boot, ticks};
+use super::{Base, Inner, Running, boot, digests, ticks};
 use crate::error::Unavailable;
 use crate::machine::{Snapshot, snapshot_meta};
 use crate::network::{BootAnswer, Handler, JoinAnswer, Refusal, Request, Response};
@@ -31,6 +31,7 @@ impl Handler for Inner {
                 check_boot(self, node, KnownBoot { volume, boot, start }, last_log).await
             }
             Request::Tick(tick) => ticks::answer(self, tick).await,
+            Request::Digest => Ok(Response::Digest(self.running().and_then(|running| digests::own(&running)))),
             request => to_raft(self, to, request).await,
         };
         answered.unwrap_or_else(Response::Refused)
@@ -67,7 +68,9 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
         Request::OfferSnapshot(header) => running.receiver.offer(header).await.map_err(not_received),
         Request::SnapshotChunk(bytes) => running.receiver.chunk(bytes).await.map_err(not_received),
         Request::InstallSnapshot { vote, snapshot } => install(&running, vote, snapshot).await,
-        Request::Join { .. } | Request::CheckBoot { .. } | Request::Tick(_) => Err(failed("answered elsewhere")),
+        Request::Join { .. } | Request::CheckBoot { .. } | Request::Tick(_) | Request::Digest => {
+            Err(failed("answered elsewhere"))
+        }
     }
 }
 

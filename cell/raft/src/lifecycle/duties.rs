@@ -1,11 +1,11 @@
-//! What a leader does besides replicating: founding, membership, digests, activation, and handing over when its clock
+//! What a leader does besides replicating: founding, membership, activation, and handing over when its clock
 //! is wrong. One loop, one thing at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{Activate, CompareDigest, Found, ReportBoot, RetireNode};
+use cell_core::record::{Activate, Found, ReportBoot, RetireNode};
 use cell_core::view::Registered;
 use cell_core::{Command, Reply};
 use cell_types::NodeId;
@@ -24,9 +24,6 @@ const PERIOD: Duration = Duration::from_millis(200);
 /// A step that is not committed by then is looked at anew.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A replica that went another way is found within this time, if there is traffic.
-const DIGEST_PERIOD: Duration = Duration::from_secs(10);
-
 /// A clock that is this long too far ahead is no hiccup.
 const CLOCK_GRACE: Duration = Duration::from_secs(3);
 
@@ -41,18 +38,13 @@ struct Duties {
     known_since: BTreeMap<NodeId, Instant>,
     ahead_since: Option<Instant>,
     gave_way: Option<Instant>,
-    compared: Instant,
-    /// Applied index after the last comparison.
-    compared_at: u64,
 }
 
 /// Runs until it is dropped.
 pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
     let mut timer = interval(PERIOD);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (known_since, compared) = (BTreeMap::new(), Instant::now());
-    let mut duties =
-        Duties { inner, base, running, known_since, ahead_since: None, gave_way: None, compared, compared_at: 0 };
+    let mut duties = Duties { inner, base, running, known_since: BTreeMap::new(), ahead_since: None, gave_way: None };
     let mut was_leader = false;
     loop {
         timer.tick().await;
@@ -84,7 +76,6 @@ impl Duties {
         }
         self.report_boots().await;
         self.step().await;
-        self.compare_digest().await;
         self.activate().await;
         self.check_clock().await;
     }
@@ -186,23 +177,6 @@ impl Duties {
         let by_ticks = self.running.heard.silent(node, self.known_since[&node]);
         let acked = metrics.heartbeat.as_ref().and_then(|acked| acked.get(&node.get()).copied().flatten());
         acked.map_or(by_ticks, |at| openraft::Instant::elapsed(&at.into_inner()).min(by_ticks))
-    }
-
-    async fn compare_digest(&mut self) {
-        if self.compared.elapsed() < DIGEST_PERIOD {
-            return;
-        }
-        let Some((index, digest)) =
-            self.running.machine.read(|state| state.applied().0.map(|at| (at.index, state.digest())))
-        else {
-            return;
-        };
-        self.compared = Instant::now();
-        // The comparison is itself an entry: alone it is no traffic.
-        if index > self.compared_at + 1 {
-            self.propose("compare digests", Command::CompareDigest(CompareDigest { index, digest })).await;
-            self.compared_at = self.running.machine.read(|state| state.applied().0.map_or(index, |at| at.index));
-        }
     }
 
     async fn activate(&self) {

@@ -4,6 +4,7 @@
 mod answer;
 pub(crate) mod boot;
 mod clock;
+mod digests;
 mod duties;
 mod inner;
 mod joining;
@@ -142,7 +143,7 @@ async fn run_once(
             Err(end) => return end,
         },
     };
-    let mut tasks = Tasks::default();
+    let mut tasks = Tasks::new(faults.clone());
     let running = match Running::start(inner, &base, node, machine, faults, &mut tasks).await {
         Ok(running) => running,
         Err(fault) => return ended(inner, fault).await,
@@ -305,6 +306,7 @@ async fn serve(
     inner.set_running(Some(running.clone()));
     tasks.spawn(ticks::run(inner.clone(), base.clone(), running.clone()));
     tasks.spawn(duties::run(inner.clone(), base.clone(), running.clone()));
+    tasks.spawn(digests::run(inner.clone(), running.clone()));
     tasks.spawn(lease::run(inner.clone(), running.clone()));
     tasks.spawn(report::run(inner.clone(), base.clone(), running.clone()));
     tasks.spawn(scrub::run(running.clone()));
@@ -369,7 +371,7 @@ async fn ended(inner: &Inner, fault: Fault) -> End {
         Fault::RolledBack => End::SetAside("a peer knows a later start: the volume was rolled back".to_owned()),
         Fault::Storage(reason) => End::Failed(reason),
         Fault::Panicked => {
-            End::Failed("the state machine panicked; that is a bug, please report it with this log".to_owned())
+            End::Failed("a part of this replica panicked; that is a bug, please report it with this log".to_owned())
         }
         Fault::Raft(reason) => End::Failed(format!("openraft stopped: {reason}")),
     }

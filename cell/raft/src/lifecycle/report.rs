@@ -1,6 +1,7 @@
 //! Keeps the replica's [`Status`] up to date.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cell_types::NodeId;
@@ -91,6 +92,9 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     let hears = |id: u64| id == running.node.get() || running.heard.of(NodeId::new(id)).is_some_and(Heard::is_recent);
     let cut_off = why_cut_off(&voters, metrics.current_leader, hears).filter(|_| voter);
     messages.extend(if voter { cut_off } else { Some("catching up; not a voter yet") }.map(str::to_owned));
+    let is_damaged = running.is_damaged.load(Ordering::Relaxed);
+    messages
+        .extend(is_damaged.then(|| "its state file is damaged, and the cell lacks voters to rebuild it".to_owned()));
     let (log_bytes, purged) = running.log.size();
     // If it came to lead with much to apply, every send would wait for that.
     let is_level = metrics.cluster_committed.is_some_and(|committed| {
@@ -107,6 +111,7 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         founded: running.machine.read(|state| state.identity().is_some()),
         has_caught_up: is_up_to_date || inner.status.borrow().has_caught_up,
         is_cut_off: cut_off.is_some(),
+        is_damaged,
         term: metrics.current_term,
         leader: metrics.current_leader.as_ref().and_then(slot),
         node: Some(running.node),

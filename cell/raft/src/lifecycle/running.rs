@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use cell_types::{NodeId, ReplicaName, Timestamp};
 use openraft::async_runtime::WatchReceiver;
@@ -34,23 +35,31 @@ pub(crate) struct Running {
     pub(crate) heard: PeersHeard,
     pub(crate) receiver: SnapshotReceiver,
     pub(crate) faults: Faults,
+    /// By the last round of the scrub.
+    pub(super) is_damaged: AtomicBool,
     /// Listened to by openraft's clients.
     is_over: watch::Sender<bool>,
 }
 
-/// Tasks that end with the run.
-#[derive(Default)]
-pub(super) struct Tasks(Vec<JoinHandle<()>>);
+/// Tasks that end with the run, and whose panic ends it.
+pub(super) struct Tasks {
+    faults: Faults,
+    started: Vec<JoinHandle<()>>,
+}
 
 impl Tasks {
+    pub(super) fn new(faults: Faults) -> Self {
+        Self { faults, started: Vec::new() }
+    }
+
     pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.0.push(crate::runtime::spawn(task));
+        self.started.push(self.faults.spawn(task));
     }
 }
 
 impl Drop for Tasks {
     fn drop(&mut self) {
-        self.0.iter().for_each(JoinHandle::abort);
+        self.started.iter().for_each(JoinHandle::abort);
     }
 }
 
@@ -77,8 +86,9 @@ impl Running {
         let (proposals, waiting) = Proposals::new();
         let (reads, readers) = Reads::new();
         let receiver = SnapshotReceiver::new(inner.seams.volume.clone(), inner.options.state_cache_bytes);
-        let heard = PeersHeard::default();
-        let running = Arc::new(Self { node, raft, machine, log, proposals, reads, heard, receiver, faults, is_over });
+        let (heard, is_damaged) = (PeersHeard::default(), AtomicBool::new(false));
+        let running =
+            Arc::new(Self { node, raft, machine, log, proposals, reads, heard, receiver, faults, is_damaged, is_over });
         let (stamping, seams) = (running.clone(), inner.seams.clone());
         let stamp = move || stamping.stamp(seams.clock.now());
         tasks.spawn(propose::run(waiting, running.raft.clone(), stamp));
@@ -169,5 +179,24 @@ impl Running {
         let why = running.map_or_else(|fatal| fatal.to_string(), |()| "openraft ended".to_owned());
         // A fault of ours stops openraft, too: then ours is the cause.
         self.faults.first().unwrap_or(Fault::Raft(why))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_task_that_panics_is_a_fault_and_one_that_is_ended_is_none() {
+        let faults = Faults::new();
+        let mut tasks = Tasks::new(faults.clone());
+        tasks.spawn(std::future::pending());
+        tokio::task::yield_now().await;
+        tasks.started[0].abort();
+        assert!(tasks.started.remove(0).await.unwrap_err().is_cancelled());
+        assert_eq!(faults.first(), None);
+        tasks.spawn(async { panic!("a bug") });
+        assert!(tasks.started.remove(0).await.unwrap_err().is_panic());
+        assert_eq!(faults.first(), Some(Fault::Panicked));
     }
 }

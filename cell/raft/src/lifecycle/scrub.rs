@@ -1,6 +1,7 @@
 //! Reads the whole state file now and then, so that damage is found while the other replicas are whole.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::Running;
@@ -24,7 +25,9 @@ pub(super) async fn run(running: Arc<Running>) {
         if let Err(error) = running.receiver.remove_abandoned().await {
             tracing::warn!(%error, "failed to remove a part of a snapshot that nobody sends any more");
         }
-        let Err(error) = round(&running).await else { continue };
+        let checked = round(&running).await;
+        running.is_damaged.store(checked.is_err(), Ordering::Relaxed);
+        let Err(error) = checked else { continue };
         if error.kind() != std::io::ErrorKind::InvalidData || can_be_spared(&running) {
             return running.faults.raise_io("the scrub found the state file damaged", &error);
         }

@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
 use crate::fault::Faults;
-use crate::runtime::{run_blocking, spawn};
+use crate::runtime::run_blocking;
 use crate::types::{LogId, Vote};
 use crate::volume::{Store, guarded};
 use cache::Cache;
@@ -59,7 +59,7 @@ impl Log {
         let (cached, vote, election_ends_at) = (Mutex::new(cached), Mutex::new(vote), Mutex::new(Instant::now()));
         let shared = Arc::new(Shared { store, faults, cached, vote, election_ends_at, room });
         let (writes, waiting) = mpsc::channel(WRITES_QUEUED_MAX);
-        spawn(writer::run(shared.clone(), waiting));
+        shared.faults.spawn(writer::run(shared.clone(), waiting));
         Ok(Self { shared, writes })
     }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{Machine, Shared, Slot, Snapshot, Throttle};
 use crate::leisure::{at_leisure, give_way};
 use crate::log::Log;
-use crate::runtime::{run_blocking, spawn};
+use crate::runtime::run_blocking;
 use crate::types::{LogId, Metrics, TypeConfig};
 use crate::volume::{core_error, guarded};
 
@@ -99,7 +99,8 @@ async fn write(machine: &Machine, written: &Notify) {
         machine.until_due().await;
         // In a task that is not dropped with this one: a replica that stops writes its last checkpoint after this one's end.
         let (writer, leisure) = (machine.clone(), machine.leisure());
-        if !matches!(spawn(async move { writer.write_checkpoint(leisure).await }).await, Ok(Ok(()))) {
+        let writing = machine.shared.faults.spawn(async move { writer.write_checkpoint(leisure).await });
+        if !matches!(writing.await, Ok(Ok(()))) {
             return;
         }
         written.notify_one();

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cell_core::SnapshotHeader;
+use cell_core::record::CompareDigest;
 use cell_types::{BootCount, NodeId, ReplicaName, Timestamp, VolumeId};
 use openraft::raft::{SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,8 @@ pub(crate) enum Request {
     },
     /// Said to every peer each second.
     Tick(Tick),
+    /// What has this replica decided so far? Older programs refuse that.
+    Digest,
 }
 
 /// What a replica says of itself each second.
@@ -74,6 +77,8 @@ pub(crate) enum Response {
         you_are_rolled_back: bool,
     },
     Refused(Refusal),
+    /// After the last entry applied, if there is one.
+    Digest(Option<CompareDigest>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -332,65 +332,6 @@ fn in_a_cell_of_one_a_missing_file_stops_the_process_and_nothing_is_touched() {
 }
 
 #[test]
-fn a_replica_that_went_another_way_stops_and_says_so() {
-    run(|| async {
-        let mut world = World::founded(3).await;
-        world.send().await;
-        world.agree().await;
-        let leader = world.leader().await;
-        let wrong = (leader + 1) % 3;
-        // Another history at the same place.
-        let found = world.founding();
-        world.replica(wrong).tamper(|state| {
-            let (at, membership) = state.applied();
-            let (at, (membership_at, membership)) = (at.unwrap(), membership.unwrap());
-            let database = redb::Builder::new().create_with_backend(redb::backends::InMemoryBackend::new()).unwrap();
-            let mut other = cell_core::State::open(database).unwrap();
-            other.note(membership_at, Some(membership));
-            let commands = vec![cell_core::Command::Found(found), message(12345)];
-            let batch = cell_core::Batch { stamp: state.log_time(), commands };
-            other.apply(at, &batch, &mut Vec::new()).unwrap();
-            *state = other;
-        });
-        let status = async {
-            loop {
-                world.send_to(leader).await;
-                tokio::time::sleep(Duration::from_millis(500)).await;
-                let status = world.status(wrong);
-                if status.lifecycle == Lifecycle::Failed {
-                    return status;
-                }
-            }
-        };
-        let status = tokio::time::timeout(Duration::from_secs(60), status).await.expect("it stops");
-        assert!(status.fatal.as_ref().unwrap().contains("diverged"), "{status:?}");
-        world.kill(wrong);
-        world.send().await;
-    });
-}
-
-#[test]
-fn a_replica_whose_digest_differs_stops_for_good() {
-    run(|| async {
-        let mut world = World::founded(3).await;
-        world.send().await;
-        let leader = world.leader().await;
-        let compare = world.replica(leader).read(|state| cell_core::record::CompareDigest {
-            index: state.applied().0.unwrap().index,
-            digest: state.digest() ^ 1,
-        });
-        // A wrong comparison makes every replica the one that differs.
-        let answer = world.replica(leader).propose(cell_core::Command::CompareDigest(compare.unwrap())).await;
-        assert!(answer.is_err());
-        let status = world.until(leader, "it stops", |status| status.lifecycle == Lifecycle::Failed).await;
-        assert!(status.fatal.unwrap().contains("diverged"));
-        world.kill(leader);
-        let error = world.try_start(leader).await.unwrap_err().to_string();
-        assert!(error.contains("diverged"), "{error}");
-    });
-}
-
-#[test]
 fn a_removed_replica_learns_it_when_it_comes_back() {
     run(|| async {
         let mut world = World::founded(3).await;

@@ -7,6 +7,7 @@ mod process;
 mod volume;
 
 mod clocks;
+mod divergence;
 mod failures;
 mod large_files;
 mod life;

@@ -175,9 +175,11 @@ fn the_scrub_finds_a_row_that_nobody_reads_and_ends_its_replica_when_that_can_be
         rot(&world, rotten);
         tokio::time::sleep(Duration::from_secs(70)).await;
         assert!(world.status(rotten).is_ready(), "the cell needs its vote");
+        assert!(world.status(rotten).is_damaged && world.status(rotten).messages.concat().contains("damaged"));
         world.start(away).await;
         tokio::time::sleep(Duration::from_secs(70)).await;
         world.until(rotten, "it is rebuilt", |status| status.is_ready() && status.node != node).await;
+        assert!(!world.status(rotten).is_damaged);
         world.agree().await;
     });
 }
