@@ -34,8 +34,11 @@ impl Home {
         let mut inner = self.lock();
         inner.acks.clear();
         inner.missed = Missed::default();
-        let presence = take(&mut inner.presence);
-        spawn(run_blocking(move || drop(presence)));
+        // If it leads again already, watchers have come back by now. They are asked to come again once it has caught up.
+        if !self.leads() {
+            let presence = take(&mut inner.presence);
+            spawn(run_blocking(move || drop(presence)));
+        }
         // Whoever subscribed meanwhile, because this replica leads again, asks anew as well.
         spawn(in_turn(inner.table.drain(), send_away));
     }
@@ -55,8 +58,9 @@ impl Home {
                     send_away((place, gone));
                 }
             }));
+            // It may have been split or merged since. A merge alone can look the same, which does no harm.
             let was_taken_back = |(range, epoch): &&OwnedRange| {
-                before.iter().any(|(known, earlier): &OwnedRange| known == range && earlier < epoch)
+                before.iter().any(|(known, earlier): &OwnedRange| known.overlaps(*range) && earlier < epoch)
             };
             for (range, _) in ranges.iter().filter(was_taken_back) {
                 spawn(self.clone().go_on_after_freeze(*range));
@@ -65,11 +69,12 @@ impl Home {
         }
     }
 
-    /// A range has stayed after all: what was read, acked and due for a push while it was frozen came to nothing.
+    /// A range has stayed after all: what was read, watched, acked and due for a push while it was frozen came to nothing.
     async fn go_on_after_freeze(self: Arc<Self>, range: KeyRange) {
         if let Some(pushes) = self.pushes() {
             pushes.scan(range);
         }
+        self.lock().presence.send_away(range);
         let behind = self.lock().table.places_where(Subscription::wants_more);
         in_turn(behind, |place| self.catch_up(place)).await;
         let places = self.lock().table.places_where(|subscription| range.contains(subscription.key.placement));

@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use super::acks::PendingAcks;
 use super::convert;
 use super::execute::Asked;
-use super::leaving::is_within;
 use super::loads::{ENTRY_BYTES_MIN, Loads};
 use super::missed::{Missed, Word};
 use super::outlet::{LinkId, Outlet};
@@ -232,10 +231,11 @@ impl Home {
         drop(inner);
         let known = self.replica.query(|state| {
             // A founding that is applied later would have nobody ask again.
-            let is_here = state.identity().is_none() || is_within(state.ranges(), user.placement());
+            let is_here = state.identity().is_none() || state.owns(user.placement());
             Ok((is_here, state.shows_presence(&user, by)?, state.last_seen(&user)?))
         });
-        // A former home has forgotten who may know, and a replica that stops has no answer: the watcher will ask again.
+        // A former home has forgotten who may know, one that hands over may be a former one, and a replica that stops has no answer:
+        // the watcher will ask again.
         let Some((true, may_see, seen)) = known else { return };
         let now = self.moment();
         let mut inner = self.lock();

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::Command;
-use cell_core::record::Block;
+use cell_core::record::{Block, FreezeRange, SplitRange, StartMove, TakeBack};
+use cell_core::{Command, Reply};
 use cell_gateway::home::{FromHome, Open, OpenFrom, SessionId, Stay, ToHome};
 use cell_raft::seams::{Channel, Connection, Peers};
 use cell_raft::{FoundingRecord, Options, Replica, Seams, Status};
-use cell_types::{Epoch, Incarnation, KeyRange, ReplicaName, UserId};
+use cell_types::{Epoch, Incarnation, KeyRange, PlacementKey, ReplicaName, UserId};
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
@@ -101,11 +101,14 @@ impl Process {
         self.home.take(LinkId(1), &self.outlet, ToHome::Open(open));
     }
 
+    fn watches(&self, session: SessionId, user: UserId, by: UserId) {
+        self.home.take(LinkId(1), &self.outlet, ToHome::Watch { session, user, by: Some(by) });
+    }
+
     /// What the watcher is told first. It asks again when it is told to, as a gateway does.
     async fn sees_online(&mut self, session: SessionId, user: UserId, by: UserId) -> bool {
         loop {
-            let watch = ToHome::Watch { session, user: user.clone(), by: Some(by.clone()) };
-            self.home.take(LinkId(1), &self.outlet, watch);
+            self.watches(session, user.clone(), by.clone());
             loop {
                 match self.told.recv().await.unwrap() {
                     FromHome::Presence { session: to, view } if to == session => return view.online,
@@ -140,5 +143,32 @@ fn a_restarted_leader_shows_nobody_before_it_has_applied_who_is_blocked() {
         assert!(!process.sees_online(SessionId(2), user("bob"), user("mallory")).await);
         process.connects(SessionId(3), user("bob"));
         assert!(process.sees_online(SessionId(4), user("bob"), user("alice")).await);
+    });
+}
+
+#[test]
+fn a_frozen_range_shows_nobody_and_its_watchers_ask_again_when_it_stays_in_any_shape() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        process.connects(SessionId(1), user("bob"));
+        assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
+        let replica = process.home.replica.clone();
+        let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
+        let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+        replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
+        // The target may own it already, and know of a block.
+        process.watches(SessionId(3), user("bob"), user("mallory"));
+        let back = replica.propose(Command::TakeBack(TakeBack { attempt, is_refused: true }));
+        let split = replica.propose(Command::SplitRange(SplitRange { at: PlacementKey::new(1) }));
+        assert_eq!(tokio::try_join!(back, split).unwrap(), (Reply::Done, Reply::Done));
+        loop {
+            match process.told.recv().await.unwrap() {
+                FromHome::Presence { session: SessionId(3), view } => panic!("told {view:?}"),
+                FromHome::AudienceChanged { session: SessionId(3), .. } => break,
+                _ => {}
+            }
+        }
+        assert!(process.sees_online(SessionId(3), user("bob"), user("mallory")).await);
     });
 }
