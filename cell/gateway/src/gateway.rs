@@ -82,6 +82,8 @@ pub struct Seams {
     pub entropy: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// Starts a task.
     pub spawn: Arc<dyn Fn(Task) + Send + Sync>,
+    /// Starts a task that all connections depend on: if it panics, the gateway is of no use any more.
+    pub spawn_vital: Arc<dyn Fn(Task) + Send + Sync>,
     /// Whether this replica is joining a cell that exists. It may then be without keys for hours, while others serve.
     pub is_joining: Arc<dyn Fn() -> bool + Send + Sync>,
 }
@@ -111,11 +113,11 @@ pub(crate) struct Shared {
 
 impl Gateway {
     pub fn new(options: Options, seams: Seams, verifier: Verifier, homes: Arc<dyn Homes>) -> Self {
-        let Seams { clock, entropy, spawn, is_joining } = seams;
+        let Seams { clock, entropy, spawn, spawn_vital, is_joining } = seams;
         let wheel = Arc::new(Wheel::new());
-        spawn(Box::pin(Arc::clone(&wheel).run()));
+        spawn_vital(Box::pin(Arc::clone(&wheel).run()));
         let (line, waking) = Line::new();
-        spawn(Box::pin(waking));
+        spawn_vital(Box::pin(waking));
         let asked = Arc::clone(&homes);
         let shared = Shared {
             environment: Environment {
@@ -314,6 +316,10 @@ impl Shared {
     pub(crate) fn enter(&self, mailbox: &Arc<Mailbox>) -> SessionId {
         let id = SessionId(self.last_session.fetch_add(1, Ordering::Relaxed) + 1);
         self.sessions().insert(id, Arc::clone(mailbox));
+        // It was admitted just before a drain, which may have told the others already.
+        if self.is_draining.load(Ordering::Relaxed) {
+            mailbox.push(Signal::Drain { within: Duration::ZERO, why: "drain" });
+        }
         id
     }
 

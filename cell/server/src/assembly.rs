@@ -21,6 +21,7 @@ use crate::peers::{Accepted, Belonging, Mesh, Purpose};
 use crate::pushes::{Carrier, Pushes};
 use crate::ranges::Ranges;
 use crate::uplink::{Arrivals, SessionServer, Uplink};
+use crate::vital;
 use crate::{cut_off, stop, tokens};
 
 /// The last entry stays in the log whatever its length. One with a message of copied rows is the longest.
@@ -102,7 +103,7 @@ impl Assembly {
             home.push_by(Pushes::start(replica.clone(), carrier, meters.clone()));
         }
         let sessions = SessionServer::new(home.clone(), replica.clone(), cell.clone(), board.clone());
-        spawn(take_peers(mesh.listen(), caller.clone(), room, sessions.clone(), home.clone()));
+        vital::spawn(take_peers(mesh.listen(), caller.clone(), room, sessions.clone(), home.clone()));
 
         let arrivals = Arrivals::new(meters.clone(), clock.clone(), board.clone());
         let names = (cell.clone(), own);
@@ -115,13 +116,13 @@ impl Assembly {
         let gateway = gateway(limits.gateway, verifier, replica.clone(), entropy.clone(), uplink.clone());
         uplink.start(&gateway);
         let served = gateway.clone();
-        spawn(cut_off::watch(replica.status(), move |within| served.send_elsewhere(within)));
+        vital::spawn(cut_off::watch(replica.status(), move |within| served.send_elsewhere(within)));
         let siblings = slots.iter().filter(|slot| **slot != mesh.belonging().replica).cloned().collect();
         gossip::follow(replica.clone(), slots, board.clone(), mesh.clone(), meters.clone(), home.cell_changes());
         home.start_chores(Keys::new(entropy.clone(), !neighbours.seeds.is_empty()));
         let moves = Arc::new(Progress::default());
         mover::start(caller, home.clone(), moves.clone(), neighbours.move_rate);
-        spawn(gossip::exchange(board.clone(), mesh, Contacts { seeds: neighbours.seeds, siblings }, entropy));
+        vital::spawn(gossip::exchange(board.clone(), mesh, Contacts { seeds: neighbours.seeds, siblings }, entropy));
 
         let health = ReplicaHealth::new(replica.clone());
         health.serves(&gateway);
@@ -148,6 +149,7 @@ fn gateway(
         clock: Arc::new(move || replica.time()),
         entropy: Arc::new(move || entropy.u64()),
         spawn: Arc::new(|task| drop(spawn(task))),
+        spawn_vital: Arc::new(|task| drop(vital::spawn(task))),
     };
     Arc::new(Gateway::new(limits, seams, verifier, homes))
 }

@@ -25,6 +25,7 @@ mod tokens;
 pub mod uplink;
 pub mod user_token;
 mod users;
+mod vital;
 
 pub use options::{LogFormat, Options, PeerAddress};
 pub use run::{check_push, run};

@@ -30,6 +30,7 @@ use crate::pushes::Carrier;
 use crate::site::{SignIn, Website};
 use crate::user_token::Signer;
 use crate::users::ReplicaUsers;
+use crate::vital;
 
 /// An election times out after this many to twice this many heartbeats: one lost heartbeat starts none.
 const HEARTBEATS_PER_ELECTION: u32 = 3;
@@ -149,19 +150,20 @@ async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
     };
     let assembly = Assembly::start(replica_options(&options), limits, belonging, rules, neighbours, machine).await?;
     let Assembly { replica, gateway, health, home, .. } = assembly.clone();
-    spawn(home.keep_messages(options.keep_direct_days, options.keep_group_days));
+    vital::spawn(home.keep_messages(options.keep_direct_days, options.keep_group_days));
 
     let scrape = Scrape::new(&assembly.meters, &assembly);
     let drain = ops::drain::route(assembly.clone(), admin_token.clone());
-    spawn(ops::serve(ports.metrics, health.clone(), scrape, drain));
-    spawn(report("the planner's port", serve_admin(ports.admin, &options, admin_token, &assembly)));
+    vital::spawn(ops::serve(ports.metrics, health.clone(), scrape, drain));
+    vital::spawn(report("the planner's port", serve_admin(ports.admin, &options, admin_token, &assembly)));
     if let Some(set) = options.token_jwks.clone() {
         let replica = replica.clone();
-        spawn(key_set::follow(set, keys, move || replica.time()));
+        vital::spawn(key_set::follow(set, keys, move || replica.time()));
     }
-    let accepting = spawn(clients::accept(ports.client, certificate.as_ref().map(Certificate::acceptor), gateway));
+    let accepting =
+        vital::spawn(clients::accept(ports.client, certificate.as_ref().map(Certificate::acceptor), gateway));
     if let Some(certificate) = certificate {
-        spawn(certificate.follow());
+        vital::spawn(certificate.follow());
     }
     tracing::info!(replica = %options.replica, client = %options.client, "started");
 
@@ -182,6 +184,7 @@ async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
             // Never retried: whoever started this process starts it again, from what is durable.
             anyhow::bail!(why)
         }
+        () = vital::panicked() => anyhow::bail!("a task panicked that this replica needs; that is a bug, please report it with this log"),
     }
 }
 
@@ -253,8 +256,18 @@ fn pusher(file: &Path) -> anyhow::Result<Pusher> {
 fn with_push_settings<T>(file: &Path, make: impl FnOnce(Settings) -> Result<T, SettingsError>) -> anyhow::Result<T> {
     let what = || format!("the push settings {}", file.display());
     let text = std::fs::read_to_string(file).with_context(|| format!("failed to read {}", what()))?;
-    let settings = serde_json::from_str(&text).with_context(|| format!("{} are no good", what()))?;
+    let settings =
+        serde_json::from_str(&text).map_err(without_value).with_context(|| format!("{} are no good", what()))?;
     make(settings).with_context(|| format!("{} cannot work", what()))
+}
+
+/// serde quotes a value that it does not expect, and here that may be a key.
+fn without_value(error: serde_json::Error) -> anyhow::Error {
+    let said = error.to_string();
+    match said.rsplit_once(", expected ").filter(|_| said.starts_with("invalid ")) {
+        Some((_, expected)) => anyhow::anyhow!("expected {expected}"),
+        None => anyhow::anyhow!(said),
+    }
 }
 
 /// A side port that fails is said, and does not end chat.
@@ -267,6 +280,14 @@ async fn report<E: std::fmt::Display>(what: &str, serving: impl Future<Output = 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_in_the_wrong_place_is_not_repeated() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, r#"{"webPush": "hush, expected hush"}"#).unwrap();
+        let said = format!("{:#}", check_push(file.path()).unwrap_err());
+        assert!(said.contains("expected struct") && said.contains("line 1") && !said.contains("hush"), "{said}");
+    }
 
     #[test]
     fn clients_never_get_all_open_files() {

@@ -6,12 +6,12 @@ use std::time::Duration;
 use cell_core::view::SigningKey;
 use cell_gateway::token::{self, Keyring};
 use cell_raft::Replica;
-use cell_raft::runtime::spawn;
 use cell_types::{CellName, Timestamp};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use crate::gossip::{Board, PublicKey};
+use crate::vital;
 
 /// A snapshot brings keys without an effect, and a key begins to sign at a time: so they are looked at anyway.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ pub(crate) fn follow(
     mut changes: watch::Receiver<u64>,
 ) {
     let mut news = board.changes();
-    spawn(async move {
+    vital::spawn(async move {
         let (mut current, began) = (None, Instant::now());
         loop {
             if let Some(own) = replica.query(|state| state.signing_keys()) {

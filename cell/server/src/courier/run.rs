@@ -7,7 +7,6 @@ use std::time::Duration;
 use cell_core::record::{Receipt, SettleParcels, TakeParcels};
 use cell_core::{Command, Due, DueKey, DueLook, State};
 use cell_raft::Role;
-use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, PlacementKey};
 use tokio::sync::{Notify, watch};
@@ -19,6 +18,7 @@ use super::pack::Pack;
 use super::queue::{CARRIERS, Lane, PARCELS_MAX, Queue};
 use super::room::Room;
 use crate::calls::{Caller, Line, Told};
+use crate::vital;
 
 /// Names in one command while a cell does not answer: packing all of them would hold up `apply` for nothing, for as long as it is down.
 const PARCELS_TO_PROBE: usize = 4;
@@ -84,9 +84,9 @@ impl Courier {
     pub(crate) fn start(caller: Caller, changes: watch::Receiver<u64>) -> Arc<Self> {
         let (noted, has_noted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
         let courier = Arc::new(Self { caller, noted, has_noted, targets, heads: Heads::default() });
-        spawn(courier.clone().sort());
-        spawn(courier.clone().tell_heads());
-        spawn(courier.clone().look_again(changes));
+        vital::spawn(courier.clone().sort());
+        vital::spawn(courier.clone().tell_heads());
+        vital::spawn(courier.clone().look_again(changes));
         courier
     }
 
@@ -205,9 +205,9 @@ impl Courier {
         let target = targets.entry(cell.clone()).or_insert_with(|| {
             let target = Arc::new(Target::default());
             for _ in 0..CARRIERS {
-                spawn(self.clone().carry(cell.clone(), target.clone()));
+                vital::spawn(self.clone().carry(cell.clone(), target.clone()));
             }
-            spawn(self.clone().carry_refused(cell.clone(), target.clone()));
+            vital::spawn(self.clone().carry_refused(cell.clone(), target.clone()));
             target
         });
         target.push(key);
@@ -241,7 +241,7 @@ impl Courier {
     /// Carriers wait behind all that both cells have to do, and would bring less than is acknowledged meanwhile (ADR 0039).
     fn call_for_help(self: &Arc<Self>, cell: &CellName, target: &Arc<Target>) {
         if target.queue().hire() {
-            spawn(self.clone().help(cell.clone(), target.clone()));
+            vital::spawn(self.clone().help(cell.clone(), target.clone()));
         }
     }
 

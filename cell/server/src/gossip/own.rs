@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::view::SigningKey;
-use cell_raft::runtime::spawn;
 use cell_raft::{Replica, Role};
 use cell_types::{CellName, Claim, KeyRange, ReplicaName};
 use tokio::sync::watch;
@@ -16,6 +15,7 @@ use super::card::{Card, PublicKey, Version};
 use super::exchange::announce;
 use crate::ops::Meters;
 use crate::peers::Mesh;
+use crate::vital;
 
 /// A snapshot brings ranges whose effects this process has not seen: so they are looked at anyway.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(crate) fn follow(
     meters: Arc<Meters>,
     mut changes: watch::Receiver<u64>,
 ) {
-    spawn(async move {
+    vital::spawn(async move {
         let mut status = replica.status();
         let mut written: Option<Card> = None;
         let mut contested = BTreeSet::new();

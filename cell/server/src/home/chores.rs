@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use cell_core::record::{Acknowledge, DeviceAck};
 use cell_core::{Command, Reply, State};
-use cell_raft::runtime::spawn;
 use cell_raft::{Role, Unavailable};
 use cell_types::{DeviceId, KeyRange, Useq, UserId, UserKey};
 use tokio::task::yield_now;
@@ -16,6 +15,7 @@ use super::keyring::Keys;
 use super::leaving::is_within;
 use super::service::Home;
 use crate::calls::Host;
+use crate::vital;
 
 /// How often it is looked whether a message has ended by itself. In a cell where nothing else happens, its body is shown for so long
 /// after its end at most; where nothing is about to end, this costs nothing.
@@ -59,13 +59,13 @@ impl Host for Home {
 impl Home {
     /// Runs until the process ends.
     pub fn start_chores(self: &Arc<Self>, keys: Keys) {
-        spawn(self.clone().flush_acks());
-        spawn(self.clone().keep_keyring(keys));
-        spawn(self.clone().sweep());
-        spawn(self.clone().end_messages());
-        spawn(self.clone().watch_leadership());
-        spawn(self.clone().let_go());
-        spawn(self.clone().tell_presence());
+        vital::spawn(self.clone().flush_acks());
+        vital::spawn(self.clone().keep_keyring(keys));
+        vital::spawn(self.clone().sweep());
+        vital::spawn(self.clone().end_messages());
+        vital::spawn(self.clone().watch_leadership());
+        vital::spawn(self.clone().let_go());
+        vital::spawn(self.clone().tell_presence());
     }
 
     pub(super) fn leads(&self) -> bool {
@@ -220,7 +220,7 @@ impl Home {
                 }
                 if let Some(term) = leads {
                     self.measure_anew(term);
-                    spawn(self.clone().begin_when_caught_up(term));
+                    vital::spawn(self.clone().begin_when_caught_up(term));
                 }
                 term_led = leads;
             }

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cell_core::transfer::Outgoing;
-use cell_raft::runtime::spawn;
 use cell_types::{Attempt, Claim};
 use tokio::time::timeout;
 
@@ -14,6 +13,7 @@ use super::tools::Tools;
 use super::{MoveRate, Progress, hand_over, leftovers};
 use crate::calls::Caller;
 use crate::home::Home;
+use crate::vital;
 
 /// A snapshot brings moves whose effects this process has not seen: so they are looked at anyway.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ pub(crate) fn start(caller: Caller, home: Arc<Home>, progress: Arc<Progress>, ra
     let mut changes = home.cell_changes();
     let tools = Tools { caller, home, progress, rate };
     leftovers::start(tools.clone(), changes.clone());
-    spawn(async move {
+    vital::spawn(async move {
         let driven: Arc<Mutex<BTreeSet<Attempt>>> = Arc::default();
         let mut status = tools.caller.replica.status();
         loop {
@@ -32,7 +32,7 @@ pub(crate) fn start(caller: Caller, home: Arc<Home>, progress: Arc<Progress>, ra
                 for Outgoing { attempt, .. } in all {
                     if driven.lock().expect("no panic happens under this lock").insert(attempt) {
                         let (tools, driven) = (tools.clone(), driven.clone());
-                        spawn(async move {
+                        vital::spawn(async move {
                             drive(&tools, attempt, term).await;
                             tools.progress.end(attempt);
                             driven.lock().expect("no panic happens under this lock").remove(&attempt);

@@ -143,7 +143,11 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
             }
             Ok(Some(Told::Refused)) => {
                 tools.home.meters.move_given_up();
-                return tools.take_back(outgoing.attempt, true).await;
+                tools.take_back(outgoing.attempt, true).await;
+                if let Some(millis) = since.map(|since| since.elapsed().as_millis()) {
+                    tracing::info!(%range, millis, "a range has stayed; nobody was served for so long");
+                }
+                return;
             }
             other => {
                 tracing::debug!(?other, range = %outgoing.range, "the target does not say whether it has the range")

@@ -6,7 +6,6 @@ use std::time::Duration;
 use cell_core::record::{ForgetRows, RefuseRange};
 use cell_core::transfer::{CopyProgress, Incoming};
 use cell_core::{Command, State};
-use cell_raft::runtime::spawn;
 use cell_types::{Attempt, CellName, Claim};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -14,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::MoveRate;
 use super::read_ahead::ReadAhead;
 use super::tools::Tools;
+use crate::vital;
 
 /// Rows of one entry at most while the log is quick, which take up to a millisecond, and the pause after it: others' commands wait
 /// behind it.
@@ -43,7 +43,7 @@ const STALE_AFTER: Duration = Duration::from_secs(90);
 
 /// Runs until the process ends.
 pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
-    spawn(async move {
+    vital::spawn(async move {
         let mut seen: BTreeMap<(CellName, Attempt), (CopyProgress, Instant)> = BTreeMap::new();
         loop {
             remove_rows(&tools).await;

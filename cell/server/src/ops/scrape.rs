@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use cell_gateway::token::JwtKeys;
 use cell_gateway::{CountersSnapshot, Gateway};
 use cell_raft::seams::Volume;
 use cell_raft::{Replica, Role, Status};
@@ -25,10 +26,10 @@ pub struct Scrape {
 
 impl Scrape {
     pub fn new(meters: &Meters, assembly: &Assembly) -> Self {
-        let Assembly { gateway, home, replica, courier, volume, .. } = assembly.clone();
+        let Assembly { gateway, home, replica, courier, volume, token_keys, .. } = assembly.clone();
         let mut registry = Registry::with_prefix("chatcells");
         meters.register(&mut registry);
-        registry.register_collector(Box::new(Live { gateway, home, replica, courier, volume }));
+        registry.register_collector(Box::new(Live { gateway, home, replica, courier, volume, token_keys }));
         Self { registry }
     }
 
@@ -47,6 +48,7 @@ struct Live {
     replica: Replica,
     courier: Arc<Courier>,
     volume: Arc<dyn Volume>,
+    token_keys: JwtKeys,
 }
 
 impl fmt::Debug for Live {
@@ -59,6 +61,12 @@ impl Collector for Live {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let mut write = Write { encoder };
         write.gateway(&self.gateway.counters())?;
+        let is_keyless = u64::from(self.token_keys.is_empty());
+        write.gauge(
+            "token_keys_missing",
+            "1 while no key is known to verify tokens with: nobody signs in",
+            is_keyless,
+        )?;
         let home = self.home.stats();
         write.gauge("home_sessions", "Sessions whose home is led by this replica", home.sessions as u64)?;
         write.gauge("home_acks_waiting", "Devices whose acks wait to be written", home.acks_waiting as u64)?;
@@ -197,6 +205,11 @@ impl Write<'_> {
         self.gauges("raft_role", "1 for the role that this replica has", roles)?;
         let cut_off = u64::from(status.is_cut_off);
         self.gauge("raft_cut_off", "1 while this voter hears no leader or no majority of its cell", cut_off)?;
+        self.gauge(
+            "state_damaged",
+            "1 while this replica goes on with a damaged state file",
+            status.is_damaged.into(),
+        )?;
         self.gauge("raft_last_log_index", "Last entry of the log", status.last_log)?;
         self.gauge("raft_committed_index", "Last entry known to be committed", status.committed)?;
         self.gauge("raft_applied_index", "Last entry applied", status.applied)?;

@@ -12,6 +12,8 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::sleep;
 
 use super::handshake::{Belonging, Error, Purpose};
+use crate::ops::logs::Seldom;
+use crate::vital;
 
 /// Handshakes of callers under way at once: a cell has few peers, the rest are strangers.
 const HANDSHAKES_MAX: usize = 64;
@@ -38,11 +40,12 @@ pub struct Accepted {
 pub struct Mesh {
     wire: Arc<dyn Wire>,
     belonging: Belonging,
+    not_taken: Seldom,
 }
 
 impl Mesh {
     pub fn new(wire: Arc<dyn Wire>, belonging: Belonging) -> Arc<Self> {
-        Arc::new(Self { wire, belonging })
+        Arc::new(Self { wire, belonging, not_taken: Seldom::default() })
     }
 
     /// Dials a replica of this cell for a purpose.
@@ -73,7 +76,7 @@ impl Mesh {
     /// Starts accepting; every connection whose caller proved that it belongs here comes out of the channel.
     pub fn listen(self: &Arc<Self>) -> mpsc::Receiver<Accepted> {
         let (accepted, receiver) = mpsc::channel(ACCEPTED_QUEUED_MAX);
-        spawn(self.clone().accept_all(accepted));
+        vital::spawn(self.clone().accept_all(accepted));
         receiver
     }
 
@@ -99,7 +102,11 @@ impl Mesh {
                             tracing::debug!("a peer connected while this process stops");
                         }
                     }
-                    Err(error) => tracing::warn!(%error, "a connection of a peer was not taken"),
+                    Err(error) => {
+                        if let Some(left_out) = mesh.not_taken.left_out() {
+                            tracing::warn!(%error, left_out, "a connection of a peer was not taken");
+                        }
+                    }
                 }
                 drop(permit);
             });

@@ -20,6 +20,8 @@ use super::scans::Scans;
 use super::turns::Turns;
 use super::waiting::Waiting;
 use crate::ops::Meters;
+use crate::ops::logs::Seldom;
+use crate::vital;
 
 const ROUND: Duration = Duration::from_millis(250);
 
@@ -42,6 +44,7 @@ pub(crate) struct Pushes {
     carrier: Arc<dyn Carrier>,
     meters: Arc<Meters>,
     inner: Mutex<Inner>,
+    given_up: Seldom,
 }
 
 #[derive(Default)]
@@ -91,8 +94,8 @@ struct Job {
 
 impl Pushes {
     pub(crate) fn start(replica: Replica, carrier: Arc<dyn Carrier>, meters: Arc<Meters>) -> Arc<Self> {
-        let pushes = Arc::new(Self { replica, carrier, meters, inner: Mutex::default() });
-        spawn(pushes.clone().run());
+        let pushes = Arc::new(Self { replica, carrier, meters, inner: Mutex::default(), given_up: Seldom::default() });
+        vital::spawn(pushes.clone().run());
         pushes
     }
 
@@ -251,7 +254,9 @@ impl Pushes {
             };
             settled.upto = news.useq;
             if let Some(why) = why {
-                tracing::warn!(provider = %registration.provider, user = %settled.user, why, "a push was given up");
+                if let Some(left_out) = self.given_up.left_out() {
+                    tracing::warn!(provider = %registration.provider, user = %settled.user, why, left_out, "a push was given up");
+                }
                 let (conversation, useq, at) = (news.conversation, news.useq, self.replica.time());
                 settled.dead.push(DeadPush { device: device.clone(), conversation, useq, at, why: why.into() });
             }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use cell_core::State;
 use cell_gateway::Gateway;
 use cell_gateway::home::{Homes, Outage, ToHome};
-use cell_raft::runtime::spawn;
 use cell_raft::{Lifecycle, Replica, Role, Status};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, KeyRange, PlacementKey, ReplicaName};
@@ -25,6 +24,7 @@ use super::silence::DOWN_AFTER;
 use crate::gossip::Board;
 use crate::home::Home;
 use crate::peers::Mesh;
+use crate::vital;
 
 /// Pause after a leader could not be reached: it may be restarting, or an election is on.
 const REDIAL_PAUSE: Duration = Duration::from_millis(10);
@@ -113,9 +113,9 @@ impl Uplink {
         });
         self.set(&own, Some(Link::Opening));
         let (uplink, served) = (self.clone(), gateway.clone());
-        spawn(async move { uplink.keep_own(served).await });
-        spawn(self.clone().open_wanted(gateway.clone()));
-        spawn(self.clone().prepare_for_moves());
+        vital::spawn(async move { uplink.keep_own(served).await });
+        vital::spawn(self.clone().open_wanted(gateway.clone()));
+        vital::spawn(self.clone().prepare_for_moves());
     }
 
     /// These ranges have another owner. Their sessions ask there next.
@@ -134,7 +134,7 @@ impl Uplink {
             for (cell, link) in self.links().iter_mut().filter(|(_, link)| matches!(link, Link::Wanted)) {
                 *link = Link::Opening;
                 let (uplink, gateway, cell) = (self.clone(), gateway.clone(), cell.clone());
-                spawn(async move { uplink.keep_far(&gateway, &cell).await });
+                vital::spawn(async move { uplink.keep_far(&gateway, &cell).await });
             }
         }
     }

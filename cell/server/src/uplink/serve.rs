@@ -15,6 +15,7 @@ use super::frames;
 use super::queue::Queue;
 use crate::gossip::{Board, Card, batches};
 use crate::home::{Home, LinkId, Outlet};
+use crate::vital;
 
 /// Up to so many cells a leader passes all news on to every gateway. In a larger cluster each card would be sent millions of times:
 /// gateways of other cells have them from their own leaders.
@@ -67,7 +68,7 @@ impl SessionServer {
                 server.tell_moved(moved);
             }
         });
-        spawn(server.clone().tell_news());
+        vital::spawn(server.clone().tell_news());
         server
     }
 
@@ -95,12 +96,14 @@ impl SessionServer {
             let queue = Arc::new(Queue::default());
             queue.push(Down::Leading);
             let served = Served { queue: queue.clone(), is_follower: from.cell().as_ref() == Some(&server.cell) };
-            if served.hears_all(&server.board) {
+            let hears_all = served.hears_all(&server.board);
+            // First: what comes in between is told twice, not left out.
+            server.links().insert(link, served);
+            if hears_all {
                 tell(&queue, &server.board.newer_than(&[]));
             } else {
                 tell(&queue, server.board.card(&server.cell).as_slice());
             }
-            server.links().insert(link, served);
             let outlet: Arc<dyn Outlet> = Arc::new(RemoteOutlet(queue.clone()));
             let read = frames::read(&mut incoming, |message| server.home.take(link, &outlet, message));
             tokio::select! {

@@ -122,6 +122,7 @@ impl World {
             clock: Arc::new(move || START.plus(start.elapsed())),
             entropy: Arc::new(|| 7),
             spawn: Arc::new(|task| drop(tokio::spawn(task))),
+            spawn_vital: Arc::new(|task| drop(tokio::spawn(task))),
         };
         let home = Arc::new(FakeHome { page_len, ..FakeHome::default() });
         let gateway = Arc::new(Gateway::new(options, seams, verifier(keyring), Arc::clone(&home) as Arc<dyn Homes>));
