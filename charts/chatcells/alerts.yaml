@@ -1,6 +1,6 @@
 # What somebody on call must know, each with a line in docs/kubernetes.md.
 - alert: ChatcellsCellWithoutLeader
-  expr: sum by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_raft_role{role="leader"}) < 1 and max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_ranges) > 0
+  expr: sum by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_raft_role{role="leader"} * ignoring (role) (1 - chatcells_raft_cut_off)) < 1 and max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_ranges) > 0
   for: 30s
   labels: { severity: critical }
   annotations:
@@ -42,7 +42,7 @@
   annotations:
     summary: "{{ $labels.replica }} does not keep up with its leader"
 - alert: ChatcellsCheckpointsLate
-  expr: chatcells_raft_committed_index - chatcells_raft_applied_index > 1000
+  expr: chatcells_raft_committed_index - chatcells_raft_applied_index > 1000 and chatcells_raft_last_log_index - chatcells_raft_applied_index > 1000
   for: 5m
   labels: { severity: warning }
   annotations:
@@ -106,11 +106,29 @@
   annotations:
     summary: "one send of a hundred in {{ $labels.chatcells_dev_cluster }} takes over half a second"
 - alert: ChatcellsClientsTurnedAway
-  expr: sum by (namespace, chatcells_dev_cluster, reason) (rate(chatcells_connections_shed_total[5m])) > 5
+  expr: sum by (namespace, chatcells_dev_cluster, reason) (rate(chatcells_connections_shed_total{reason!~"gone|bad_request"}[5m])) > 5
   for: 5m
   labels: { severity: warning }
   annotations:
     summary: "{{ $labels.chatcells_dev_cluster }} turns clients away: {{ $labels.reason }}"
+- alert: ChatcellsTokenKeysMissing
+  expr: max by (namespace, pod) (chatcells_token_keys_missing) > 0
+  for: 5m
+  labels: { severity: critical }
+  annotations:
+    summary: "{{ $labels.pod }} has no keys to verify tokens with: nobody can sign in there"
+- alert: ChatcellsStateDamaged
+  expr: max by (namespace, pod) (chatcells_state_damaged) > 0
+  for: 1m
+  labels: { severity: critical }
+  annotations:
+    summary: "the state file of {{ $labels.pod }} is damaged, and its cell lacks voters to rebuild it"
+- alert: ChatcellsPushesFail
+  expr: sum by (namespace, chatcells_dev_cluster, provider) (rate(chatcells_pushes_total{outcome=~"refused|later"}[10m])) / sum by (namespace, chatcells_dev_cluster, provider) (rate(chatcells_pushes_total[10m])) > 0.5
+  for: 15m
+  labels: { severity: warning }
+  annotations:
+    summary: "{{ $labels.provider }} does not take most pushes of {{ $labels.chatcells_dev_cluster }}"
 - alert: ChatcellsOperatorIdle
   expr: sum by (namespace) (chatcells_operator_leads) < 1 or absent(chatcells_operator_leads)
   for: 5m

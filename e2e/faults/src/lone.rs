@@ -16,6 +16,8 @@ use crate::logs;
 #[derive(Debug)]
 pub struct LoneReplica {
     pub client: SocketAddr,
+    /// The URL.
+    pub metrics: String,
     child: Child,
     is_good: bool,
     folder: TempDir,
@@ -49,7 +51,7 @@ impl LoneReplica {
         command.arg("--peer-token").arg(data.join("peer.token")).args(flags);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         let child = command.spawn().context("failed to start the replica")?;
-        Ok(Self { client, child, is_good: false, folder })
+        Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, is_good: false, folder })
     }
 
     /// The end of a test that went well: nothing to print.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use e2e_conformance::Client;
 use e2e_conformance::tls::Certificate;
 use e2e_conformance::token::{ISSUER, SigningKey};
-use e2e_faults::{LoneReplica, await_condition};
+use e2e_faults::{LoneReplica, await_condition, metrics};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -22,7 +22,7 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     let (certificate, key) = (folder.path().join("tls.crt"), folder.path().join("tls.key"));
     let first = put_certificate(&certificate, &key)?;
     let (one, two) = (SigningKey::new("one")?, SigningKey::new("two")?);
-    let provider = Provider::start(vec![one.public.clone()]).await?;
+    let provider = Provider::start().await?;
     let [certificate_file, key_file] = [&certificate, &key].map(|file| file.to_string_lossy().into_owned());
     let tls = ["--tls-certificate", &certificate_file, "--tls-key", &key_file];
     let tokens = ["--token-jwks", &provider.url, "--token-issuer", ISSUER];
@@ -34,7 +34,15 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
         })
         .await
     };
+    let lacks_keys = async || metrics::value(&replica.metrics, "chatcells_token_keys_missing").await;
+    await_condition("it says that it has no keys", NOTICED_WITHIN, async || match lacks_keys().await {
+        Ok(1) => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+    .await?;
+    provider.publish(Some(vec![one.public.clone()]));
     welcomed(&first, &one).await?;
+    assert_eq!(lacks_keys().await?, 0);
 
     let forged = SigningKey::new("one")?.token("alice");
     assert_eq!(hello(&replica, &first, &forged).await?["code"], 401);
@@ -80,10 +88,10 @@ struct Provider {
 }
 
 impl Provider {
-    async fn start(keys: Vec<Value>) -> anyhow::Result<Self> {
+    async fn start() -> anyhow::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}/keys", listener.local_addr()?);
-        let keys = Arc::new(Mutex::new(Some(keys)));
+        let keys = Arc::new(Mutex::new(None::<Vec<Value>>));
         let published = keys.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {

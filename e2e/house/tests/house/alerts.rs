@@ -39,7 +39,9 @@ fn cases() -> Vec<Case> {
         Case {
             alert: "ChatcellsCellWithoutLeader",
             series: vec![
-                (cell("chatcells_raft_role", r#",role="leader""#), "0x200"),
+                // Its followers are gone, so nobody tells it that it leads no more.
+                (cell("chatcells_raft_role", r#",role="leader""#), "1x200"),
+                (cell("chatcells_raft_cut_off", ""), "1x200"),
                 (cell("chatcells_ranges", ""), "1x200"),
             ],
             labels: whole(&of_cell, critical.clone()),
@@ -85,6 +87,7 @@ fn cases() -> Vec<Case> {
             alert: "ChatcellsCheckpointsLate",
             series: vec![
                 (cell("chatcells_raft_committed_index", ""), "0+1000x200"),
+                (cell("chatcells_raft_last_log_index", ""), "0+1000x200"),
                 (cell("chatcells_raft_applied_index", ""), "0+900x200"),
             ],
             labels: whole(&whole(&of_cell, of_pod.clone()), warning.clone()),
@@ -159,9 +162,32 @@ fn cases() -> Vec<Case> {
         },
         Case {
             alert: "ChatcellsClientsTurnedAway",
-            series: vec![(cell("chatcells_connections_shed_total", r#",reason="full""#), "0+150x200")],
-            labels: whole(&whole(&of_cluster, json!({ "reason": "full" })), warning.clone()),
-            says: "demo turns clients away: full",
+            series: vec![(cell("chatcells_connections_shed_total", r#",reason="connections_max""#), "0+150x200")],
+            labels: whole(&whole(&of_cluster, json!({ "reason": "connections_max" })), warning.clone()),
+            says: "demo turns clients away: connections_max",
+        },
+        Case {
+            alert: "ChatcellsTokenKeysMissing",
+            series: vec![(cell("chatcells_token_keys_missing", ""), "1x200")],
+            labels: whole(&of_pod, critical.clone()),
+            says: "demo-c0-0 has no keys to verify tokens with: nobody can sign in there",
+        },
+        Case {
+            alert: "ChatcellsStateDamaged",
+            series: vec![(cell("chatcells_state_damaged", ""), "1x200")],
+            labels: whole(&of_pod, critical),
+            says: "the state file of demo-c0-0 is damaged, and its cell lacks voters to rebuild it",
+        },
+        Case {
+            alert: "ChatcellsPushesFail",
+            series: vec![
+                (cell("chatcells_pushes_total", r#",provider="fcm",outcome="refused""#), "0+3x200"),
+                (cell("chatcells_pushes_total", r#",provider="fcm",outcome="delivered""#), "0+1x200"),
+                (cell("chatcells_pushes_total", r#",provider="apns",outcome="later""#), "0+1x200"),
+                (cell("chatcells_pushes_total", r#",provider="apns",outcome="delivered""#), "0+90x200"),
+            ],
+            labels: whole(&whole(&of_cluster, json!({ "provider": "fcm" })), warning.clone()),
+            says: "fcm does not take most pushes of demo",
         },
         Case {
             alert: "ChatcellsOperatorIdle",
@@ -207,6 +233,13 @@ fn no_alert_fires_while_all_is_well() {
         // It has waited for its other founders for some minutes.
         (format!(r#"chatcells_raft_role{{{new},role="leader"}}"#), "_x150 0x50"),
         (format!(r#"chatcells_raft_role{{{CELL},role="leader"}}"#), "1x200"),
+        (format!("chatcells_ranges{{{CELL}}}"), "1x200"),
+        // It gets a snapshot.
+        (format!("chatcells_raft_committed_index{{{new}}}"), "900000x200"),
+        (format!("chatcells_raft_last_log_index{{{new}}}"), "0x200"),
+        (format!("chatcells_raft_applied_index{{{new}}}"), "0x200"),
+        // Balancers look whether the port is open.
+        (format!(r#"chatcells_connections_shed_total{{{CELL},reason="gone"}}"#), "0+150x200"),
         // An election.
         (format!("chatcells_raft_cut_off{{{CELL}}}"), "0x158 1x1 0x40"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Available"}}"#), "1x200"),
