@@ -102,6 +102,17 @@ async fn an_honest_server_passes_when_all_connections_break_at_once() {
 }
 
 #[tokio::test]
+async fn devices_that_cannot_come_back_are_seen_though_nothing_was_on_its_way() {
+    let server = FakeServer::start(Manners { lie: Some(Lie::TakesNobodyBack), ..Manners::default() }, 2).await;
+    let run = Run::connect(Config { seconds: 0.2, ..config(&server) }).await.unwrap();
+    run.progress().wait_for(|progress| progress.live == 12).await.unwrap();
+    server.cut_all();
+    run.progress().wait_for(|progress| progress.live == 0).await.unwrap();
+    run.start();
+    assert_saw(&run.finish().await, &[Kind::TimedOut]);
+}
+
+#[tokio::test]
 async fn an_open_loop_keeps_its_schedule() {
     let open = Load::Open { inflight: 16, per_sender_per_s: 50.0 };
     let report = report_on(Manners::default(), |config| {

@@ -134,11 +134,12 @@ async fn kill_both_ends(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// When each ended, in Unix milliseconds, and how many it took, as the sources' logs say.
+/// When each ended, in Unix milliseconds, and how many it took, as the sources' logs say: also one that was called off, but none whose
+/// leader was killed in it.
 fn hand_overs(cluster: &LocalCluster) -> anyhow::Result<Vec<(u64, u64)>> {
     let mut all = Vec::new();
     for log in std::fs::read_dir(cluster.data().join("logs"))? {
-        for line in std::fs::read_to_string(log?.path())?.lines().filter(|line| line.contains("a range has moved")) {
+        for line in std::fs::read_to_string(log?.path())?.lines().filter(|line| line.contains("nobody was served")) {
             let parts = line.split_once(' ').zip(line.rsplit_once("millis="));
             let ((at, _), (_, millis)) = parts.with_context(|| format!("no time or length in `{line}`"))?;
             all.push((at.parse::<jiff::Timestamp>()?.as_millisecond().try_into()?, millis.parse()?));

@@ -137,7 +137,11 @@ impl Run {
         self.shared.phase.send_replace(Phase::Tail);
         self.wait_for_tail().await;
         self.shared.phase.send_replace(Phase::End);
-        let goodbye = async { while self.devices.join_next().await.is_some() {} };
+        let goodbye = async {
+            while let Some(ended) = self.devices.join_next().await {
+                ended.expect("a device has panicked, so it has not checked all");
+            }
+        };
         if timeout(GOODBYE, goodbye).await.is_err() {
             self.devices.abort_all();
         }
@@ -173,14 +177,19 @@ impl Run {
     async fn wait_for_tail(&self) {
         let limit = Duration::from_millis(self.shared.config.tail_limit_ms);
         let mut tick = interval(TICK);
+        // Nothing is on its way from a sender that cannot come back.
+        let away = || self.shared.config.connections() - self.shared.stats().live;
         let settled = async {
-            while !self.pairs.iter().all(|pair| lock(pair).is_settled()) {
+            while !self.pairs.iter().all(|pair| lock(pair).is_settled()) || away() > 0 {
                 tick.tick().await;
             }
         };
         if timeout(limit, settled).await.is_err() {
             let unsettled = self.pairs.iter().filter(|pair| !lock(pair).is_settled()).count();
-            let detail = format!("{unsettled} pairs have messages on their way after {} s", limit.as_secs_f64());
+            let (away, seconds) = (away(), limit.as_secs_f64());
+            let detail = format!(
+                "after {seconds} s {unsettled} pairs have messages on their way, and {away} devices are not connected"
+            );
             self.shared.stats().violations.push(Kind::TimedOut, &"the tail", detail);
         }
     }

@@ -47,6 +47,8 @@ pub(crate) enum Lie {
     ForgetsTheNewest,
     /// Treats every cursor as unknown.
     RefusesToResume,
+    /// Breaks the connection of whoever has a cursor.
+    TakesNobodyBack,
     /// Shows a message to one device of two only.
     SkipsADevice,
 }

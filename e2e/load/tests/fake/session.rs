@@ -79,6 +79,9 @@ impl Session {
         let told = state.subscribe(&user);
         let head = state.head(&user);
         let lie = state.manners.lie;
+        if lie == Some(Lie::TakesNobodyBack) && hello.resume.is_some() {
+            return None;
+        }
         let resume = hello.resume.filter(|_| lie != Some(Lie::RefusesToResume));
         let fresh = if resume.is_some() { None } else { Some(WhyFresh::New) };
         let resumed_at = resume.map_or(head, |resume| resume.useq.get());

@@ -23,7 +23,10 @@ impl Check for AckedIsDurable {
         if let Seen::Answered { command: Command::Send { mid, body, .. }, answer: Ok(answer), .. } = seen
             && let Answer::Sent { conversation, cseq, .. } = answer
         {
-            self.acked.insert((*conversation, *cseq), (who.user.clone(), *mid, body.clone()));
+            let before = self.acked.insert((*conversation, *cseq), (who.user.clone(), *mid, body.clone()));
+            if let Some((sender, lost, _)) = before.filter(|(sender, first, _)| (sender, first) != (&who.user, mid)) {
+                return Err(format!("{} was told that {lost} is number {cseq}, and now {mid} is", name(&sender)));
+            }
         }
         Ok(())
     }

@@ -7,12 +7,16 @@ use cell_core::view::MailboxBounds;
 use cell_protocol::WhyFresh;
 use cell_types::{Epoch, Useq, UserId};
 
-use super::{Applied, Check, Seen, Violation, Who, name};
+use super::{Applied, Check, Seen, Truth, Violation, Who, name};
 
 #[derive(Default)]
 pub(super) struct MailboxGoesOn {
     /// The furthest that a user's mailbox was seen at each epoch.
     furthest: BTreeMap<UserId, BTreeMap<Epoch, MailboxBounds>>,
+    /// The cursor of each connection that waits for its `welcome`.
+    cursors: BTreeMap<u64, Useq>,
+    /// The highest cursor of each user that was refused because entries after it are gone.
+    trimmed: BTreeMap<UserId, Useq>,
 }
 
 impl Check for MailboxGoesOn {
@@ -20,16 +24,36 @@ impl Check for MailboxGoesOn {
         "mailbox goes on"
     }
 
-    /// No history is rewritten in this world: so no cursor is of another one, or past the end.
+    /// No history is rewritten in this world: so no cursor is of another one, or past the end. A fresh start would hide any gap.
     fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        let Seen::Welcome(welcome) = seen else { return Ok(()) };
-        match welcome.fresh {
-            Some(why @ (WhyFresh::Epoch | WhyFresh::Ahead)) => {
-                let (user, head) = (name(&who.user), welcome.head);
-                Err(format!("{user}'s {} has a cursor that is refused ({why:?}), at the head {head}", who.device))
-            }
-            _ => Ok(()),
+        if let Seen::Hello { resume: Some(resume) } = seen {
+            self.cursors.insert(who.connection, resume.useq);
         }
+        let Seen::Welcome(welcome) = seen else { return Ok(()) };
+        match (welcome.fresh, self.cursors.remove(&who.connection)) {
+            (None, _) | (Some(WhyFresh::New), None) => {}
+            (Some(WhyFresh::Trimmed), Some(cursor)) => {
+                let highest = self.trimmed.entry(who.user.clone()).or_insert(cursor);
+                *highest = cursor.max(*highest);
+            }
+            (Some(why), _) => {
+                let (user, head) = (name(&who.user), welcome.head);
+                return Err(format!(
+                    "{user}'s {} has a cursor that is refused ({why:?}), at the head {head}",
+                    who.device
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, _: &Truth) -> Result<(), Violation> {
+        for (user, cursor) in &self.trimmed {
+            if !self.furthest.get(user).is_some_and(|epochs| epochs.values().any(|seen| seen.floor > *cursor)) {
+                return Err(format!("{} was told that entries after {cursor} are gone, and none is", name(user)));
+            }
+        }
+        Ok(())
     }
 
     fn mailbox(&mut self, at: Applied, epoch: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {

@@ -1,6 +1,6 @@
 //! A device sees each mailbox entry once, over any chain of reconnects, and at the end has what the mailbox holds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_core::view::MailboxKind;
@@ -56,6 +56,8 @@ pub(super) struct SeenOnce {
     entries: BTreeMap<(UserId, Useq), What>,
     /// The cursor of each connection's `hello`.
     resumes: BTreeMap<u64, Useq>,
+    /// Entries that an event has covered, and some device was not shown.
+    skipped: BTreeSet<(UserId, u64)>,
 }
 
 impl SeenOnce {
@@ -69,6 +71,7 @@ impl SeenOnce {
                 who.device, event.covers
             ));
         }
+        self.skipped.extend((at.get() + 1..useq.get()).map(|skipped| (who.user.clone(), skipped)));
         *at = useq;
         let what = what(&event.kind);
         let first = self.entries.entry((who.user.clone(), useq)).or_insert_with(|| what.clone());
@@ -114,8 +117,16 @@ impl Check for SeenOnce {
             }
         }
         for (user, mailbox) in &truth.mailboxes {
-            for (useq, entry) in &mailbox.entries {
+            let mut later_heads = BTreeSet::new();
+            for (useq, entry) in mailbox.entries.iter().rev() {
                 let held = held(&entry.kind);
+                let is_replaced = matches!(&held, What::Head(of, _) | What::Message(of, _) | What::Amended(of, _) if later_heads.contains(of));
+                if !is_replaced && self.skipped.contains(&(user.clone(), useq.get())) {
+                    return Err(format!("{}'s entry {useq} was skipped, and no head replaces {held:?}", name(user)));
+                }
+                if let What::Head(group, _) = held {
+                    later_heads.insert(group);
+                }
                 if let Some(shown) = self.entries.get(&(user.clone(), *useq)).filter(|shown| !shown.is(&held)) {
                     return Err(format!("{}'s entry {useq} was shown as {shown:?} and is {held:?}", name(user)));
                 }
