@@ -4,11 +4,16 @@ import { open } from "chatcells";
 const [url = "", token = ""] = process.argv.slice(2);
 const chat = await open({ urls: [url], token: async () => token });
 
+/** How far it has got in each conversation. `read` can be further: an answer makes all read that came before it. */
+const done = new Map<string, number>();
+
 /** Answers what it has not read yet, also what was said while it was away. */
 function answer(): void {
   for (const { id, read } of chat.conversations()) {
+    if (!done.has(id)) done.set(id, read);
     for (const { cseq = 0, from, body, re } of chat.messages(id)) {
-      if (cseq <= read || from === chat.user) continue;
+      if (cseq <= done.get(id)! || from === chat.user) continue;
+      done.set(id, cseq);
       chat.markRead(id, cseq);
       // Two bots that answer answers would never stop.
       if (re === undefined) void chat.send(id, body, { re: cseq });

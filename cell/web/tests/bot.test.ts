@@ -18,6 +18,9 @@ test("the bot says back what people say to it", { skip }, async () => {
     const messages = () => chat.messages(`user:${echo}`);
     await until(chat, "an answer", () => messages().length === 2);
     assert.deepEqual([messages()[1]?.from, messages()[1]?.body, messages()[1]?.re], [echo, "Is anybody there?", 1]);
+    // Questions come while its answers are on their way, and an answer makes all before it read.
+    for (let n = 0; n < 40; n++) await chat.send(`user:${echo}`, `${n}`);
+    await until(chat, "all answers", () => messages().filter(({ re }) => re).length === 41);
   } finally {
     await chat.close();
     bot.kill();
