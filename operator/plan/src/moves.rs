@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cell_types::moves::RANGES_MAX;
 use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey};
 
 use crate::balance::would_come_back;
@@ -74,11 +75,11 @@ pub(crate) fn in_parts(actions: Vec<Action>, observed: &Observed) -> Vec<Action>
     actions.into_iter().map(|action| cut(&action.verb, observed).unwrap_or(action)).collect()
 }
 
-/// The split that comes before a move, if the last attempt took too long.
+/// The split that comes before a move, if the last attempt took too long and the cell may have one more range.
 fn cut(verb: &Verb, observed: &Observed) -> Option<Action> {
     let Verb::Move { cell, leader, range, .. } = verb else { return None };
     let (_, status) = observed.cells.get(cell)?.leader()?;
-    if !status.took_too_long.contains(range) {
+    if !status.took_too_long.contains(range) || status.ranges.len() >= RANGES_MAX {
         return None;
     }
     let load = status.loads.iter().find(|load| load.range == *range);

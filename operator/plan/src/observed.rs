@@ -49,7 +49,10 @@ impl ObservedCell {
 
     /// The leader of a cell that can do what it is asked.
     pub fn serving_leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
-        self.leader().filter(|(_, status)| status.serving && self.has_quorum(&status.voters))
+        // A voter of a later term may follow another one, which does not answer.
+        let has_quorum =
+            |leader: &ReplicaStatus| self.most_run(&leader.voters, |voter| voter.raft_term <= leader.raft_term);
+        self.leader().filter(|(_, status)| status.serving && has_quorum(status))
     }
 
     /// A replica for whose sake no range is to move here.

@@ -266,9 +266,14 @@ impl ObservedCell {
 
     /// A majority of the voters answers: a leader without them goes on calling itself one, and can do nothing.
     pub(crate) fn has_quorum(&self, voters: &BTreeSet<ReplicaName>) -> bool {
+        self.most_run(voters, |_| true)
+    }
+
+    /// The same, of those for which `counts` holds.
+    pub(crate) fn most_run(&self, voters: &BTreeSet<ReplicaName>, counts: impl Fn(&ReplicaStatus) -> bool) -> bool {
         let runs = |replica: &&ReplicaName| {
             let status = self.slots.get(*replica).and_then(|slot| slot.status.as_ref());
-            status.is_some_and(|status| status.lifecycle == cell_types::Lifecycle::Running)
+            status.is_some_and(|status| status.lifecycle == cell_types::Lifecycle::Running && counts(status))
         };
         2 * voters.iter().filter(runs).count() > voters.len()
     }

@@ -181,6 +181,14 @@ fn what_could_not_be_handed_over_in_time_goes_in_two_parts() {
 }
 
 #[test]
+fn a_cell_that_may_have_no_more_ranges_tries_the_whole_one_again() {
+    let all: Vec<_> = (0..cell_types::moves::RANGES_MAX).map(|n| format!("{:x}-{:x}", n * 16, n * 16 + 16)).collect();
+    let mut seen = observed(&[("c0", &all.iter().map(String::as_str).collect::<Vec<_>>()), ("c1", &[])]);
+    status(&mut seen, "c0").took_too_long = vec![range("0-10")];
+    assert_eq!(next(&wanted("0-10", "c1"), &seen), [format!("move {} from c0 to c1", range("0-10"))]);
+}
+
+#[test]
 fn a_move_to_a_cell_that_is_down_waits_for_it_and_holds_up_no_other() {
     let mut seen = observed(&[("c0", &[]), ("c1", &[LOW, HIGH]), ("c2", &[])]);
     seen.cells.get_mut(&cell("c2")).unwrap().slots.values_mut().for_each(|slot| slot.status = None);

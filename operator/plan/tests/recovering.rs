@@ -151,6 +151,17 @@ fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other()
 }
 
 #[test]
+fn a_leader_of_another_cell_is_not_believed_once_its_follower_has_a_later_term() {
+    let (mut seen, mut other) = (beside("0-80", UPPER), Seen::serving(3).silent(2));
+    other.status(0).ranges = vec![(range(UPPER), Epoch::new(2))];
+    seen.cells.insert(cell("c1"), other.0.clone());
+    assert!(claims(&seen, None, &[]).is_ok());
+    other.status(1).raft_term += 1;
+    seen.cells.insert(cell("c1"), other.0);
+    assert_eq!(claims(&seen, None, &[]), Err(Refusal::Unheard(cell("c1"))));
+}
+
+#[test]
 fn a_move_that_only_its_target_knows_of_has_to_end_first() {
     let mut seen = beside("0-80", UPPER);
     status(&mut seen, "c1").receives = vec![range("0-40")];
