@@ -282,6 +282,13 @@ spec:
                     nullable: true
                     pattern: ^[1-9][0-9]*m?$
                     type: string
+                  cpuLimit:
+                    description: |-
+                      The most cores that a pod may use, no less than `cpu`. None by default, which is best: name one where a ResourceQuota demands
+                      it, or a LimitRange would set a smaller one.
+                    nullable: true
+                    pattern: ^[1-9][0-9]*m?$
+                    type: string
                   memory:
                     description: >-
                       Memory, for example `2Gi`; 1Gi by default. This is also the most that a pod

@@ -78,6 +78,10 @@ pub struct Resources {
     /// Cores, for example `500m`; 500m by default. A pod may use more where there is more.
     #[cfg_attr(feature = "kube", schemars(regex(pattern = "^[1-9][0-9]*m?$")))]
     pub cpu: Option<String>,
+    /// The most cores that a pod may use, no less than `cpu`. None by default, which is best: name one where a ResourceQuota demands
+    /// it, or a LimitRange would set a smaller one.
+    #[cfg_attr(feature = "kube", schemars(regex(pattern = "^[1-9][0-9]*m?$")))]
+    pub cpu_limit: Option<String>,
     /// Memory, for example `2Gi`; 1Gi by default. This is also the most that a pod gets.
     #[cfg_attr(feature = "kube", schemars(regex(pattern = "^[1-9][0-9]*(Mi|Gi|Ti)$")))]
     pub memory: Option<String>,
@@ -127,10 +131,10 @@ pub struct Toleration {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "kube", derive(schemars::JsonSchema))]
 pub enum Spread {
-    /// Each on its own node, and evenly over zones, as far as there are enough; the default.
+    /// Each on its own node, and evenly over zones, as far as they have room; the default.
     #[default]
     Preferred,
-    /// A replica that would share a node with another one of its cell waits for a node.
+    /// A replica that would share a node with another one of its cell waits for a node. Zones remain a preference.
     Required,
 }
 

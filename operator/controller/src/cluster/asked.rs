@@ -118,9 +118,12 @@ fn next(
 fn measure(status: &mut Status, origins: &[WantedMove], to: &CellName, observed: &Observed) {
     let arrivals = wishes::arrivals(observed, to);
     for (origin, part) in status.origins.iter_mut().zip(origins).filter(|(_, part)| part.to != *to) {
-        let Some(arrived) = arrivals.iter().find(|arrived| arrived.range == part.range) else { continue };
-        origin.copied_bytes = Some(i64::try_from(arrived.bytes).unwrap_or(i64::MAX));
-        origin.pause_ms = Some(i32::try_from(arrived.pause_ms).unwrap_or(i32::MAX));
+        // It may have been cut on its way, and an earlier piece be forgotten by now.
+        let pieces = || arrivals.iter().filter(|arrived| arrived.range.intersection(part.range) == Some(arrived.range));
+        let bytes = pieces().map(|piece| piece.bytes).reduce(u64::saturating_add);
+        let pause_ms = pieces().map(|piece| piece.pause_ms).max();
+        origin.copied_bytes = origin.copied_bytes.max(bytes.map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX)));
+        origin.pause_ms = origin.pause_ms.max(pause_ms.map(|ms| i32::try_from(ms).unwrap_or(i32::MAX)));
     }
     status.copied_bytes = status.origins.iter().filter_map(|origin| origin.copied_bytes).reduce(i64::saturating_add);
     status.pause_ms = status.origins.iter().filter_map(|origin| origin.pause_ms).max();

@@ -150,7 +150,7 @@ pub(crate) fn chat_cell(names: &Names, owner: &Owner, cell: &CellName) -> Value 
 }
 
 fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
-    let Pods { image, cpu, memory, node_selector, tolerations, drain_rate, .. } = &wish.pods;
+    let Pods { image, cpu, cpu_limit, memory, node_selector, tolerations, drain_rate, .. } = &wish.pods;
     let connections = wish.desired.limits.connections_max.map_or(CONNECTIONS_MAX, u32::from);
     let drain = json!([
         "/cell",
@@ -207,7 +207,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
             "startupProbe": probe("/livez", 1, OPENING_MAX_S),
             "readinessProbe": probe("/readyz", 1, 2),
             "livenessProbe": probe("/livez", 5, 3),
-            "resources": { "requests": { "cpu": cpu, "memory": memory }, "limits": { "memory": memory } },
+            "resources": { "requests": { "cpu": cpu, "memory": memory }, "limits": { "cpu": cpu_limit, "memory": memory } },
             "securityContext": {
                 "allowPrivilegeEscalation": false,
                 "readOnlyRootFilesystem": true,
@@ -332,6 +332,19 @@ mod tests {
         let owner = Owner { name: "chat".into(), uid: "1".into() };
         let objects = of_cluster(&Names("chat".into()), &owner, &wish);
         objects.into_iter().find(|object| object["kind"] == "Service").unwrap()
+    }
+
+    #[test]
+    fn cores_are_limited_only_on_a_wish() {
+        let limits = |resources: Value| {
+            let cluster = json!({ "metadata": { "name": "chat" }, "spec": { "resources": resources } });
+            let cluster = serde_json::from_value(cluster).unwrap();
+            let (_, wish) = validate(&cluster, "image", Timestamp::UNIX_EPOCH).unwrap();
+            let set = CellSet { cell: "c0".parse().unwrap(), pods: 1, peers: 1, recovery: None };
+            without_nulls(pod(&Names("chat".into()), &wish, &set))["containers"][0]["resources"]["limits"].clone()
+        };
+        assert_eq!(limits(json!({})), json!({ "memory": "1Gi" }));
+        assert_eq!(limits(json!({ "cpuLimit": "4" })), json!({ "cpu": "4", "memory": "1Gi" }));
     }
 
     #[test]

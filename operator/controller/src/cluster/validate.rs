@@ -46,6 +46,7 @@ pub(crate) struct Pods {
     pub(crate) storage_size: String,
     pub(crate) storage_size_max: Option<String>,
     pub(crate) cpu: String,
+    pub(crate) cpu_limit: Option<String>,
     pub(crate) memory: String,
     /// Any if there is none.
     pub(crate) zones: Vec<String>,
@@ -93,7 +94,7 @@ pub(crate) fn validate<'a>(
         (desired.balance, desired.updates) = (Policy::Manual, Policy::Manual);
     }
     let Storage { class, size, size_max, when_deleted, when_scaled } = storage.unwrap_or_default();
-    let Resources { cpu, memory } = resources.unwrap_or_default();
+    let Resources { cpu, cpu_limit, memory } = resources.unwrap_or_default();
     let Placement { zones, node_selector, tolerations, spread } = placement.unwrap_or_default();
     let Gateway { r#type, annotations, tls_secret, drain_rate } = gateway.unwrap_or_default();
     let pods = Pods {
@@ -104,6 +105,7 @@ pub(crate) fn validate<'a>(
         storage_size: size.unwrap_or_else(|| STORAGE_SIZE.to_owned()),
         storage_size_max: size_max,
         cpu: cpu.unwrap_or_else(|| CPU.to_owned()),
+        cpu_limit,
         memory: memory.unwrap_or_else(|| MEMORY.to_owned()),
         zones: zones.unwrap_or_default(),
         node_selector: node_selector.unwrap_or_default(),
