@@ -25,6 +25,7 @@ export async function proxyTo(target: string, hindrance: Hindrance): Promise<Pro
   const serve = (near: IncomingMessage, answer: ServerResponse) => {
     proxy.asked.push(pathOf(near));
     const far = request({ host, port, path: near.url, method: near.method, headers: near.headers }, async (response) => {
+      response.on("error", () => answer.destroy());
       if (proxy.hindrance !== "whole answers only") {
         answer.writeHead(response.statusCode!, response.headers).flushHeaders();
         return response.pipe(answer);

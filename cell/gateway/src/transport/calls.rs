@@ -8,6 +8,7 @@ use cell_protocol::{ErrorCode, ErrorFrame, Hello, ParseError, Resume, parse_comm
 use cell_types::Useq;
 use tokio_tungstenite::tungstenite::http::StatusCode;
 
+use super::outgoing::Framing;
 use super::request::{Request, Unreadable};
 use crate::session::{Call, Reply, refusal};
 
@@ -19,12 +20,17 @@ const PREFLIGHT: &str = "Access-Control-Allow-Methods: GET, POST\r\n\
 /// Said to proxies too, which would otherwise gather events.
 const STREAM: &str = "Content-Type: text/event-stream\r\nCache-Control: no-store\r\nX-Accel-Buffering: no\r\n";
 
+/// A second less than the next request is waited for: one that crosses the close is lost.
+const KEEP_ALIVE: &str = "Connection: keep-alive\r\nKeep-Alive: timeout=4\r\n";
+
 /// How a request is to be answered, whatever the answer is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Manners {
     pub(super) keeps_alive: bool,
     /// The page of another site asks, and may read the answer.
     origin: Option<Box<str>>,
+    /// Of a stream.
+    pub(super) framing: Framing,
 }
 
 /// What a request of the protocol comes to.
@@ -45,7 +51,8 @@ pub(super) fn is_path(path: &str) -> bool {
 /// Reads a request whose path is the protocol's; `Pending` while its body is not all here.
 pub(super) fn read(request: Request<'_>, rest: &[u8]) -> Poll<(Asked, Manners, usize)> {
     let origin = request.header("origin").map(Into::into);
-    let mut manners = Manners { keeps_alive: request.keeps_alive(), origin };
+    let framing = if request.is_recent { Framing::Chunks } else { Framing::Plain };
+    let mut manners = Manners { keeps_alive: request.keeps_alive(), origin, framing };
     let request = match request.with_body(rest, FRAME_LEN_MAX) {
         Ok(Poll::Ready(request)) => request,
         Ok(Poll::Pending) => return Poll::Pending,
@@ -137,23 +144,27 @@ impl Manners {
     pub(super) fn write_unavailable(&self) -> Vec<u8> {
         let message = "this replica takes no connections now".to_owned();
         let error = ErrorFrame { retry_ms: Some(1_000), ..error(ErrorCode::Unavailable, message) };
-        Self { keeps_alive: false, origin: self.origin.clone() }.write(&refusal(&error, None))
+        self.closing().write(&refusal(&error, None))
     }
 
     /// What precedes a stream of events, which ends with its connection.
     pub(super) fn write_stream_head(&self) -> Vec<u8> {
-        let closing = Self { keeps_alive: false, origin: self.origin.clone() };
-        (closing.head(200) + STREAM + "\r\n").into_bytes()
+        let coding = if self.framing == Framing::Chunks { "Transfer-Encoding: chunked\r\n" } else { "" };
+        (self.closing().head(200) + STREAM + coding + "\r\n").into_bytes()
     }
 
     pub(super) fn write_preflight(&self) -> Vec<u8> {
         (self.head(204) + PREFLIGHT + "\r\n").into_bytes()
     }
 
+    fn closing(&self) -> Self {
+        Self { keeps_alive: false, ..self.clone() }
+    }
+
     fn head(&self, status: u16) -> String {
         let reason = StatusCode::from_u16(status).ok().and_then(|status| status.canonical_reason()).unwrap_or_default();
-        let connection = if self.keeps_alive { "keep-alive" } else { "close" };
-        let mut head = format!("HTTP/1.1 {status} {reason}\r\nConnection: {connection}\r\n");
+        let connection = if self.keeps_alive { KEEP_ALIVE } else { "Connection: close\r\n" };
+        let mut head = format!("HTTP/1.1 {status} {reason}\r\n{connection}");
         if let Some(origin) = &self.origin {
             write!(head, "Access-Control-Allow-Origin: {origin}\r\nVary: Origin\r\n")
                 .expect("writing to memory does not fail");

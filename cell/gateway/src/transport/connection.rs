@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::calls::Manners;
 use super::http::{self, Next, Offer};
-use super::outgoing::{Framing, Outgoing};
+use super::outgoing::Outgoing;
 use super::talk::{Input, Talk, poll_read};
 use crate::counters::{Refusal, count, discount};
 use crate::gateway::Shared;
@@ -21,8 +21,11 @@ use crate::home::SessionId;
 use crate::mailbox::Mailbox;
 use crate::session::{Call, Now, Reply, Turn};
 
-/// From the TCP connection, or the answer before, to the end of the request.
+/// From the TCP connection to the end of its first request; from an answer to the next request, and from there to its end.
 const HANDSHAKE_MS: u64 = 5_000;
+
+/// A request has a millisecond more for so many bytes: 32 kbit/s are enough for any. It cannot save them up.
+const REQUEST_BYTES_PER_MS: u64 = 4;
 
 /// How often a client's request is looked at again that came before this replica had its keys.
 const LOOK_AGAIN_MS: u64 = 50;
@@ -144,6 +147,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         // Requests that are here are answered before more are read.
         let looks_again = looks_again_ms.is_some_and(|at| at <= now.monotonic_ms);
+        let was_idle = !*is_first && received.is_empty();
         let read = if looks_again || received.len() > REQUEST_LEN_MAX {
             Poll::Pending
         } else {
@@ -153,7 +157,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             Poll::Pending if looks_again => {}
             // What came in time counts, though this process may have slept since.
             Poll::Pending if !is_late => return false,
-            Poll::Ready(Ok(read)) if read > 0 => count(&self.shared.counters().bytes_in, read as u64),
+            Poll::Ready(Ok(read)) if read > 0 => {
+                count(&self.shared.counters().bytes_in, read as u64);
+                let earned_ms = if was_idle { HANDSHAKE_MS } else { read as u64 / REQUEST_BYTES_PER_MS };
+                *deadline_ms = (*deadline_ms + earned_ms).min(now.monotonic_ms + HANDSHAKE_MS);
+            }
             // Whoever was answered may go.
             _ if !*is_first && received.is_empty() => return self.done(),
             Poll::Pending => return self.refused(Refusal::TimedOut),
@@ -162,6 +170,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let offer = Offer { site: self.shared.site(), origins: self.shared.origins() };
         let Some(reply) = http::answer(received, offer, || self.shared.admits()) else {
             *looks_again_ms = None;
+            if http::awaits_continue(received) {
+                self.outgoing.push_raw(http::CONTINUE);
+                *is_first = false;
+            }
             return true;
         };
         // A cell that has just been founded: better late than sent away, perhaps with nowhere to go.
@@ -215,12 +227,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             self.resting = Some(talk);
             self.end_rest(cx, now);
         }
-        let stream_head = matches!(call, Call::Listen(_)).then(|| manners.write_stream_head());
+        let stream_head = matches!(call, Call::Listen(_)).then(|| (manners.write_stream_head(), manners.framing));
         let id = self.enter();
         let talk = Talk::called(id, call, manners, rest, &self.shared, now);
-        if let Some(head) = stream_head.filter(|_| talk.outputs.reply.is_none()) {
+        if let Some((head, framing)) = stream_head.filter(|_| talk.outputs.reply.is_none()) {
             self.outgoing.push_raw(&head);
-            self.outgoing.framing = Framing::Plain;
+            self.outgoing.framing = framing;
         }
         self.stage = Stage::Open(Box::new(talk));
     }

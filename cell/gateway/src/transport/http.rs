@@ -17,8 +17,11 @@ use crate::origins::Origins;
 use crate::session::Call;
 use crate::site::{self, BODY_LEN_MAX, Site};
 
-/// Bytes of a request's head: browsers send cookies along, but no more than this by their own limits.
-pub(super) const HEAD_LEN_MAX: usize = 8 << 10;
+/// Bytes of a request's head: the longest token, and 8 KiB for cookies and what proxies add.
+pub(super) const HEAD_LEN_MAX: usize = 24 << 10;
+
+/// For a client that [`awaits_continue`].
+pub(super) const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 
 /// What to do with a request.
 #[derive(Debug, PartialEq, Eq)]
@@ -52,12 +55,33 @@ pub(super) struct Offer<'a> {
 
 /// Answers the request whose bytes so far these are; `None` while it is not complete. `admit` is asked last, for a request that is
 /// in order.
-pub(super) fn answer(
+pub(super) fn answer(received: &[u8], offer: Offer<'_>, admit: impl FnOnce() -> Result<(), Refusal>) -> Option<Reply> {
+    let mut reply = answer_with_body(received, offer, admit)?;
+    // A body would be taken for the beginning of the next answer.
+    if received.starts_with(b"HEAD ") {
+        reply.bytes.truncate(head_len(&reply.bytes).unwrap_or(0));
+    }
+    Some(reply)
+}
+
+/// Whether this is just a head whose sender waits for a word before it sends the body (RFC 9110, 10.1.1).
+pub(super) fn awaits_continue(received: &[u8]) -> bool {
+    let expects = |request: Request<'_>| {
+        request.is_recent && request.header("expect").is_some_and(|what| what.eq_ignore_ascii_case("100-continue"))
+    };
+    head_len(received) == Some(received.len()) && Request::parse(received).is_some_and(expects)
+}
+
+fn head_len(bytes: &[u8]) -> Option<usize> {
+    bytes.windows(4).position(|bytes| bytes == b"\r\n\r\n").map(|at| at + 4)
+}
+
+fn answer_with_body(
     received: &[u8],
     Offer { site, origins }: Offer<'_>,
     admit: impl FnOnce() -> Result<(), Refusal>,
 ) -> Option<Reply> {
-    let Some(head_len) = received.windows(4).position(|bytes| bytes == b"\r\n\r\n").map(|at| at + 4) else {
+    let Some(head_len) = head_len(received) else {
         return (received.len() > HEAD_LEN_MAX).then(too_large);
     };
     if head_len > HEAD_LEN_MAX {
@@ -66,35 +90,32 @@ pub(super) fn answer(
     let (head, rest) = received.split_at(head_len);
     let refuse =
         |status: Status| Reply { bytes: status.response(), next: Next::Refused(status.refusal), len: head_len };
-    if let Some(request) = Request::parse(head) {
-        let is_ours = calls::is_path(request.path);
-        if (is_ours || request.path == WEBSOCKET_PATH)
-            && !origins.allow(request.header("origin"), request.header("host"))
-        {
-            return Some(refuse(FOREIGN));
-        }
-        if is_ours {
-            let Poll::Ready((asked, manners, body_len)) = calls::read(request, rest) else { return None };
-            let len = head_len + body_len;
-            return Some(match asked {
-                Asked::Call(call) => match admit() {
-                    Ok(()) => Reply { bytes: Vec::new(), next: Next::Call(Box::new(call), manners), len },
-                    Err(refusal) => Reply { bytes: manners.write_unavailable(), next: Next::Refused(refusal), len },
-                },
-                Asked::Reply(reply) => Reply { bytes: manners.write(&reply), next: after(&manners), len },
-                Asked::Preflight => Reply { bytes: manners.write_preflight(), next: after(&manners), len },
-            });
-        }
-        if request.path != WEBSOCKET_PATH
-            && let Some(site) = site
-            && let Some(served) = serve(site, request, rest)
-        {
-            return if let Poll::Ready((bytes, body_len)) = served {
-                Some(Reply { bytes, next: Next::Served, len: head_len + body_len })
-            } else {
-                None
-            };
-        }
+    let Some(request) = Request::parse(head) else { return Some(refuse(NO_HTTP)) };
+    let is_ours = calls::is_path(request.path);
+    if (is_ours || request.path == WEBSOCKET_PATH) && !origins.allow(request.header("origin"), request.header("host")) {
+        return Some(refuse(FOREIGN));
+    }
+    if is_ours {
+        let Poll::Ready((asked, manners, body_len)) = calls::read(request, rest) else { return None };
+        let len = head_len + body_len;
+        return Some(match asked {
+            Asked::Call(call) => match admit() {
+                Ok(()) => Reply { bytes: Vec::new(), next: Next::Call(Box::new(call), manners), len },
+                Err(refusal) => Reply { bytes: manners.write_unavailable(), next: Next::Refused(refusal), len },
+            },
+            Asked::Reply(reply) => Reply { bytes: manners.write(&reply), next: after(&manners), len },
+            Asked::Preflight => Reply { bytes: manners.write_preflight(), next: after(&manners), len },
+        });
+    }
+    if request.path != WEBSOCKET_PATH
+        && let Some(site) = site
+        && let Some(served) = serve(site, request, rest)
+    {
+        return if let Poll::Ready((bytes, body_len)) = served {
+            Some(Reply { bytes, next: Next::Served, len: head_len + body_len })
+        } else {
+            None
+        };
     }
     let result = upgrade(head).and_then(|bytes| match admit() {
         Ok(()) => Ok(bytes),
@@ -114,6 +135,7 @@ fn after(manners: &Manners) -> Next {
 fn serve(site: &dyn Site, request: Request<'_>, rest: &[u8]) -> Option<Poll<(Vec<u8>, usize)>> {
     let Poll::Ready(request) = request.with_body(rest, BODY_LEN_MAX).ok()? else { return Some(Poll::Pending) };
     let Request { method, path, body, .. } = request;
+    let method = if method == "HEAD" { "GET" } else { method };
     let (host, origin) = (request.header("host"), request.header("origin"));
     let response = site.answer(&site::Request { method, path, host, origin, body })?;
     Some(Poll::Ready((write(&response), body.len())))
@@ -157,6 +179,7 @@ impl Status {
     }
 }
 
+const NO_HTTP: Status = Status::new(400, "Bad Request", "", "not HTTP/1, or too many headers");
 const BAD_REQUEST: Status = Status::new(400, "Bad Request", "", "not a valid WebSocket upgrade");
 const BAD_SUBPROTOCOL: Status = Status::new(400, "Bad Request", "", "this server speaks the subprotocol chat.v1.json");
 const FOREIGN: Status = Status::new(403, "Forbidden", "", "pages of this origin may not connect here");
@@ -322,6 +345,15 @@ mod tests {
     }
 
     #[test]
+    fn the_answer_to_head_has_no_body() {
+        for (path, status) in [("/v1/poll", "405"), ("/echo", "200"), ("/else", "404")] {
+            let asked = request(&format!("HEAD {path} HTTP/1.1"), "");
+            let reply = answer(&asked, Offer { site: Some(&Echo), ..OFFER }, || Ok(())).unwrap();
+            assert_eq!((&reply.bytes[9..12], head_len(&reply.bytes)), (status.as_bytes(), Some(reply.bytes.len())));
+        }
+    }
+
+    #[test]
     fn a_gateway_that_takes_nobody_says_503() {
         let reply = answer(&request("GET /v1/ws HTTP/1.1", HEADERS), OFFER, || Err(Refusal::Draining)).unwrap();
         assert_eq!(reply.next, Next::Refused(Refusal::Draining));
@@ -337,5 +369,7 @@ mod tests {
         };
         assert_eq!(ask("https://app.example"), Next::WebSocket);
         assert_eq!(ask("https://evil.example"), Next::Refused(Refusal::BadRequest));
+        let among_many = format!("https://evil.example{}", "\r\nVia: proxy".repeat(100));
+        assert_eq!(ask(&among_many), Next::Refused(Refusal::BadRequest));
     }
 }

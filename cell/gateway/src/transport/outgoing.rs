@@ -1,6 +1,6 @@
 //! Bytes on their way to a client, many to a write: of a WebSocket, JSON lines joined into messages.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -23,6 +23,8 @@ pub(super) enum Framing {
     /// As text messages of a WebSocket.
     #[default]
     Messages,
+    /// As chunks of HTTP/1.1. Some clients hold an answer without any length back until a buffer is full.
+    Chunks,
     /// As they are.
     Plain,
 }
@@ -61,8 +63,10 @@ impl Outgoing {
     /// Frames all that is left of `lines`, then a close frame: nothing comes after it.
     pub(super) fn push_close(&mut self, lines: &mut Vec<u8>, code: Option<(u16, &str)>) {
         while self.push_message(lines) {}
-        if self.framing == Framing::Plain {
-            return;
+        match self.framing {
+            Framing::Messages => {}
+            Framing::Chunks => return self.push_chunk(&[]),
+            Framing::Plain => return,
         }
         let mut payload = Vec::new();
         if let Some((code, reason)) = code {
@@ -115,10 +119,22 @@ impl Outgoing {
         if lines.is_empty() {
             return false;
         }
-        if self.framing == Framing::Plain {
-            self.wire.append(&mut std::mem::take(lines));
-            return true;
+        match self.framing {
+            Framing::Messages => self.push_text(lines),
+            Framing::Chunks => self.push_chunk(&std::mem::take(lines)),
+            Framing::Plain => self.push_raw(&std::mem::take(lines)),
         }
+        true
+    }
+
+    /// An empty one is the last.
+    fn push_chunk(&mut self, bytes: &[u8]) {
+        write!(self.wire, "{:x}\r\n", bytes.len()).expect("writing to memory does not fail");
+        self.push_raw(bytes);
+        self.push_raw(b"\r\n");
+    }
+
+    fn push_text(&mut self, lines: &mut Vec<u8>) {
         let end = message_end(lines);
         // The last line feed separates nothing.
         self.push_frame(OpCode::Data(Data::Text), &lines[..end - 1]);
@@ -129,7 +145,6 @@ impl Outgoing {
         } else {
             lines.clear();
         }
-        true
     }
 
     fn push_frame(&mut self, opcode: OpCode, payload: &[u8]) {

@@ -2,8 +2,8 @@
 
 use std::task::Poll;
 
-/// Browsers send about twenty.
-const HEADERS_MAX: usize = 64;
+/// Browsers send about twenty, and each proxy adds some. As many as the WebSocket's library takes.
+const HEADERS_MAX: usize = 124;
 
 /// A request with its body.
 #[derive(Debug)]
@@ -15,7 +15,7 @@ pub(super) struct Request<'a> {
     headers: Vec<(&'a str, &'a [u8])>,
     pub(super) body: &'a [u8],
     /// HTTP/1.1, whose connections go on unless somebody says otherwise.
-    is_recent: bool,
+    pub(super) is_recent: bool,
 }
 
 /// Why a body is not read.

@@ -124,8 +124,6 @@ pub(super) fn read_head(received: &[u8]) -> io::Result<Option<Head>> {
     for (name, value) in lines.filter_map(|line| line.split_once(':')) {
         if name.eq_ignore_ascii_case("content-length") {
             body_len = Some(value.trim().parse().map_err(|_| wrong("a length that is no number"))?);
-        } else if name.eq_ignore_ascii_case("transfer-encoding") {
-            return Err(wrong("a body in pieces"));
         }
     }
     Ok(Some(Head { status, len, body_len }))
@@ -175,7 +173,7 @@ mod tests {
         let head = b"HTTP/1.1 200 OK\r\ncontent-length: 12\r\nX: y\r\n\r\n{}";
         assert_eq!(read_head(head).unwrap(), Some(Head { status: 200, len: head.len() - 2, body_len: Some(12) }));
         assert_eq!(read_head(&head[..20]).unwrap(), None);
-        for wrong in ["HTTP/1.0 200 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"] {
+        for wrong in ["HTTP/1.0 200 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: some\r\n\r\n"] {
             assert!(read_head(wrong.as_bytes()).is_err(), "{wrong}");
         }
     }

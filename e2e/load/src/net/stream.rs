@@ -17,6 +17,8 @@ use super::http::{Answer, Http, read_frames, read_head, wrong};
 #[derive(Debug)]
 pub struct EventStream {
     events: Http,
+    /// What has come of them, out of its chunks.
+    text: Vec<u8>,
     stage: Stage,
     commands: Commands,
     closed: Option<u16>,
@@ -31,7 +33,13 @@ enum Stage {
 
 impl EventStream {
     pub(super) fn new(address: SocketAddr) -> Self {
-        Self { events: Http::new(address), stage: Stage::Silent, commands: Commands::new(address), closed: None }
+        Self {
+            events: Http::new(address),
+            text: Vec::new(),
+            stage: Stage::Silent,
+            commands: Commands::new(address),
+            closed: None,
+        }
     }
 
     pub(super) fn say(&mut self, lines: &str) -> io::Result<()> {
@@ -69,7 +77,8 @@ impl EventStream {
             self.stage = Stage::Open;
         }
         loop {
-            let (lines, closed) = take_events(&mut self.events.received)?;
+            take_chunks(&mut self.events.received, &mut self.text)?;
+            let (lines, closed) = take_events(&mut self.text)?;
             self.closed = closed;
             match closed {
                 _ if !lines.is_empty() => return Ok(Heard::Lines(lines.into())).into(),
@@ -97,6 +106,21 @@ impl EventStream {
         self.closed = closed;
         Ok(Heard::Lines(lines))
     }
+}
+
+/// Moves the contents of all chunks that are complete.
+fn take_chunks(received: &mut Vec<u8>, text: &mut Vec<u8>) -> io::Result<()> {
+    let mut rest = received.as_slice();
+    while let httparse::Status::Complete((start, len)) =
+        httparse::parse_chunk_size(rest).map_err(|_| wrong("a stream without chunks"))?
+    {
+        let whole = usize::try_from(len).ok().and_then(|len| rest[start..].split_at_checked(len));
+        let Some((chunk, [_, _, after @ ..])) = whole else { break };
+        text.extend_from_slice(chunk);
+        rest = after;
+    }
+    received.drain(..received.len() - rest.len());
+    Ok(())
 }
 
 /// The frames of all events that are complete, one a line, and the code of the last one if it closes.
@@ -129,6 +153,16 @@ fn take_events(received: &mut Vec<u8>) -> io::Result<(String, Option<u16>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn chunks_are_taken_when_they_are_complete() {
+        let (mut received, mut text) = (Vec::new(), Vec::new());
+        for byte in b"3\r\nabc\r\na\r\n0123456789\r\n2\r\nx" {
+            received.push(*byte);
+            take_chunks(&mut received, &mut text).unwrap();
+        }
+        assert_eq!((&text[..], &received[..]), (&b"abc0123456789"[..], &b"2\r\nx"[..]));
+    }
 
     #[test]
     fn events_are_taken_when_they_are_complete() {

@@ -45,6 +45,13 @@ impl Browser {
         }
     }
 
+    async fn chunk(&mut self) -> String {
+        let len = usize::from_str_radix(self.until("\r\n").await.trim_end(), 16).unwrap();
+        let mut chunk = self.until("\r\n").await;
+        assert_eq!(chunk.split_off(len), "\r\n");
+        chunk
+    }
+
     async fn answer(&mut self) -> (u16, Value) {
         let head = self.until("\r\n\r\n").await;
         let len: usize = head.split("Content-Length: ").nth(1).unwrap().lines().next().unwrap().parse().unwrap();
@@ -102,12 +109,14 @@ async fn a_stream_brings_events_and_its_commands_come_by_themselves() {
     stream.write(&format!("GET /v1/sse?dev=phone HTTP/1.1\r\nAuthorization: Bearer {token}\r\n\r\n")).await;
     let head = stream.until("\r\n\r\n").await;
     assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/event-stream"), "{head}");
+    assert!(head.contains("Transfer-Encoding: chunked"), "{head}");
     assert!(stream.until("\n\n").await.contains("welcome"));
     assert!(stream.until("\n\n").await.contains("\"snap\""));
     assert!(stream.until("\n\n").await.contains("\"live\""));
 
     world.gateway.deliver(FromHome::Events { session: world.session(), events: vec![event(1, 10)] });
-    assert!(stream.until("\n\n").await.starts_with("id: k1:1\ndata: {\"t\":\"ev\""));
+    stream.until("\r\n").await;
+    assert!(stream.chunk().await.starts_with("id: k1:1\ndata: {\"t\":\"ev\""));
     let typing = json!({"t": "typing", "conv": conversation().to_string()});
     let (status, answer) = commands.post("/v1/cmd?dev=phone", &json!({"cmds": [{"t": "ping", "id": 3}, typing]})).await;
     assert_eq!((status, &answer["frames"][0]["t"]), (200, &"pong".into()));
@@ -115,8 +124,42 @@ async fn a_stream_brings_events_and_its_commands_come_by_themselves() {
     assert_eq!(world.home.heard(told), 1, "typing is told though its request is over");
 
     world.gateway.shutdown();
-    assert!(stream.until("\n\n").await.starts_with("event: close\ndata: {\"code\":4001"));
+    assert!(stream.chunk().await.starts_with("event: close\ndata: {\"code\":4001"));
+    assert_eq!(stream.chunk().await, "");
     assert!(stream.is_hung_up().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_to_an_old_proxy_has_no_chunks() {
+    let world = World::new();
+    let (mut stream, token) = (Browser::new(&world), good_jwt("alice"));
+    stream.write(&format!("GET /v1/sse?dev=phone HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n")).await;
+    assert!(!stream.until("\r\n\r\n").await.contains("chunked"));
+    assert!(stream.until("\n\n").await.starts_with("data: "));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_may_ask_before_its_body_begin_late_and_come_slowly() {
+    let world = World::new();
+    let mut browser = Browser::new(&world);
+    let body = format!("{}{}", poll(&[], None), " ".repeat(60_000));
+    let head = |more| format!("POST /v1/poll HTTP/1.1\r\n{more}Content-Length: {}\r\n\r\n", body.len());
+    browser.write(&head("Expect: 100-continue\r\n")).await;
+    assert_eq!(browser.until("\r\n\r\n").await, "HTTP/1.1 100 Continue\r\n\r\n");
+    browser.write(&body).await;
+    assert_eq!(browser.answer().await.0, 200);
+
+    tokio::time::sleep(Duration::from_millis(4_500)).await;
+    browser.write(&head("")).await;
+    for part in body.as_bytes().chunks(8_000) {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        browser.socket.write_all(part).await.unwrap();
+    }
+    assert_eq!(browser.answer().await.0, 200);
+
+    let began = Instant::now();
+    browser.write(&(head("") + &body[1..])).await;
+    assert!(browser.is_hung_up().await && began.elapsed() < Duration::from_secs(6), "it may not fall silent");
 }
 
 #[tokio::test(start_paused = true)]
