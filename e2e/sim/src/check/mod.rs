@@ -29,6 +29,8 @@ mod register;
 mod replaced_by_later;
 mod seen;
 mod seen_once;
+#[cfg(test)]
+mod tests;
 mod truth;
 mod watermarks;
 
