@@ -124,7 +124,7 @@
   annotations:
     summary: "the state file of {{ $labels.pod }} is damaged, and its cell lacks voters to rebuild it"
 - alert: ChatcellsPushesFail
-  expr: sum by (namespace, chatcells_dev_cluster, provider) (rate(chatcells_pushes_total{outcome=~"refused|later"}[10m])) / sum by (namespace, chatcells_dev_cluster, provider) (rate(chatcells_pushes_total[10m])) > 0.5
+  expr: sum by (namespace, chatcells_dev_cluster, provider) (rate(chatcells_pushes_total{outcome=~"refused|later"}[10m])) / sum by (namespace, chatcells_dev_cluster, provider) (rate(chatcells_pushes_total[10m])) > 0.5 and sum by (namespace, chatcells_dev_cluster, provider) (increase(chatcells_pushes_total{outcome=~"refused|later"}[10m])) > 50
   for: 15m
   labels: { severity: warning }
   annotations:

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cell_core::Command;
 use cell_core::record::CompareDigest;
+use cell_types::ReplicaName;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -35,10 +36,8 @@ enum Verdict {
     Confirmed(CompareDigest),
     /// A majority differs from the leader; this is one of it.
     Outvoted(Opinion),
-    /// Somebody differs, and too many are silent.
-    Disputed,
-    /// Nobody is known to differ.
-    Unopposed,
+    /// Too many are silent.
+    Open,
 }
 
 /// Runs until it is dropped.
@@ -62,7 +61,7 @@ pub(super) fn own(running: &Running) -> Option<CompareDigest> {
 async fn compare(inner: &Inner, running: &Running) {
     let mut verdict = ask(inner, running).await;
     for _ in 0..ASKED_AGAIN_MAX {
-        if verdict == Verdict::Disputed {
+        if verdict == Verdict::Open && running.voters().len() > 1 {
             sleep(ASKED_AGAIN_AFTER).await;
             verdict = ask(inner, running).await;
         }
@@ -74,7 +73,7 @@ async fn compare(inner: &Inner, running: &Running) {
             return running.faults.raise(Fault::Diverged(error.to_string()));
         }
         // Replicas that differ must not go on together, even if nobody can say which is right.
-        Verdict::Disputed | Verdict::Unopposed => own(running),
+        Verdict::Open => own(running),
     };
     if let Some(compare) = compare
         && let Err(error) = inner.propose(Command::CompareDigest(compare)).await
@@ -87,12 +86,16 @@ async fn ask(inner: &Inner, running: &Running) -> Verdict {
     let membership = running.metrics().membership_config;
     let others = membership.voter_ids().filter(|id| *id != running.node.get());
     let asked = others.filter_map(|id| membership.get_node(&id));
-    let answers = join_all(asked.map(|voter| inner.links.ask(&voter.replica, &Request::Digest, ASK_TIMEOUT))).await;
-    let opinions = answers.into_iter().filter_map(|answer| {
-        let Ok(Response::Digest(Some(CompareDigest { index, digest }))) = answer else { return None };
-        Some(Opinion { index, theirs: digest, own: running.machine.read(|state| state.digest_after(index))? })
-    });
-    judge(opinions.collect(), membership.voter_ids().count())
+    let opinions = join_all(asked.map(|voter| opinion(inner, running, &voter.replica))).await;
+    judge(opinions.into_iter().flatten().collect(), membership.voter_ids().count())
+}
+
+async fn opinion(inner: &Inner, running: &Running, of: &ReplicaName) -> Option<Opinion> {
+    let answer = inner.links.ask(of, &Request::Digest, ASK_TIMEOUT).await;
+    let Ok(Response::Digest(Some(CompareDigest { index, digest }))) = answer else { return None };
+    // A follower may apply sooner than its leader.
+    running.raft.wait(Some(ASK_TIMEOUT)).applied_index_at_least(Some(index), "what a voter has applied").await.ok()?;
+    Some(Opinion { index, theirs: digest, own: running.machine.read(|state| state.digest_after(index))? })
 }
 
 /// `voters` counts the leader. Who agrees after an entry does so after all earlier ones, and who differs, after all later ones.
@@ -103,8 +106,7 @@ fn judge(opinions: Vec<Opinion>, voters: usize) -> Verdict {
     match last_needed {
         Some(&Opinion { index, own, .. }) => Verdict::Confirmed(CompareDigest { index, digest: own }),
         None if differing.len() > voters / 2 => Verdict::Outvoted(differing[0]),
-        None if differing.is_empty() => Verdict::Unopposed,
-        None => Verdict::Disputed,
+        None => Verdict::Open,
     }
 }
 
@@ -131,10 +133,9 @@ mod tests {
     #[test]
     fn only_a_majority_outvotes_the_leader() {
         assert_eq!(judge(vec![differs(4), differs(9)], 3), Verdict::Outvoted(differs(4)));
-        assert_eq!(judge(vec![differs(4)], 3), Verdict::Disputed);
-        assert_eq!(judge(vec![differs(4)], 2), Verdict::Disputed);
-        assert_eq!(judge(vec![differs(4), differs(4), agrees(4)], 5), Verdict::Disputed);
-        assert_eq!(judge(vec![], 3), Verdict::Unopposed);
-        assert_eq!(judge(vec![], 1), Verdict::Unopposed);
+        assert_eq!(judge(vec![differs(4)], 3), Verdict::Open);
+        assert_eq!(judge(vec![differs(4)], 2), Verdict::Open);
+        assert_eq!(judge(vec![differs(4), differs(4), agrees(4)], 5), Verdict::Open);
+        assert_eq!(judge(vec![], 3), Verdict::Open);
     }
 }

@@ -46,7 +46,7 @@ impl Home {
     /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until the next pass over presence.
     pub(super) async fn let_go(self: Arc<Self>) {
         let mut changes = self.cell_changes();
-        let mut before = Vec::new();
+        let mut before: Option<Vec<OwnedRange>> = None;
         while changes.changed().await.is_ok() {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let places = self.lock().table.places_where(|subscription| !is_within(&ranges, subscription.key.placement));
@@ -58,14 +58,16 @@ impl Home {
                     send_away((place, gone));
                 }
             }));
-            // It may have been split or merged since. A merge alone can look the same, which does no harm.
+            // It may have been split or merged since, or frozen before this process began. Too many do no harm.
             let was_taken_back = |(range, epoch): &&OwnedRange| {
-                before.iter().any(|(known, earlier): &OwnedRange| known.overlaps(*range) && earlier < epoch)
+                before.as_ref().is_none_or(|before| {
+                    before.iter().any(|(known, earlier)| known.overlaps(*range) && earlier < epoch)
+                })
             };
             for (range, _) in ranges.iter().filter(was_taken_back) {
                 spawn(self.clone().go_on_after_freeze(*range));
             }
-            before = ranges;
+            before = Some(ranges);
         }
     }
 

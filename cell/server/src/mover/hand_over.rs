@@ -144,7 +144,8 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
             Ok(Some(Told::Refused)) => {
                 tools.home.meters.move_given_up();
                 tools.take_back(outgoing.attempt, true).await;
-                if let Some(millis) = since.map(|since| since.elapsed().as_millis()) {
+                if let Some(since) = since.filter(|_| tools.outgoing(outgoing.attempt).is_none()) {
+                    let millis = since.elapsed().as_millis();
                     tracing::info!(%range, millis, "a range has stayed; nobody was served for so long");
                 }
                 return;

@@ -238,6 +238,8 @@ fn no_alert_fires_while_all_is_well() {
         (format!("chatcells_raft_committed_index{{{new}}}"), "900000x200"),
         (format!("chatcells_raft_last_log_index{{{new}}}"), "0x200"),
         (format!("chatcells_raft_applied_index{{{new}}}"), "0x200"),
+        // One device of few cannot be reached.
+        (format!(r#"chatcells_pushes_total{{{CELL},provider="webpush",outcome="later"}}"#), "0+0.25x200"),
         // Balancers look whether the port is open.
         (format!(r#"chatcells_connections_shed_total{{{CELL},reason="gone"}}"#), "0+150x200"),
         // An election.
