@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cell_gateway::home::FromHome;
 use cell_protocol::EventKind;
-use cell_push::Outcome;
+use cell_push::{Outcome, Provider};
 use cell_types::Timestamp;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -73,6 +73,10 @@ impl Meters {
         registry.register("sweeps", sweeps, self.sweeps.clone());
         let contested = "At the leader: ranges that it serves and another cell claims by a later epoch";
         registry.register("ranges_contested", contested, self.ranges_contested.clone());
+        // An empty family is not written at all: nobody could tell a metric that is missing from pushes that are.
+        for provider in Provider::ALL {
+            drop(self.pushes.get_or_create(&PushLabels { provider: provider.to_string(), outcome: "delivered" }));
+        }
         registry.register("pushes", "Push notifications, by what the provider said", self.pushes.clone());
     }
 
