@@ -35,18 +35,20 @@ fn cases() -> Vec<Case> {
         labels
     };
     let (critical, warning) = (json!({ "severity": "critical" }), json!({ "severity": "warning" }));
+    let without_leader = |leads, is_cut_off| Case {
+        alert: "ChatcellsCellWithoutLeader",
+        series: vec![
+            (cell("chatcells_raft_role", r#",role="leader""#), leads),
+            (cell("chatcells_raft_cut_off", ""), is_cut_off),
+            (cell("chatcells_ranges", ""), "1x200"),
+        ],
+        labels: whole(&of_cell, critical.clone()),
+        says: "c0 of demo has no leader: its users cannot send",
+    };
     vec![
-        Case {
-            alert: "ChatcellsCellWithoutLeader",
-            series: vec![
-                // Its followers are gone, so nobody tells it that it leads no more.
-                (cell("chatcells_raft_role", r#",role="leader""#), "1x200"),
-                (cell("chatcells_raft_cut_off", ""), "1x200"),
-                (cell("chatcells_ranges", ""), "1x200"),
-            ],
-            labels: whole(&of_cell, critical.clone()),
-            says: "c0 of demo has no leader: its users cannot send",
-        },
+        without_leader("0x200", "0x200"),
+        // Its followers are gone, so nobody tells it that it leads no more.
+        without_leader("1x200", "1x200"),
         Case {
             alert: "ChatcellsClusterUnavailable",
             series: vec![(condition("Available"), "0x200")],
@@ -175,7 +177,7 @@ fn cases() -> Vec<Case> {
         Case {
             alert: "ChatcellsStateDamaged",
             series: vec![(cell("chatcells_state_damaged", ""), "1x200")],
-            labels: whole(&of_pod, critical),
+            labels: whole(&of_pod, critical.clone()),
             says: "the state file of demo-c0-0 is damaged, and its cell lacks voters to rebuild it",
         },
         Case {
@@ -213,11 +215,9 @@ fn each_alert_fires_on_what_it_is_about() {
     let rules = tree::read("charts/chatcells/alerts.yaml");
     let names: Vec<&str> = rules.lines().filter_map(|line| line.strip_prefix("- alert: ")).collect();
     let cases = cases();
-    assert_eq!(
-        names,
-        cases.iter().map(|case| case.alert).collect::<Vec<_>>(),
-        "each alert has a case here, in its order"
-    );
+    let mut tested: Vec<_> = cases.iter().map(|case| case.alert).collect();
+    tested.dedup();
+    assert_eq!(names, tested, "each alert has a case here, in its order");
     let fires = cases.iter().map(|case| {
         let alert = json!({ "exp_labels": case.labels, "exp_annotations": { "summary": case.says } });
         test(&case.series, &[(case.alert, json!([alert]))])
@@ -232,6 +232,7 @@ fn no_alert_fires_while_all_is_well() {
     let well = [
         // It has waited for its other founders for some minutes.
         (format!(r#"chatcells_raft_role{{{new},role="leader"}}"#), "_x150 0x50"),
+        (format!("chatcells_raft_cut_off{{{new}}}"), "_x150 0x50"),
         (format!(r#"chatcells_raft_role{{{CELL},role="leader"}}"#), "1x200"),
         (format!("chatcells_ranges{{{CELL}}}"), "1x200"),
         // It gets a snapshot.

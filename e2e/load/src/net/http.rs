@@ -120,11 +120,16 @@ pub(super) fn read_head(received: &[u8]) -> io::Result<Option<Head>> {
     let mut lines = head.lines();
     let status = lines.next().and_then(|line| line.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok());
     let status = status.ok_or_else(|| wrong("no status line of HTTP/1.1"))?;
-    let mut body_len = None;
+    let (mut body_len, mut is_in_pieces) = (None, false);
     for (name, value) in lines.filter_map(|line| line.split_once(':')) {
         if name.eq_ignore_ascii_case("content-length") {
             body_len = Some(value.trim().parse().map_err(|_| wrong("a length that is no number"))?);
         }
+        is_in_pieces |= name.eq_ignore_ascii_case("transfer-encoding");
+    }
+    // Only a stream comes in pieces, and it has no length.
+    if is_in_pieces && body_len.is_some() {
+        return Err(wrong("a body in pieces"));
     }
     Ok(Some(Head { status, len, body_len }))
 }
@@ -173,7 +178,8 @@ mod tests {
         let head = b"HTTP/1.1 200 OK\r\ncontent-length: 12\r\nX: y\r\n\r\n{}";
         assert_eq!(read_head(head).unwrap(), Some(Head { status: 200, len: head.len() - 2, body_len: Some(12) }));
         assert_eq!(read_head(&head[..20]).unwrap(), None);
-        for wrong in ["HTTP/1.0 200 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: some\r\n\r\n"] {
+        let in_pieces = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nContent-Length: 2\r\n\r\n";
+        for wrong in ["HTTP/1.0 200 OK\r\n\r\n", in_pieces, "HTTP/1.1 200 OK\r\nContent-Length: some\r\n\r\n"] {
             assert!(read_head(wrong.as_bytes()).is_err(), "{wrong}");
         }
     }
