@@ -69,7 +69,10 @@ pub(super) fn awaits_continue(received: &[u8]) -> bool {
     let expects = |request: Request<'_>| {
         request.is_recent && request.header("expect").is_some_and(|what| what.eq_ignore_ascii_case("100-continue"))
     };
-    head_len(received) == Some(received.len()) && Request::parse(received).is_some_and(expects)
+    // First what costs nothing: this is asked after every read of a body.
+    received.ends_with(b"\r\n\r\n")
+        && head_len(received) == Some(received.len())
+        && Request::parse(received).is_some_and(expects)
 }
 
 fn head_len(bytes: &[u8]) -> Option<usize> {
