@@ -33,6 +33,11 @@ pub struct Outcome {
     pub longest_gap: Duration,
     /// The longest time that one sender waited.
     pub sender_gap: Duration,
+    /// The longest time in which the machine stood still during one long wait.
+    pub stalled: Duration,
+    pub failed_connects: u64,
+    /// From the end of a device's session to its next one, at most.
+    pub longest_return: Duration,
 }
 
 impl<'a> Load<'a> {
@@ -112,17 +117,24 @@ impl<'a> Load<'a> {
         ensure!(summary["unanswered"] == 0, "{}: sends were never answered: {}", self.pod, summary["unanswered"]);
         let milliseconds = |value: &Value| Duration::from_secs_f64(value.as_f64().unwrap_or(f64::MAX) / 1000.0);
         let gaps: Vec<Gap> = serde_json::from_value(summary["gaps"].clone()).context("the result has no gaps")?;
+        let waits: Vec<Gap> =
+            serde_json::from_value(summary["long_waits"].clone()).context("the result has no waits")?;
         let stalls = self.probe.end()?;
+        let (errors, total) = (&summary["errors"], &summary["total"]);
         let outcome = Outcome {
-            acked: summary["total"]["acked"].as_u64().unwrap_or_default(),
+            acked: total["acked"].as_u64().unwrap_or_default(),
             longest_gap: longest_without_stalls(&gaps, &stalls),
             sender_gap: milliseconds(&summary["sender_gap_max_ms"]),
+            stalled: Duration::from_millis(waits.iter().map(|wait| stalled_ms(*wait, &stalls)).max().unwrap_or(0)),
+            failed_connects: total["connect_failures"].as_u64().unwrap_or_default(),
+            longest_return: milliseconds(&summary["lost_to_live"]["max_ms"]),
         };
-        let (errors, total) = (&summary["errors"], &summary["total"]);
-        let (failed, silent) = (&total["connect_failures"], &total["timeouts"]);
-        tell(format!("{}: {outcome:?}, errors {errors}, {failed} failed connects, {silent} silent", self.pod));
-        for gap in gaps.iter().filter(|gap| gap.length_ms >= GAP_TOLD_MS) {
-            tell(format!("{}: {gap:?}; the machine stood still for {} ms of it", self.pod, stalled_ms(*gap, &stalls)));
+        tell(format!("{}: {outcome:?}, errors {errors}, {} silent", self.pod, total["timeouts"]));
+        for (who, gaps) in [("all", &gaps), ("some", &waits)] {
+            for gap in gaps.iter().filter(|gap| gap.length_ms >= GAP_TOLD_MS) {
+                let stalled = stalled_ms(*gap, &stalls);
+                tell(format!("{}: {who} waited, {gap:?}; the machine stood still for {stalled} ms of it", self.pod));
+            }
         }
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
         self.cluster.kubectl(&format!("delete pod {} --wait=false", self.pod)).await?;

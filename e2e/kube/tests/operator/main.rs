@@ -34,7 +34,12 @@ macro_rules! scenarios {
 const FIRST_DAY: &[Scenario] = scenarios![install::the_operator, install::few_rights, install::a_small_cluster];
 
 /// These measure how long people wait, so nothing runs beside them.
-const TIMED: &[Scenario] = scenarios![deaths::of_the_leader, deaths::of_the_operator, upgrade::one_replica_at_a_time];
+const TIMED: &[Scenario] = scenarios![
+    deaths::of_the_leader,
+    deaths::of_the_operator,
+    upgrade::one_replica_at_a_time,
+    sizes::five_replicas_and_three_again,
+];
 
 /// These stay within their namespace, so another team lives through [`NEXT_DOOR`] meanwhile. A third one would be too much for two cores.
 const AT_HOME: &[Scenario] = scenarios![
@@ -45,7 +50,6 @@ const AT_HOME: &[Scenario] = scenarios![
     refusals::by_every_rule,
     settings::of_the_samples,
     deaths::of_a_volume,
-    sizes::five_replicas_and_three_again,
     sizes::three_cells_and_second_thoughts,
 ];
 

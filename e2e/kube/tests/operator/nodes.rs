@@ -65,7 +65,7 @@ async fn is_missed(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
 async fn heals(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
     settles(cluster).await?;
     let outcome = load.end().await?;
-    ensure!(outcome.sender_gap < FAILOVER_MAX, "a sender waited for {:?}", outcome.sender_gap);
+    ensure!(outcome.sender_gap < FAILOVER_MAX, "a sender waited too long: {outcome:?}");
     Ok(())
 }
 

@@ -88,9 +88,14 @@ pub(crate) async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result
 async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
     let said = cluster.chatctl(&format!("drain {cell}")).await?;
     ensure!(said.contains(&format!("{cell} is offline")), "{said}");
-    let status = cluster.chatctl("status").await?;
-    tell(&status);
-    ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
+    // An election may come between.
+    until("the cluster is ready without it", HEAL_LIMIT, async || {
+        let status = cluster.chatctl("status").await?;
+        ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
+        tell(&status);
+        Ok(true)
+    })
+    .await?;
     cluster.kubectl(&format!("chat drain {cell} --undo")).await?;
     until("the cell owns something again", HEAL_LIMIT, async || {
         let cell = cluster.get(&format!("chatcell demo-{cell}")).await?;
@@ -146,8 +151,8 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
 
 /// Those that were there must be told of the new ones, one after the other.
 pub(crate) async fn five_replicas_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
-    let Outcome { sender_gap, .. } = other_numbers_of_replicas(cluster, [5, 3]).await?;
-    ensure!(sender_gap < LEAVING_WAIT_MAX, "a sender waited {sender_gap:?}");
+    let outcome = other_numbers_of_replicas(cluster, [5, 3]).await?;
+    ensure!(outcome.sender_gap < LEAVING_WAIT_MAX, "a sender waited too long: {outcome:?}");
     Ok(())
 }
 
