@@ -160,8 +160,9 @@ async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
         let replica = replica.clone();
         vital::spawn(key_set::follow(set, keys, move || replica.time()));
     }
-    let accepting =
-        vital::spawn(clients::accept(ports.client, certificate.as_ref().map(Certificate::acceptor), gateway));
+    let tls = certificate.as_ref().map(|certificate| certificate.acceptor(workers())).transpose();
+    let tls = tls.context("failed to start the threads for TLS")?;
+    let accepting = vital::spawn(clients::accept(ports.client, tls, gateway));
     if let Some(certificate) = certificate {
         vital::spawn(certificate.follow());
     }

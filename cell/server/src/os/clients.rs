@@ -9,9 +9,8 @@ use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::net::TcpListener;
 use tokio::task::yield_now;
 use tokio::time::sleep;
-use tokio_rustls::TlsAcceptor;
 
-use super::tls::SecureStream;
+use super::tls::Acceptor;
 
 /// Pause after a failed `accept`, which fails at once while descriptors are short.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -25,7 +24,7 @@ const IN_A_ROW_MAX: u32 = 16;
 const GONE_AFTER_MS: u32 = IDLE_MS as u32;
 
 /// Hands every connection to the gateway, until the task is ended; through TLS if there is an acceptor.
-pub async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, gateway: Arc<Gateway>) {
+pub async fn accept(listener: TcpListener, tls: Option<Acceptor>, gateway: Arc<Gateway>) {
     let mut in_a_row = 0;
     loop {
         in_a_row += 1;
@@ -42,7 +41,7 @@ pub async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, gateway: Ar
                     continue;
                 }
                 match &tls {
-                    Some(tls) => gateway.serve(SecureStream::new(tls, stream), peer),
+                    Some(tls) => gateway.serve(tls.accept(stream), peer),
                     None => gateway.serve(stream, peer),
                 }
             }

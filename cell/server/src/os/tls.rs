@@ -14,11 +14,17 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
-use tokio_rustls::{Accept, TlsAcceptor, server};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 
 /// Whoever renews certificates does so days before the old one ends.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// What `ring` signs with.
+const KEYS_TAKEN: &str = "keys are RSA of 2,048 to 4,096 bits, ECDSA P-256 or P-384, or Ed25519, without a password";
 
 /// The certificate of the clients' port and its key.
 #[derive(Debug)]
@@ -63,14 +69,12 @@ impl Certificate {
         Ok(Self { files, texts, current })
     }
 
-    /// Speaks TLS 1.2 and 1.3 with the certificate of the moment.
-    pub fn acceptor(&self) -> TlsAcceptor {
-        let builder = rustls::ServerConfig::builder_with_provider(Arc::new(cryptography()));
-        let builder =
-            builder.with_safe_default_protocol_versions().expect("the provider has the suites of both versions");
-        let mut config = builder.with_no_client_auth().with_cert_resolver(self.current.clone());
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        TlsAcceptor::from(Arc::new(config))
+    /// Shows the certificate of the moment, in handshakes on so many threads.
+    ///
+    /// # Errors
+    /// When they cannot be started.
+    pub fn acceptor(&self, threads: usize) -> io::Result<Acceptor> {
+        Acceptor::start(self.current.clone(), threads)
     }
 
     /// Takes what was renewed, for ever. Files that are no good are said, and the certificate that was good stays.
@@ -120,34 +124,75 @@ impl CertificateFiles {
         if chain.is_empty() {
             return Err(wrong(&self.certificate, "it has no certificate in PEM".to_owned()));
         }
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| wrong(&self.key, error.to_string()))?;
+        let key =
+            PrivateKeyDer::from_pem_slice(key).map_err(|error| wrong(&self.key, format!("{error}; {KEYS_TAKEN}")))?;
         // Checks that they belong together.
         CertifiedKey::from_der(chain, key, &cryptography()).map_err(|error| {
-            wrong(&self.key, format!("it cannot be used with {}: {error}", self.certificate.display()))
+            wrong(&self.key, format!("it cannot be used with {}: {error}; {KEYS_TAKEN}", self.certificate.display()))
         })
     }
 }
 
-/// A client's connection whose handshake happens with the first read: so that the gateway's own limits of time and number hold
-/// for it.
+/// Speaks TLS 1.2 and 1.3. Handshakes have threads of their own: each takes milliseconds, anybody can ask for thousands at once, and
+/// Raft's heartbeats would wait behind them all.
+pub struct Acceptor {
+    tls: TlsAcceptor,
+    /// None only while it is dropped.
+    threads: Option<Runtime>,
+}
+
+impl Acceptor {
+    fn start(certificate: Arc<dyn ResolvesServerCert>, threads: usize) -> io::Result<Self> {
+        let builder = rustls::ServerConfig::builder_with_provider(Arc::new(cryptography()));
+        let builder =
+            builder.with_safe_default_protocol_versions().expect("the provider has the suites of both versions");
+        let mut config = builder.with_no_client_auth().with_cert_resolver(certificate);
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let threads = Builder::new_multi_thread().worker_threads(threads).thread_name("tls").build()?;
+        Ok(Self { tls: TlsAcceptor::from(Arc::new(config)), threads: Some(threads) })
+    }
+
+    /// Begins the handshake.
+    pub fn accept(&self, stream: TcpStream) -> SecureStream {
+        let handshake = self.tls.accept(stream);
+        let begun = self.threads.as_ref().map(|threads| threads.spawn(async { handshake.await.map(Box::new) }));
+        SecureStream(begun.map_or(State::Failed, State::Handshake))
+    }
+}
+
+impl Drop for Acceptor {
+    fn drop(&mut self) {
+        // A task must not wait for threads.
+        if let Some(threads) = self.threads.take() {
+            threads.shutdown_background();
+        }
+    }
+}
+
+/// A client's connection whose first read waits for the handshake: so that the gateway's own limits of time and number hold for it.
 pub struct SecureStream(State);
 
 enum State {
-    Handshake(Box<Accept<TcpStream>>),
-    Open(Box<server::TlsStream<TcpStream>>),
+    Handshake(JoinHandle<io::Result<Box<TlsStream<TcpStream>>>>),
+    Open(Box<TlsStream<TcpStream>>),
     Failed,
 }
 
-impl SecureStream {
-    pub fn new(acceptor: &TlsAcceptor, stream: TcpStream) -> Self {
-        Self(State::Handshake(Box::new(acceptor.accept(stream))))
+impl Drop for SecureStream {
+    fn drop(&mut self) {
+        if let State::Handshake(handshake) = &self.0 {
+            handshake.abort();
+        }
     }
+}
 
-    fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut server::TlsStream<TcpStream>>>> {
+impl SecureStream {
+    fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut TlsStream<TcpStream>>>> {
         if let State::Handshake(handshake) = &mut self.0 {
-            match ready!(Pin::new(&mut **handshake).poll(cx)) {
-                Ok(stream) => self.0 = State::Open(Box::new(stream)),
+            match ready!(Pin::new(handshake).poll(cx)).unwrap_or_else(|ended| Err(ended.into())) {
+                Ok(stream) => self.0 = State::Open(stream),
                 Err(error) => {
+                    tracing::debug!(%error, "a client's TLS handshake failed");
                     self.0 = State::Failed;
                     return Poll::Ready(Err(error));
                 }
@@ -181,5 +226,58 @@ impl AsyncWrite for SecureStream {
             // Nobody to say farewell to.
             _ => Poll::Ready(Ok(())),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread::{ThreadId, current};
+
+    use rustls::{ClientConfig, ClientConnection, RootCertStore};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    /// Has no certificate, and knows on which thread it was asked for one.
+    #[derive(Debug, Default)]
+    struct Asked(RwLock<Option<ThreadId>>);
+
+    impl ResolvesServerCert for Asked {
+        fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+            *self.0.write().unwrap() = Some(current().id());
+            None
+        }
+    }
+
+    async fn connected(acceptor: &Acceptor) -> (TcpStream, SecureStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        (client, acceptor.accept(listener.accept().await.unwrap().0))
+    }
+
+    #[tokio::test]
+    async fn a_handshake_is_no_work_for_the_thread_that_reads() {
+        let asked = Arc::new(Asked::default());
+        let acceptor = Acceptor::start(asked.clone(), 1).unwrap();
+        let (mut client, mut server) = connected(&acceptor).await;
+        let config = ClientConfig::builder_with_provider(Arc::new(cryptography()));
+        let config = config.with_safe_default_protocol_versions().unwrap();
+        let config = config.with_root_certificates(RootCertStore::empty()).with_no_client_auth();
+        let mut hello = Vec::new();
+        let mut tls = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
+        tls.write_tls(&mut hello).unwrap();
+        client.write_all(&hello).await.unwrap();
+        assert!(server.read_u8().await.is_err());
+        assert_ne!(asked.0.read().unwrap().unwrap(), current().id());
+    }
+
+    #[tokio::test]
+    async fn a_silent_client_that_is_given_up_loses_its_socket() {
+        let acceptor = Acceptor::start(Arc::new(Asked::default()), 1).unwrap();
+        let (mut client, server) = connected(&acceptor).await;
+        drop(server);
+        assert_eq!(timeout(Duration::from_secs(10), client.read(&mut [0])).await.unwrap().unwrap(), 0);
     }
 }
