@@ -5,19 +5,26 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use http::header::RETRY_AFTER;
-use http::{HeaderMap, Request};
+use http::{HeaderMap, Request, Uri};
 use http_body_util::{BodyExt, Full};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use rustls::{ClientConfig, RootCertStore};
+use tokio::net::TcpStream;
+use tower::BoxError;
+use tower::timeout::Timeout;
+use tower::util::BoxCloneSyncService;
 
 use crate::outcome::{Answer, Outcome};
 use crate::resolver::Resolver;
 
 /// Half of what a push may take, so that another address of the same name still gets its chance.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
+/// With its name's look-up and TLS. The pool goes on opening a connection when its push has found another one, and nobody else waits.
+const OPEN_WITHIN: Duration = Duration::from_secs(10);
 
 /// A connection that nobody answers on is found by this, instead of by every push that is sent on it.
 const PING_EVERY: Duration = Duration::from_secs(30);
@@ -36,7 +43,8 @@ const EXCERPT_CHARS_MAX: usize = 200;
 /// A provider that asks for more than a day is asked again after a day.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3600);
 
-type Connections = Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>;
+type Connector = BoxCloneSyncService<Uri, MaybeHttpsStream<TokioIo<TcpStream>>, BoxError>;
+type Connections = Client<Connector, Full<Bytes>>;
 
 /// Keeps connections to all providers.
 pub(crate) struct HttpClient {
@@ -123,7 +131,7 @@ fn connections(connector: HttpsConnector<HttpConnector<Resolver>>, http2_only: b
         .http2_keep_alive_interval(PING_EVERY)
         .http2_keep_alive_timeout(PONG_WITHIN)
         .http2_keep_alive_while_idle(true)
-        .build(connector)
+        .build(Connector::new(Timeout::new(connector, OPEN_WITHIN)))
 }
 
 fn tcp() -> HttpConnector<Resolver> {
@@ -170,7 +178,7 @@ mod tests {
     use rcgen::{CertifiedKey, generate_simple_self_signed};
     use rustls::ServerConfig;
     use rustls::pki_types::PrivatePkcs8KeyDer;
-    use tokio::net::{TcpListener, TcpStream};
+    use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
     use tokio_rustls::server::TlsStream;
 
@@ -246,6 +254,22 @@ mod tests {
             panic!("it was trusted")
         };
         assert!(why.contains("invalid peer certificate"), "{why}");
+    }
+
+    #[tokio::test]
+    async fn a_handshake_that_nobody_answers_is_given_up() {
+        use tokio::io::AsyncReadExt;
+
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (url, http) = (format!("https://{}", listener.local_addr().unwrap()), HttpClient::new());
+        let silent = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.read_u8().await.unwrap();
+            tokio::time::pause();
+            stream
+        };
+        let (sent, _kept) = tokio::join!(tokio::time::timeout(2 * OPEN_WITHIN, http.send(get(&url), 0)), silent);
+        assert!(sent.expect("it hangs").is_err());
     }
 
     #[cfg(target_os = "linux")]
