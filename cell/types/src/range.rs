@@ -12,9 +12,25 @@ const KEY_SPACE_END: u128 = 1 << 64;
 
 /// `[start, end)` of placement keys, never empty. Text form of an end: hexadecimal, the last one `10000000000000000`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "Ends")]
 pub struct KeyRange {
     start: u64,
     end: u128,
+}
+
+/// What is read of a [`KeyRange`], before it is known to be one.
+#[derive(Deserialize)]
+struct Ends {
+    start: u64,
+    end: u128,
+}
+
+impl TryFrom<Ends> for KeyRange {
+    type Error = Error;
+
+    fn try_from(Ends { start, end }: Ends) -> Result<Self, Error> {
+        Self::new(PlacementKey::new(start), end)
+    }
 }
 
 impl KeyRange {
@@ -133,6 +149,13 @@ mod tests {
         assert!(range.contains(PlacementKey::new(6)) && !range.contains(PlacementKey::new(7)));
         assert!(KeyRange::new(PlacementKey::new(7), 7).is_err());
         assert!(KeyRange::new(PlacementKey::new(0), (1 << 64) + 1).is_err());
+    }
+
+    #[test]
+    fn only_what_is_a_range_is_read_as_one() {
+        let read = |ends: (u64, u128)| postcard::from_bytes(&postcard::to_allocvec(&ends).unwrap()).ok();
+        assert_eq!(read((0, KEY_SPACE_END)), Some(KeyRange::ALL));
+        assert_eq!([(0, 0), (7, 5), (0, KEY_SPACE_END + 1)].map(read), [None; 3]);
     }
 
     fn range(text: &str) -> KeyRange {
