@@ -11,4 +11,4 @@ mod names;
 pub use call::Call;
 pub use founding::WrittenFounding;
 pub use look::{Look, is_known};
-pub use names::number_after;
+pub use names::{number_after, number_of};

@@ -8,7 +8,7 @@ pub fn number_after<'a>(cells: impl IntoIterator<Item = &'a CellName>) -> u32 {
 }
 
 /// None for a name that did not come from the counter.
-fn number_of(cell: &CellName) -> Option<u32> {
+pub fn number_of(cell: &CellName) -> Option<u32> {
     cell.as_str().strip_prefix('c').and_then(|number| number.parse().ok())
 }
 

@@ -2,6 +2,7 @@
 //! an earlier one has made.
 
 use cell_types::{CellName, ReplicaName};
+use operator_adapter::number_of;
 use serde_json::{Value, json};
 
 /// Who owns the fields that the operator sets.
@@ -14,6 +15,9 @@ pub(crate) const CELL_LABEL: &str = "chatcells.dev/cell";
 pub(crate) const INCARNATION_LABEL: &str = "chatcells.dev/incarnation";
 /// Of claims that are kept after their cell has ended: they are people's business now.
 pub(crate) const RETAINED_LABEL: &str = "chatcells.dev/retained";
+
+/// No cell has so many pods, even if somebody has scaled its StatefulSet. Each would take the operator's memory.
+pub(crate) const PODS_MAX: u32 = 100;
 
 /// Of one `ChatCluster`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,10 +53,11 @@ impl Names {
         format!("{}-keys", self.0)
     }
 
-    /// None for what is not called like a replica.
+    /// None for what is not called like a replica: copies that people make of pods and claims keep the labels.
     pub(crate) fn replica(&self, pod: &str) -> Option<ReplicaName> {
         let replica: ReplicaName = pod.strip_prefix(&self.0)?.strip_prefix('-')?.parse().ok()?;
-        replica.ordinal().is_some().then_some(replica)
+        number_of(&replica.cell()?)?;
+        (replica.ordinal()? < PODS_MAX).then_some(replica)
     }
 
     pub(crate) fn replica_of_claim(&self, claim: &str) -> Option<ReplicaName> {
@@ -88,5 +93,12 @@ mod tests {
         assert_eq!(names.replica("demo-c1-2"), Some(replica.clone()));
         assert_eq!(names.replica_of_claim(&names.claim(&replica)), Some(replica));
         assert_eq!((names.replica("other-c1-2"), names.replica("demo")), (None, None));
+    }
+
+    #[test]
+    fn copies_that_people_make_are_no_replicas() {
+        for name in ["demo-c0-0-20250101", "demo-c0-0-1", "demo-c0-20250101", "demo-debug-1"] {
+            assert_eq!(Names("demo".into()).replica(name), None, "{name}");
+        }
     }
 }

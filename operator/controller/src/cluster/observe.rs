@@ -12,7 +12,7 @@ use operator_adapter::Look;
 use operator_plan::{FIRST_INCARNATION, Observed, Process};
 
 use super::dereference::Found;
-use super::names::{CELL_LABEL, INCARNATION_LABEL, Names};
+use super::names::{CELL_LABEL, INCARNATION_LABEL, Names, PODS_MAX};
 use super::objects::CONTAINER;
 use super::record::Record;
 
@@ -110,7 +110,7 @@ pub(crate) fn is_recovered(set: &StatefulSet) -> bool {
 
 pub(crate) fn pods_of(set: &StatefulSet) -> u32 {
     let replicas = set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or_default();
-    u32::try_from(replicas).unwrap_or_default()
+    u32::try_from(replicas).unwrap_or_default().min(PODS_MAX)
 }
 
 /// Kubernetes has seen the newest template.
@@ -170,4 +170,18 @@ fn is_lost(pod: &Pod, patience: Patience) -> bool {
         let seconds = patience.now.as_second().saturating_sub(since.0.as_second());
         u64::try_from(seconds).is_ok_and(|seconds| seconds >= patience.replace_after.as_secs())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_set_that_somebody_has_scaled_beyond_reason_is_not_taken_at_its_word() {
+        let pods = |replicas: i32| {
+            let set = serde_json::json!({ "spec": { "replicas": replicas, "selector": {}, "template": {} } });
+            pods_of(&serde_json::from_value(set).unwrap())
+        };
+        assert_eq!([7, i32::MAX].map(pods), [7, PODS_MAX]);
+    }
 }
