@@ -94,7 +94,7 @@ pub(crate) fn run(
         Command::MergeRanges(merge) => Ok(merge_ranges::merge_ranges(tables, effects, merge)),
         Command::StartMove(start) => Ok(start_move::start_move(tables, effects, start)),
         Command::NoteCopied(note) => Ok(start_move::note_copied(tables, note)),
-        Command::FreezeRange(freeze) => start_move::freeze_range(tables, effects, freeze),
+        Command::FreezeRange(freeze) => Ok(start_move::freeze_range(tables, effects, freeze)),
         Command::TakeBack(back) => Ok(take_back::take_back(tables, effects, back)),
         Command::ReleaseRange(release) => Ok(take_back::release_range(tables, effects, release)),
         Command::ForgetRows(forget) => forget_rows(tables, effects, forget),

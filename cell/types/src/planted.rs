@@ -120,6 +120,8 @@ planted! {
     WatchersStay = "watchers-stay",
     /// A send that its home got before the one that it names is refused to its client, although the gateway has both.
     EarlySendRefused = "early-send-refused",
+    /// A copy lacks the message ids that make a repeat harmless, and its target compares it with its source as it should.
+    CopyLacksRows = "copy-lacks-rows",
 }
 
 thread_local! {

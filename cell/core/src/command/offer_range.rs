@@ -98,6 +98,7 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
         let value = sent.as_ref().map(|sent| restore(&before, sent).unwrap_or_default());
         let is_left_behind = (value.is_none() && is_planted(Planted::MergeForgetsTombstone))
             || (is_planted(Planted::DedupeLeftBehind) && BucketKey::from_bytes(key).is_some())
+            || (is_planted(Planted::CopyLacksRows) && BucketKey::from_bytes(key).is_some())
             || (is_planted(Planted::PushLeftBehind) && PushKey::from_bytes(key).is_some());
         if is_left_behind {
             continue;

@@ -4,9 +4,11 @@ use cell_types::Attempt;
 use cell_types::planted::{Planted, is_planted};
 
 use crate::record::{FreezeRange, NoteCopied, StartMove};
+use crate::row::OutboxKey;
+use crate::store::RowKey;
 use crate::tables::Tables;
 use crate::transfer::{Changes, Outgoing, TRANSFERS_MAX};
-use crate::{Effect, Error, Rejection, Reply};
+use crate::{Effect, Rejection, Reply};
 
 /// One move, split or merge of a range at a time. Asked again for the same target it answers the attempt under way.
 pub(super) fn start_move(tables: &mut Tables, effects: &mut Vec<Effect>, start: &StartMove) -> Reply {
@@ -43,23 +45,18 @@ pub(super) fn note_copied(tables: &mut Tables, note: &NoteCopied) -> Reply {
 }
 
 /// Whoever asks for the range from here on is told to ask again.
-pub(super) fn freeze_range(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    freeze: &FreezeRange,
-) -> Result<Reply, Error> {
+pub(super) fn freeze_range(tables: &mut Tables, effects: &mut Vec<Effect>, freeze: &FreezeRange) -> Reply {
     let Some(outgoing) = tables.transfers.outgoing_mut(freeze.attempt) else {
-        return Ok(Reply::Rejected(Rejection::NoSuchMove));
+        return Reply::Rejected(Rejection::NoSuchMove);
     };
     outgoing.is_frozen = true;
     let range = outgoing.range;
     if is_planted(Planted::OutboxDroppedAtFreeze) {
-        let outboxes = tables.outboxes.range(crate::row::OutboxKey::FIRST, crate::row::OutboxKey::LAST)?;
-        let keys = outboxes.map(|row| row.map(|(key, _)| key)).collect::<Result<Vec<_>, _>>()?;
+        let keys: Vec<_> = tables.due.rows().iter().filter_map(|due| OutboxKey::from_bytes(&due.0)).collect();
         keys.iter().filter(|key| range.contains(key.conversation.home())).for_each(|key| tables.outboxes.remove(key));
     }
     effects.push(Effect::CellChanged);
-    Ok(Reply::Done)
+    Reply::Done
 }
 
 #[cfg(test)]

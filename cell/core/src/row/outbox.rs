@@ -20,9 +20,4 @@ pub(crate) struct OutboxKey {
     pub(crate) member: UserKey,
 }
 
-impl OutboxKey {
-    pub(crate) const FIRST: Self = Self { conversation: ConversationId::FIRST, member: UserKey::FIRST };
-    pub(crate) const LAST: Self = Self { conversation: ConversationId::LAST, member: UserKey::LAST };
-}
-
 per_member_key!(OutboxKey, kind: 20, is_due: true);

@@ -36,7 +36,7 @@ const KINDS_MAX: usize = 6;
 const UPON_WITHIN_US: u64 = 5_000;
 
 /// Mistakes that a single cell cannot make.
-const BUGS_OF_MOVES: [Planted; 16] = [
+pub const BUGS_OF_MOVES: [Planted; 17] = [
     Planted::NoEpochFence,
     Planted::DedupeLeftBehind,
     Planted::OutboxDroppedAtFreeze,
@@ -53,6 +53,7 @@ const BUGS_OF_MOVES: [Planted; 16] = [
     Planted::DeliveredWhenSent,
     Planted::BlocksLeftBehind,
     Planted::PushLeftBehind,
+    Planted::CopyLacksRows,
 ];
 
 /// Mistakes that nobody notices who only writes.
