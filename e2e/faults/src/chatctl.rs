@@ -64,9 +64,14 @@ impl Chatctl {
         self.ask(data, &arguments, limit).await
     }
 
-    async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
+    pub(crate) fn command(&self, data: &Path, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.0);
-        command.args(arguments).arg("--data").arg(data).stdin(Stdio::null()).kill_on_drop(true);
+        command.args(arguments).arg("--data").arg(data).stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
+        command
+    }
+
+    async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
+        let mut command = self.command(data, arguments);
         let asked = arguments.join(" ");
         let ended =
             timeout(limit, command.output()).await.with_context(|| format!("{asked} took over {limit:?}"))??;
@@ -81,8 +86,7 @@ impl Chatctl {
 
     /// What `chatctl status` prints with these flags, or nothing when nothing runs there.
     pub async fn status_text(&self, data: &Path, flags: &[&str]) -> anyhow::Result<Option<String>> {
-        let mut command = Command::new(&self.0);
-        command.arg("status").args(flags).arg("--data").arg(data).stdin(Stdio::null()).kill_on_drop(true);
+        let mut command = self.command(data, &[&["status"], flags].concat());
         let output = timeout(STATUS_LIMIT, command.output()).await.context("chatctl status did not end")??;
         match output.status.code() {
             Some(NOTHING_RUNS) => Ok(None),
@@ -93,8 +97,7 @@ impl Chatctl {
 
     /// `chatctl down`: asks the `up` process to stop everything and waits for it.
     pub async fn down(&self, data: &Path, limit: Duration) -> anyhow::Result<()> {
-        let mut command = Command::new(&self.0);
-        command.args(["down", "--data"]).arg(data).stdin(Stdio::null()).kill_on_drop(true);
+        let mut command = self.command(data, &["down"]);
         let output = timeout(limit, command.output()).await.context("chatctl down did not end")??;
         let said = String::from_utf8_lossy(&output.stderr);
         anyhow::ensure!(output.status.success(), "chatctl down ended with {}: {said}", output.status);

@@ -24,7 +24,7 @@ pub(crate) struct Up(Child);
 impl Up {
     /// Starts it; what it prints is appended to `log`.
     pub(crate) fn start(chatctl: &Chatctl, data: &Path, options: &Options, log: &Path) -> anyhow::Result<Self> {
-        let Options { replicas, listen, arguments, data: _ } = options;
+        let Options { replicas, listen, arguments, data: _, is_alone: _ } = options;
         let log = File::options().create(true).append(true).open(log)?;
         let mut command = Command::new(chatctl.path());
         command.arg("up").arg("--data").arg(data);

@@ -1,7 +1,8 @@
 //! Somebody changes the number of cells while people chat, and the real planner founds, fills, empties and ends them.
 #![cfg(simulation)]
 
-use e2e_sim::plan::{Plan, Scale, Sizes};
+use e2e_sim::network::Direction;
+use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
 use e2e_sim::reached::Reached;
 use e2e_sim::world::{self, Telling};
 
@@ -50,4 +51,50 @@ fn copies_that_are_outrun_among_faults_lose_nothing() {
     };
     let [outrun, usual] = [Some(10), None].map(|limit| (1..4).map(|seed| taken_back(seed, limit)).sum::<u64>());
     assert!(outrun > usual, "{outrun} moves were given up, and {usual} without the limit");
+}
+
+/// Nobody but the planner moves anything: half of the keys, to a second cell, at so many KiB a second. Returns the story.
+fn one_move(rate_kib: u64, fault: Option<(Step, What)>) -> Vec<String> {
+    let moves = Some(Moves { wishes_ms: u32::MAX.into(), rate_kib: Some(rate_kib) });
+    let scales = scales(&[(0, 1), (20_000, 2)]);
+    let sizes = Sizes { cells: 2, scales, moves, body_len_max: 2_000, chaos_ms: 50_000, ..Sizes::usual() };
+    let mut plan = Plan::calm(1, sizes);
+    let upon = |step| Some(Upon { step, after_us: 0 });
+    plan.faults.extend(fault.map(|(step, what)| Fault { at_ms: 0, upon: upon(step), for_ms: 2_000, cell: 0, what }));
+    let outcome = world::run(&plan, &Telling::Told { logs: "cell_server::mover=info".into() });
+    assert_eq!(outcome.findings, [], "{plan:?}");
+    outcome.story
+}
+
+fn lines_with<'a>(story: &'a [String], words: &str) -> Vec<&'a String> {
+    story.iter().filter(|line| line.contains(words)).collect()
+}
+
+#[test]
+fn a_copy_is_as_slow_as_its_rate_says() {
+    let seconds = |rate_kib| {
+        let story = one_move(rate_kib, None);
+        let at = |words| lines_with(&story, words)[0].split_whitespace().next().unwrap().parse::<f64>().unwrap();
+        at("a range has moved") - at("a range begins to move")
+    };
+    // Some 200 messages of 1 KB have been written by then.
+    let [slow, quick] = [20, 20_000].map(seconds);
+    assert!(slow > quick + 2.0, "{slow} s against {quick} s");
+}
+
+#[test]
+fn the_next_leader_goes_on_with_the_same_attempt() {
+    let story = one_move(20, Some((Step::RowsStaged, What::Kill(Aim::Leader))));
+    let attempt = |line: &String| line.rsplit_once("attempt=").unwrap().1.to_owned();
+    let begun: Vec<_> = lines_with(&story, "a range begins to move").into_iter().map(attempt).collect();
+    assert!(matches!(&begun[..], [first, second] if first == second), "{begun:?}");
+    assert_eq!(lines_with(&story, "a range has moved").len(), 1);
+}
+
+#[test]
+fn a_range_whose_hand_over_takes_too_long_stays_and_then_moves_in_parts() {
+    let story = one_move(20_000, Some((Step::RangeFrozen, What::CutCell(Direction::Both))));
+    for words in ["a range has stayed", "so it goes in two parts", "a range has moved"] {
+        assert!(!lines_with(&story, words).is_empty(), "nobody says `{words}`: {:#?}", lines_with(&story, "range"));
+    }
 }

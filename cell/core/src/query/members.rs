@@ -103,3 +103,31 @@ fn page<T>(group: &Group, after: Option<u64>, show: impl Fn(&crate::row::GroupMe
     }
     Page { items, next: None }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::record::MarkRead;
+    use crate::test_cell::*;
+
+    #[test]
+    fn those_who_have_read_come_in_pages_and_each_once() {
+        let mut cell = TestCell::new();
+        let (id, upto) = (cell.group_of(PAGE_LEN + 50), Cseq::new(1));
+        cell.say(id, "alice", "hello");
+        let readers: BTreeSet<_> = (1..=PAGE_LEN + 20).map(|number| user(&format!("u{number}"))).collect();
+        for reader in &readers {
+            cell.apply(MarkRead { reader: reader.clone(), conversation: id, upto });
+        }
+        let page = |after| cell.state.receipts(&user("alice"), id, upto, after).unwrap().unwrap();
+        let first = page(None);
+        let second = page(first.next);
+        assert_eq!((first.items.len(), second.next), (PAGE_LEN, None));
+        let mut shown: Vec<_> = first.items.into_iter().chain(second.items).map(|one| one.user).collect();
+        shown.retain(|one| *one != user("alice"));
+        shown.sort();
+        assert_eq!(shown, Vec::from_iter(readers));
+    }
+}

@@ -20,8 +20,12 @@ pub(super) fn lower_users() -> [&'static str; 2] {
 
 impl Copying {
     fn new() -> Self {
+        Self::of("before")
+    }
+
+    fn of(text: &str) -> Self {
         let (mut two, [one, other]) = (Two::new(), lower_users());
-        two.send(one, other, "before");
+        two.send(one, other, text);
         let attempt = two.cells[0].start_move(&halves()[0], "c1");
         let (range, epoch) = two.cells[0].state.ranges()[0];
         let offer = OfferRange { source: "c0".parse().unwrap(), attempt, range, epoch, term: 1 };
@@ -37,6 +41,55 @@ impl Copying {
         let next = CopyProgress { next: self.progress.next + 1, after, ..self.progress.clone() };
         self.progress = self.two.stage(1, (&self.offer.source, self.offer.attempt), rows, next);
     }
+
+    /// The whole range in one step, as the source's leader of this term sends it.
+    fn stage_all(&mut self, term: u64) -> Reply {
+        let OfferRange { source, attempt, .. } = self.offer.clone();
+        let progress = CopyProgress { next: 1, is_swept: true, ..self.progress.clone() };
+        self.two.cells[1].apply(StageRows { source, attempt, term, rows: self.rows.clone(), progress })
+    }
+
+    fn install(&mut self, term: u64) -> Reply {
+        let (OfferRange { source, attempt, range, epoch, .. }, state) = (self.offer.clone(), &self.two.cells[0].state);
+        let (digest, log_time) = (state.range_reader().digest(range).unwrap(), state.log_time());
+        self.two.cells[1].apply(InstallRange { source, attempt, range, epoch, term, digest, log_time, load: 0 })
+    }
+}
+
+#[test]
+fn a_copy_with_one_other_letter_is_not_installed() {
+    for (text, reply) in [("before", Reply::Installed), ("Before", rejected(Rejection::RangeDiffers))] {
+        let mut copying = Copying { rows: Copying::of(text).rows, ..Copying::new() };
+        copying.stage_all(1);
+        assert!(!copying.two.cells[1].state.transfers().incoming[0].is_damaged, "only the sum can tell");
+        assert_eq!(copying.install(1), reply);
+    }
+}
+
+#[test]
+fn a_deposed_leader_of_the_source_neither_offers_nor_copies_nor_installs() {
+    let mut copying = Copying::new();
+    let nothing_yet = Reply::Copied(copying.progress.clone());
+    assert_eq!(copying.two.cells[1].apply(OfferRange { term: 2, ..copying.offer.clone() }), nothing_yet);
+    assert_eq!(copying.two.cells[1].apply(copying.offer.clone()), rejected(Rejection::NoSuchMove));
+    assert_eq!(copying.stage_all(1), nothing_yet);
+    assert_ne!(copying.stage_all(2), nothing_yet);
+    assert_eq!([1, 2].map(|term| copying.install(term)), [rejected(Rejection::NoSuchMove), Reply::Installed]);
+}
+
+#[test]
+fn time_does_not_go_back_for_a_range_whose_new_cell_is_behind() {
+    let mut two = Two::new();
+    two.cells[0].wait(DAY);
+    assert_eq!(two.hand_over(&halves()[0], 0, |_| {}), Reply::Installed);
+    assert!(two.cells[1].state.log_time() >= START.plus(DAY));
+}
+
+#[test]
+fn a_cell_that_is_being_sent_its_first_range_does_not_end() {
+    let mut cell = TestCell::named("c1", &[]);
+    assert!(matches!(cell.apply(Copying::new().offer), Reply::Copied(_)));
+    assert_eq!(cell.apply(Command::RetireCell), rejected(Rejection::CellInUse));
 }
 
 #[test]

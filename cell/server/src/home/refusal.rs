@@ -64,3 +64,16 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
     };
     HomeError { code, retry_ms, message: rejection.to_string(), elsewhere }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_passes_by_itself_is_refused_with_a_time_to_come_back() {
+        for rejection in [Rejection::Backlog, Rejection::GroupBusy, Rejection::JustRevoked] {
+            let error = rejected(rejection);
+            assert!(error.code == ErrorCode::Unavailable && error.retry_ms.is_some() && !error.elsewhere, "{error:?}");
+        }
+    }
+}

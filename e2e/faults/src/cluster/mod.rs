@@ -44,11 +44,13 @@ pub struct Options {
     pub listen: IpAddr,
     /// Further ones of `chatctl up`.
     pub arguments: Vec<String>,
+    /// No other test has a cluster meanwhile: for limits of time that a busy neighbour would break.
+    pub is_alone: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { replicas: 3, data: None, listen: Ipv4Addr::LOCALHOST.into(), arguments: Vec::new() }
+        Self { replicas: 3, data: None, listen: Ipv4Addr::LOCALHOST.into(), arguments: Vec::new(), is_alone: false }
     }
 }
 
@@ -77,7 +79,7 @@ impl LocalCluster {
     /// Starts and waits until the cluster is whole.
     pub async fn start(options: Options) -> anyhow::Result<Self> {
         let chatctl = Chatctl::find()?;
-        let turn = Turn::take().await;
+        let turn = if options.is_alone { Turn::take_all().await } else { Turn::take().await };
         let folder = tempfile::Builder::new().prefix("chatcells-").tempdir()?;
         let data = options.data.clone().unwrap_or_else(|| folder.path().join("data"));
         let mut cluster = Self {
@@ -106,6 +108,11 @@ impl LocalCluster {
 
     pub fn data(&self) -> &Path {
         &self.data
+    }
+
+    /// `chatctl` for this cluster, whose output is to be read; it ends when it is dropped.
+    pub fn command(&self, arguments: &[&str]) -> tokio::process::Command {
+        self.chatctl.command(&self.data, arguments)
     }
 
     /// A replica's folder.

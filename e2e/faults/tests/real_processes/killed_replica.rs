@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options};
 
 /// The next leader serves within 1.3 s; the rest is for a machine that also runs the chat.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);
@@ -29,7 +29,7 @@ async fn the_chat_survives_the_death_of_the_leader() -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_waits_when_a_follower_dies() -> anyhow::Result<()> {
-    let mut cluster = LocalCluster::of_three().await?;
+    let mut cluster = LocalCluster::start(Options { is_alone: true, ..Options::default() }).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
     let leader = cluster.leader().await?;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options};
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, await_condition};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::time::timeout;
 
 /// Of 80 users: some 30 MB, half of which take seconds to copy at the default rate.
 const MESSAGES_PER_USER: u32 = 400;
@@ -12,7 +14,7 @@ const PLANNED_MAX: Duration = Duration::from_millis(1_500);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -> anyhow::Result<()> {
-    let options = Options { replicas: 1, ..Options::default() };
+    let options = Options { replicas: 1, is_alone: true, ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
@@ -25,6 +27,7 @@ async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -
     let verdict = chat.end().await;
     verdict.assert_clean();
     assert!(verdict.report.errors.is_empty(), "clients were refused: {:?}", verdict.report.errors);
+    assert_eq!(verdict.report.total.reconnects, 0, "sessions did not follow their users");
     assert!(verdict.longest_wait() < PLANNED_MAX, "a sender got no ack for {:?}", verdict.longest_wait());
     cluster.finish().await
 }
@@ -53,6 +56,41 @@ async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> an
     }
 
     chat.goes_on().await?;
+    chat.end().await.assert_clean();
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn people_see_the_load_and_how_far_a_move_is() -> anyhow::Result<()> {
+    let arguments = ["--move-rate-mb", "1"].map(str::to_owned).into();
+    let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
+    Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
+    let chat = Chat::start(&mut cluster).await?;
+    // Begun before there is a move, so the first picture cannot have it.
+    let mut watch = cluster.command(&["status", "--watch"]).spawn()?;
+    let mut watched = BufReader::new(watch.stdout.take().expect("it is piped")).lines();
+    timeout(HEAL_LIMIT, watched.next_line()).await??;
+    cluster.begin_to_scale(2).await?;
+
+    let is_part_way = |line: &str| line.contains("[#") && line.contains(".]") && line.contains("c0 to c1: copying");
+    await_condition("`top` shows messages, sessions and a move", HEAL_LIMIT, async || {
+        let top = cluster.command(&["top"]).output().await.map_err(|error| error.to_string())?;
+        let top = String::from_utf8_lossy(&top.stdout).into_owned();
+        let has_load = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["c0", _, _, messages, _, _, sessions, ..] => {
+                [messages, sessions].iter().all(|amount| amount.replace(',', "").parse::<f64>().is_ok_and(|n| n >= 1.0))
+            }
+            _ => false,
+        };
+        if top.lines().any(has_load) && top.lines().any(is_part_way) { Ok(()) } else { Err(top) }
+    })
+    .await?;
+    let shown = async {
+        while !is_part_way(&watched.next_line().await?.expect("the watch has ended")) {}
+        anyhow::Ok(())
+    };
+    timeout(HEAL_LIMIT, shown).await??;
+    watch.kill().await?;
     chat.end().await.assert_clean();
     cluster.finish().await
 }
