@@ -4,6 +4,7 @@ mod backlog;
 mod copies;
 mod ends;
 mod erasing;
+mod fences;
 mod groups;
 mod lost_moves;
 mod patches;

@@ -77,3 +77,32 @@ fn what_has_waited_weighs_about_its_bytes_with_the_reactions_that_it_got_meanwhi
     let (weight, bytes) = (command.weight(), postcard::to_stdvec(&command).unwrap().len() as u64);
     assert!(bytes > 2_000 && weight > bytes / 2, "{bytes} bytes weigh {weight}: many make an entry that no peer takes");
 }
+
+#[test]
+fn one_look_at_many_names_finds_what_a_look_at_each_does() {
+    for others in [0, 300] {
+        let mut cell = TestCell::named("c0", &["0-8000000000000000"]);
+        let far: Vec<_> = users_in(8..16).take(2).collect();
+        let is_here = |mid: &MessageId| cell.state.owns(ConversationId::group(&user("alice"), *mid).home());
+        let mids: Vec<_> = (1..).map(MessageId::from_u128).filter(is_here).take(2).collect();
+        for (mid, name) in mids.into_iter().zip(["one", "other"]) {
+            let (maker, users) = (user("alice"), (0..others).map(|n| user(&format!("m{n}"))).collect());
+            let id = ConversationId::group(&maker, mid);
+            cell.apply(MakeGroup { maker, mid, name: name.to_owned(), history: GroupHistory::Join, users });
+            for who in &far {
+                for change in [MemberChange::Add, MemberChange::Role] {
+                    assert_eq!(cell.apply(members("alice", id, change, &[who.as_str()])), Reply::Done);
+                    cell.say(id, "alice", "hi");
+                }
+            }
+        }
+        let keys = cell.state.due_keys(None, usize::MAX);
+        let due = |key: &DueKey, look: &mut DueLook| cell.state.due(key, usize::MAX, look).unwrap();
+        for order in [keys.clone(), keys.into_iter().rev().collect()] {
+            let mut look = DueLook::default();
+            for key in &order {
+                assert_eq!(due(key, &mut look), due(key, &mut DueLook::default()));
+            }
+        }
+    }
+}

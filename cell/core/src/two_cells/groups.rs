@@ -407,3 +407,15 @@ fn a_number_that_a_recovered_group_gives_again_is_not_withdrawn() {
         assert_eq!(trip.replayed(name).last().unwrap(), "message 3 another third one", "{name}");
     }
 }
+
+#[test]
+fn what_is_said_in_the_middle_of_a_round_is_told_to_everybody() {
+    let mut cell = TestCell::new();
+    let conversation = cell.group_of(1_500);
+    cell.apply(TellHead { conversation });
+    cell.say(conversation, "alice", "between two parts");
+    (0..3).for_each(|_| drop(cell.apply(TellHead { conversation })));
+    for name in (1..1_500).map(|n| format!("u{n}")) {
+        assert!(cell.mailbox(&name).last().is_some_and(|last| last.ends_with("head 1")), "{name}");
+    }
+}

@@ -114,3 +114,13 @@ fn people_in_a_range_that_began_empty_are_told_all_that_is_new() {
     all_say(&mut two, "after");
     assert_eq!(NAMES.map(|name| times_told(&mut two, name, "after")), [3; 4]);
 }
+
+#[test]
+fn removing_what_is_left_spares_the_next_range_and_one_that_has_come_back() {
+    let ((mut two, _), [lower, _]) = (moved(), halves());
+    two.forget_all(0);
+    assert_eq!(two.hand_over(&lower, 1, |_| {}), Reply::Installed);
+    two.forget_all(1);
+    two.cells[0].apply(ForgetRows { range: lower.parse().unwrap(), epoch: Epoch::new(1), rows_max: 2_000 });
+    assert_eq!(NAMES.map(|name| times_told(&mut two, name, "before")), [3; 4]);
+}

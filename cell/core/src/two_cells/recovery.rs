@@ -224,3 +224,34 @@ fn a_mark_does_not_wait_for_news_that_nothing_brings() {
     two.deliver(0);
     assert_eq!(shown(&mut two, far), (1, 1));
 }
+
+#[test]
+fn a_parcel_from_before_a_recovery_is_not_taken_after_it() {
+    let mut two = Two::new();
+    let (near, far) = apart(&two);
+    let home = direct(near, far).home();
+    two.send(near, far, "one");
+    two.deliver(0);
+    let entries = two.home(home).log.len();
+    two.send(near, far, "lost");
+    two.send(near, far, "lost as well");
+    let (_, late) = pack(&two.home(home).state);
+    recover(two.home(home), entries);
+    two.send(near, far, "two");
+    two.deliver(0);
+    let reader = two.home(user(far).placement());
+    reader.apply(late);
+    assert_eq!(reader.mailbox(far)[1..], ["2: message 1 one", "3: message 2 two"]);
+}
+
+#[test]
+fn a_head_does_not_overtake_what_waits_for_a_member_who_has_moved_to_the_group() {
+    let mut two = Two::new();
+    let (id, far) = big_group(&mut two);
+    two.home(id.home()).apply(members("alice", id, MemberChange::Role, &[&far]));
+    let from = usize::from(two.cells[0].state.owns(id.home()));
+    assert_eq!(two.hand_over(&halves()[from], from, |_| {}), Reply::Installed);
+    two.deliver(0);
+    let mailbox = two.home(user(&far).placement()).mailbox(&far);
+    assert!(mailbox.iter().any(|entry| entry.contains(": Role")), "{mailbox:?}");
+}
