@@ -14,11 +14,11 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
-use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_rustls::{Accept, TlsAcceptor};
 
 /// Whoever renews certificates does so days before the old one ends.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
@@ -152,11 +152,10 @@ impl Acceptor {
         Ok(Self { tls: TlsAcceptor::from(Arc::new(config)), threads: Some(threads) })
     }
 
-    /// Begins the handshake.
+    /// Nothing is done before the first read: a connection that the gateway refuses ends at once, however busy those threads are.
     pub fn accept(&self, stream: TcpStream) -> SecureStream {
-        let handshake = self.tls.accept(stream);
-        let begun = self.threads.as_ref().map(|threads| threads.spawn(async { handshake.await.map(Box::new) }));
-        SecureStream(begun.map_or(State::Failed, State::Handshake))
+        let new = |threads: &Runtime| State::New(threads.handle().clone(), Box::new(self.tls.accept(stream)));
+        SecureStream(self.threads.as_ref().map_or(State::Failed, new))
     }
 }
 
@@ -173,6 +172,7 @@ impl Drop for Acceptor {
 pub struct SecureStream(State);
 
 enum State {
+    New(Handle, Box<Accept<TcpStream>>),
     Handshake(JoinHandle<io::Result<Box<TlsStream<TcpStream>>>>),
     Open(Box<TlsStream<TcpStream>>),
     Failed,
@@ -188,6 +188,10 @@ impl Drop for SecureStream {
 
 impl SecureStream {
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut TlsStream<TcpStream>>>> {
+        self.0 = match std::mem::replace(&mut self.0, State::Failed) {
+            State::New(threads, handshake) => State::Handshake(threads.spawn(async { handshake.await.map(Box::new) })),
+            begun => begun,
+        };
         if let State::Handshake(handshake) = &mut self.0 {
             match ready!(Pin::new(handshake).poll(cx)).unwrap_or_else(|ended| Err(ended.into())) {
                 Ok(stream) => self.0 = State::Open(stream),
@@ -276,6 +280,17 @@ mod tests {
     #[tokio::test]
     async fn a_silent_client_that_is_given_up_loses_its_socket() {
         let acceptor = Acceptor::start(Arc::new(Asked::default()), 1).unwrap();
+        let (mut client, mut server) = connected(&acceptor).await;
+        assert!(futures_util::poll!(std::pin::pin!(server.read_u8())).is_pending());
+        drop(server);
+        assert_eq!(timeout(Duration::from_secs(10), client.read(&mut [0])).await.unwrap().unwrap(), 0);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_is_refused_loses_its_socket_while_the_threads_are_busy() {
+        let acceptor = Acceptor::start(Arc::new(Asked::default()), 1).unwrap();
+        let (_frees, freed) = std::sync::mpsc::channel::<()>();
+        acceptor.threads.as_ref().unwrap().spawn(async move { freed.recv() });
         let (mut client, server) = connected(&acceptor).await;
         drop(server);
         assert_eq!(timeout(Duration::from_secs(10), client.read(&mut [0])).await.unwrap().unwrap(), 0);
