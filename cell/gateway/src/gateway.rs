@@ -25,6 +25,7 @@ use crate::rates::Rates;
 use crate::session::limits::WATCHED_PER_S;
 use crate::session::{Admitted, Environment, Now};
 use crate::site::Site;
+use crate::strangers::Strangers;
 use crate::token::Verifier;
 use crate::transport::Connection;
 use crate::wheel::Wheel;
@@ -105,6 +106,7 @@ pub(crate) struct Shared {
     is_draining: AtomicBool,
     sessions: Mutex<BTreeMap<SessionId, Arc<Mailbox>>>,
     line: Line,
+    pub(crate) strangers: Arc<Strangers>,
     last_session: AtomicU64,
     unread_bytes: AtomicUsize,
     address_rates: Option<Rates<IpAddr>>,
@@ -139,6 +141,7 @@ impl Gateway {
             is_draining: AtomicBool::new(false),
             sessions: Mutex::default(),
             line,
+            strangers: Strangers::new(),
             last_session: AtomicU64::new(0),
             unread_bytes: AtomicUsize::new(0),
             became_empty: Notify::new(),

@@ -14,6 +14,7 @@ pub mod token;
 
 mod line;
 mod mailbox;
+mod strangers;
 #[cfg(test)]
 mod test_support;
 mod transport;

@@ -136,6 +136,11 @@ impl Session {
         matches!(self.phase, Phase::Opening(_))
     }
 
+    /// False until one was shown, and for ever after a forged one.
+    pub(crate) fn has_good_token(&self) -> bool {
+        self.peer.is_some()
+    }
+
     pub fn is_closed(&self) -> bool {
         matches!(self.phase, Phase::Closed)
     }

@@ -7,7 +7,7 @@ use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -20,6 +20,7 @@ use crate::gateway::Shared;
 use crate::home::SessionId;
 use crate::mailbox::Mailbox;
 use crate::session::{Call, Now, Reply, Turn};
+use crate::strangers::{self, Waiting};
 
 /// From the TCP connection to the end of its first request; from an answer to the next request, and from there to its end.
 const HANDSHAKE_MS: u64 = 5_000;
@@ -68,6 +69,7 @@ pub(crate) struct Connection<S> {
     armed_ms: u64,
     /// What it counts for in [`crate::Options::unread_bytes_max`].
     unread: usize,
+    waiting: Waiting,
 }
 
 enum Stage {
@@ -105,7 +107,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             resting: None,
             armed_ms: u64::MAX,
             unread: 0,
+            waiting: Waiting::default(),
         }
+    }
+
+    /// None is needed while a good token counts.
+    fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Option<strangers::Turn>> {
+        match &self.stage {
+            Stage::Handshake { .. } if self.resting.is_some() => return Poll::Ready(None),
+            Stage::Open(talk) if talk.session.has_good_token() => return Poll::Ready(None),
+            _ => {}
+        }
+        let turn = ready!(self.shared.strangers.poll_turn(cx, &mut self.waiting));
+        // The line is not the client's fault, and TLS has not even begun before the first turn.
+        if let Stage::Handshake { deadline_ms, looks_again_ms: None, .. } = &mut self.stage {
+            *deadline_ms += turn.excused.as_millis() as u64;
+        }
+        Poll::Ready(Some(turn))
     }
 
     /// One pass over everything that may have happened. True: there is more to do at once.
@@ -410,6 +428,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         self.mailbox.register(cx.waker());
+        let turn = ready!(self.poll_turn(cx));
         let now = self.shared.now();
         let mut steps = 0;
         while self.step(cx, now) {
@@ -418,6 +437,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
                 cx.waker().wake_by_ref();
                 break;
             }
+        }
+        if let Some(turn) = turn {
+            self.shared.strangers.end(&turn);
         }
         self.count_unread();
         if matches!(self.stage, Stage::Done) {

@@ -79,3 +79,34 @@ async fn those_whom_a_former_home_sends_away_hear_it_in_turn() {
     sleep(3 * PAUSE).await;
     assert_eq!(asked.load(Ordering::Relaxed), CROWD);
 }
+
+/// With a real clock, since the work is what takes the time; and with the scheduler of a replica on two cores.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn others_run_while_a_crowd_shows_forged_tokens_and_each_is_answered() {
+    use base64::Engine;
+
+    const FORGERS: u64 = 200;
+    let world = Arc::new(World::new());
+    let mut crowd = Vec::new();
+    for _ in 0..FORGERS {
+        crowd.push(world.connect().await);
+    }
+    let header = format!(r#"{{"alg":"HS256","x":[{}0]}}"#, "0,".repeat(4_000));
+    let forged = hello(&format!("{}.e30.AAAA", base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(header)), None);
+    let seen = Arc::clone(&world);
+    let at_once = tokio::spawn(tokio::task::unconstrained(async move {
+        for client in &mut crowd {
+            client.say(&forged).await;
+        }
+        let behind_them = tokio::spawn(async move { seen.gateway.counters().frames_in });
+        // The last one that is spawned goes first.
+        tokio::spawn(async {});
+        (crowd, behind_them)
+    }));
+    let (mut crowd, behind_them) = at_once.await.unwrap();
+    assert!(behind_them.await.unwrap() < FORGERS, "another task has waited for all of them");
+    for client in &mut crowd {
+        assert!(tokio::time::timeout(Duration::from_secs(60), client.closed()).await.unwrap().1.is_some());
+    }
+    assert_eq!(world.gateway.counters().frames_in, FORGERS);
+}

@@ -1,0 +1,126 @@
+//! Connections without a good token work for a few milliseconds in all, and then pause for everybody else (ADR 0054).
+//!
+//! Anybody can have thousands of them speak at the same instant, and a forged token takes up to milliseconds to refuse. Raft's
+//! heartbeats would wait behind them all.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep_until};
+
+/// Of all strangers together between two pauses: a hundred honest hellos or so.
+const SHARE: Duration = Duration::from_millis(5);
+
+/// They work so many times as long as they pause. Whatever is ready to run behind them does so then.
+const WORK_PER_PAUSE: u32 = 5;
+
+/// Of all that one connection has waited. Who is always in the line must not keep a socket for ever by that.
+const EXCUSED_MAX: Duration = Duration::from_secs(30);
+
+/// So many are woken by the end of a pause. The others wait for their places, in the order in which they came.
+const PLACES: usize = 64;
+
+/// What all of a gateway's have in common.
+pub(crate) struct Strangers {
+    places: Arc<Semaphore>,
+    share: Mutex<Share>,
+}
+
+#[derive(Default)]
+struct Share {
+    spent: Duration,
+    /// None before the first pause.
+    begins: Option<Instant>,
+}
+
+type Place = Pin<Box<dyn Future<Output = OwnedSemaphorePermit> + Send>>;
+
+/// Of one connection.
+#[derive(Default)]
+pub(crate) struct Waiting {
+    /// Since when it is in the line, while it is.
+    line: Option<(Instant, Place)>,
+    excused: Duration,
+}
+
+/// A stranger may work now.
+pub(crate) struct Turn {
+    began: Instant,
+    /// How much of its wait is not to count against its limits of time.
+    pub(crate) excused: Duration,
+    _place: OwnedSemaphorePermit,
+}
+
+impl Strangers {
+    pub(crate) fn new() -> Arc<Self> {
+        Arc::new(Self { places: Arc::new(Semaphore::new(PLACES)), share: Mutex::default() })
+    }
+
+    /// At once, unless there is a pause or a line.
+    pub(crate) fn poll_turn(self: &Arc<Self>, cx: &mut Context<'_>, waiting: &mut Waiting) -> Poll<Turn> {
+        let began = Instant::now();
+        if waiting.line.is_none()
+            && self.pause_until().is_none()
+            && let Ok(place) = Arc::clone(&self.places).try_acquire_owned()
+        {
+            return Poll::Ready(Turn { began, excused: Duration::ZERO, _place: place });
+        }
+        let (since, place) = waiting.line.get_or_insert_with(|| (began, Box::pin(Arc::clone(self).wait())));
+        let excused = (began - *since).min(EXCUSED_MAX - waiting.excused);
+        let turn = Turn { began, excused, _place: ready!(place.as_mut().poll(cx)) };
+        *waiting = Waiting { line: None, excused: waiting.excused + excused };
+        Poll::Ready(turn)
+    }
+
+    pub(crate) fn end(&self, turn: &Turn) {
+        let (now, mut share) = (Instant::now(), self.share());
+        share.spent += now - turn.began;
+        if share.spent >= SHARE {
+            let begins = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
+            *share = Share { spent: Duration::ZERO, begins: Some(begins) };
+        }
+    }
+
+    async fn wait(self: Arc<Self>) -> OwnedSemaphorePermit {
+        let place = Arc::clone(&self.places).acquire_owned().await.expect("the semaphore is never closed");
+        while let Some(end) = self.pause_until() {
+            sleep_until(end).await;
+        }
+        place
+    }
+
+    fn pause_until(&self) -> Option<Instant> {
+        self.share().begins.filter(|begins| *begins > Instant::now())
+    }
+
+    fn share(&self) -> MutexGuard<'_, Share> {
+        self.share.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_is_a_fifth_of_the_work_and_excused_for_half_a_minute_in_all() {
+        let (strangers, mut waiting) = (Strangers::new(), Waiting::default());
+        let mut seen = Vec::new();
+        for work_s in [0, 100, 100, 100, 0] {
+            let came = Instant::now();
+            let turn = poll_fn(|cx| strangers.poll_turn(cx, &mut waiting)).await;
+            seen.push((came.elapsed().as_secs(), turn.excused.as_secs()));
+            advance(Duration::from_secs(work_s)).await;
+            strangers.end(&turn);
+        }
+        assert_eq!(seen, [(0, 0), (0, 0), (20, 20), (20, 10), (20, 0)]);
+    }
+}
