@@ -7,15 +7,14 @@ use bytes::Bytes;
 use http::header::RETRY_AFTER;
 use http::{HeaderMap, Request, Uri};
 use http_body_util::{BodyExt, Full};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::{ClientConfig, RootCertStore};
-use tokio::net::TcpStream;
-use tower::BoxError;
 use tower::timeout::Timeout;
 use tower::util::BoxCloneSyncService;
+use tower::{BoxError, Service};
 
 use crate::outcome::{Answer, Outcome};
 use crate::resolver::Resolver;
@@ -43,7 +42,8 @@ const EXCERPT_CHARS_MAX: usize = 200;
 /// A provider that asks for more than a day is asked again after a day.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3600);
 
-type Connector = BoxCloneSyncService<Uri, MaybeHttpsStream<TokioIo<TcpStream>>, BoxError>;
+type Https = HttpsConnector<HttpConnector<Resolver>>;
+type Connector = BoxCloneSyncService<Uri, <Https as Service<Uri>>::Response, BoxError>;
 type Connections = Client<Connector, Full<Bytes>>;
 
 /// Keeps connections to all providers.
@@ -123,7 +123,7 @@ fn with_causes(error: &dyn std::error::Error) -> String {
     text
 }
 
-fn connections(connector: HttpsConnector<HttpConnector<Resolver>>, http2_only: bool) -> Connections {
+fn connections(connector: Https, http2_only: bool) -> Connections {
     Client::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
@@ -178,7 +178,7 @@ mod tests {
     use rcgen::{CertifiedKey, generate_simple_self_signed};
     use rustls::ServerConfig;
     use rustls::pki_types::PrivatePkcs8KeyDer;
-    use tokio::net::TcpListener;
+    use tokio::net::{TcpListener, TcpStream};
     use tokio_rustls::TlsAcceptor;
     use tokio_rustls::server::TlsStream;
 
