@@ -18,6 +18,9 @@ const SHARE: Duration = Duration::from_millis(5);
 /// They work so many times as long as they pause. Whatever is ready to run behind them does so then.
 const WORK_PER_PAUSE: u32 = 5;
 
+/// In a longer turn the process has stood still, for which nobody is to wait again.
+const TURN_MAX: Duration = Duration::from_millis(500);
+
 /// Of all that one connection has waited. Who is always in the line must not keep a socket for ever by that.
 const EXCUSED_MAX: Duration = Duration::from_secs(30);
 
@@ -78,7 +81,7 @@ impl Strangers {
 
     pub(crate) fn end(&self, turn: &Turn) {
         let (now, mut share) = (Instant::now(), self.share());
-        share.spent += now - turn.began;
+        share.spent += (now - turn.began).min(TURN_MAX);
         if share.spent >= SHARE {
             let begins = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
             *share = Share { spent: Duration::ZERO, begins: Some(begins) };
@@ -113,14 +116,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_pause_is_a_fifth_of_the_work_and_excused_for_half_a_minute_in_all() {
         let (strangers, mut waiting) = (Strangers::new(), Waiting::default());
-        let mut seen = Vec::new();
-        for work_s in [0, 100, 100, 100, 0] {
+        let (mut waits_ms, mut excused) = (Vec::new(), Duration::ZERO);
+        for work_ms in [4, 6, 100].into_iter().chain([60_000; 400]) {
             let came = Instant::now();
             let turn = poll_fn(|cx| strangers.poll_turn(cx, &mut waiting)).await;
-            seen.push((came.elapsed().as_secs(), turn.excused.as_secs()));
-            advance(Duration::from_secs(work_s)).await;
+            waits_ms.push(came.elapsed().as_millis());
+            excused += turn.excused;
+            advance(Duration::from_millis(work_ms)).await;
             strangers.end(&turn);
         }
-        assert_eq!(seen, [(0, 0), (0, 0), (20, 20), (20, 10), (20, 0)]);
+        assert_eq!((&waits_ms[..5], excused), (&[0, 0, 2, 20, 100][..], EXCUSED_MAX));
     }
 }
