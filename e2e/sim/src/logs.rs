@@ -1,17 +1,24 @@
 //! What the simulated processes log, as lines of the story.
 
 use std::io;
+use std::sync::LazyLock;
 
-use tracing::subscriber::DefaultGuard;
+use tracing::Dispatch;
+use tracing::subscriber::{DefaultGuard, NoSubscriber};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
 use crate::machine::Process;
 use crate::story;
 
+/// While there is one subscriber only, tracing lets the first thread that comes to a line say for all whether it is wanted: a silent
+/// world beside this one would switch it off (`Rebuilder::JustOne` of tracing-core).
+static SECOND_SUBSCRIBER: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::new()));
+
 /// Logs go to this thread's story until the guard is dropped. The filter is one of tracing's, such as
 /// `info,cell_raft=debug`.
 pub(crate) fn tell(filter: &str) -> DefaultGuard {
+    LazyLock::force(&SECOND_SUBSCRIBER);
     let logs = tracing_subscriber::fmt()
         .with_env_filter(EnvFilter::new(filter))
         .without_time()
