@@ -56,7 +56,7 @@ pub(crate) struct HttpClient {
 impl HttpClient {
     /// Trusts whom the machine trusts.
     pub(crate) fn new() -> Self {
-        Self::trusting(roots())
+        Self::trusting(trusted_roots("push providers"))
     }
 
     fn trusting(roots: RootCertStore) -> Self {
@@ -146,13 +146,13 @@ fn tcp() -> HttpConnector<Resolver> {
     tcp
 }
 
-/// Those of the machine (`SSL_CERT_FILE` names another file); Mozilla's where it has none, as in an image with nothing but one
-/// program.
-fn roots() -> RootCertStore {
+/// The certificate authorities of the machine (`SSL_CERT_FILE` names another file); Mozilla's where it has none, as in an image with
+/// nothing but one program. What cannot be read is logged, with `whom` it may concern.
+pub fn trusted_roots(whom: &str) -> RootCertStore {
     let mut roots = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     for error in found.errors {
-        tracing::warn!(%error, "failed to read certificate authorities of this machine; push providers may not be trusted");
+        tracing::warn!(%error, "failed to read certificate authorities of this machine; {whom} may not be trusted");
     }
     roots.add_parsable_certificates(found.certs);
     if roots.is_empty() {

@@ -55,6 +55,7 @@ mod web_push;
 mod webhook;
 
 pub use address::{Address, Error as AddressError};
+pub use http_client::trusted_roots;
 pub use notification::{Notification, Text};
 pub use outcome::Outcome;
 pub use provider::{Error as ProviderError, Provider};

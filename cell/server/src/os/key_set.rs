@@ -16,7 +16,6 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use rustls::RootCertStore;
 use tokio::time::{sleep, timeout};
 
 use super::tls::cryptography;
@@ -99,7 +98,8 @@ impl Reader {
         let builder = rustls::ClientConfig::builder_with_provider(Arc::new(cryptography()));
         let builder =
             builder.with_safe_default_protocol_versions().expect("the provider has the suites of both versions");
-        let config = builder.with_root_certificates(roots()).with_no_client_auth();
+        let config =
+            builder.with_root_certificates(cell_push::trusted_roots("the identity provider")).with_no_client_auth();
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         // It is shared out among a name's addresses: without one, the first takes all the time if it is silent.
@@ -124,21 +124,6 @@ impl Reader {
         let body = Limited::new(response.into_body(), SET_LEN_MAX).collect().await;
         Ok(body.map_err(|error| anyhow::anyhow!(error))?.to_bytes())
     }
-}
-
-/// Those of the machine (`SSL_CERT_FILE` names another file); Mozilla's where it has none, as in an image with nothing but this
-/// program.
-fn roots() -> RootCertStore {
-    let mut roots = RootCertStore::empty();
-    let found = rustls_native_certs::load_native_certs();
-    for error in found.errors {
-        tracing::warn!(%error, "failed to read certificate authorities of this machine; the identity provider may not be trusted");
-    }
-    roots.add_parsable_certificates(found.certs);
-    if roots.is_empty() {
-        roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
-    }
-    roots
 }
 
 #[cfg(test)]
