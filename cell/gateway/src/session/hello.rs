@@ -69,7 +69,7 @@ impl Session {
                 });
             }
         }
-        self.peer.is_some()
+        self.has_good_token()
     }
 
     /// The home knows that the token is good no more.

@@ -78,7 +78,7 @@ async fn people_see_the_load_and_how_far_a_move_is() -> anyhow::Result<()> {
         let top = String::from_utf8_lossy(&top.stdout).into_owned();
         let has_load = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
             ["c0", _, _, messages, _, _, sessions, ..] => {
-                [messages, sessions].iter().all(|amount| amount.replace(',', "").parse::<f64>().is_ok_and(|n| n >= 1.0))
+                [messages, sessions].iter().all(|amount| amount.parse::<f64>().is_ok_and(|n| n >= 1.0))
             }
             _ => false,
         };

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use cell_types::{CellName, ClusterId, ReplicaCount, ReplicaName, VolumeId};
+use operator_adapter::number_of;
 use operator_plan::{FIRST_INCARNATION, FoundingRecord};
 use serde::{Deserialize, Serialize};
 
@@ -33,9 +34,8 @@ pub(crate) fn pack(record: &mut Record) -> Option<(ClusterId, Vec<u8>)> {
     let mut all = Vec::with_capacity(founders.len());
     for (cell, founding) in founders {
         let volumes: Vec<VolumeId> = founding.founders.values().copied().collect();
-        let number = cell.as_str().strip_prefix('c').and_then(|digits| digits.parse().ok());
         // Only what comes back exactly as it was.
-        match number.filter(|number| founded_by(&cluster, *number, &volumes).as_ref() == Some(&founding)) {
+        match number_of(&cell).filter(|number| founded_by(&cluster, *number, &volumes).as_ref() == Some(&founding)) {
             None => drop(record.founders.insert(cell, founding)),
             Some(number) => all.push(Packed {
                 number,
