@@ -21,11 +21,11 @@ use crate::home::{FromHome, Homes, SessionId, ToHome};
 use crate::line::Line;
 use crate::mailbox::{Mailbox, Signal};
 use crate::origins::Origins;
+use crate::pacer::Pacer;
 use crate::rates::Rates;
 use crate::session::limits::WATCHED_PER_S;
 use crate::session::{Admitted, Environment, Now};
 use crate::site::Site;
-use crate::strangers::Strangers;
 use crate::token::Verifier;
 use crate::transport::Connection;
 use crate::wheel::Wheel;
@@ -106,7 +106,10 @@ pub(crate) struct Shared {
     is_draining: AtomicBool,
     sessions: Mutex<BTreeMap<SessionId, Arc<Mailbox>>>,
     line: Line,
-    pub(crate) strangers: Arc<Strangers>,
+    /// For connections without a good token.
+    pub(crate) strangers: Arc<Pacer>,
+    /// For sessions that have sent much at once. Their own, so that a flood without tokens does not delay them.
+    pub(crate) bulk: Arc<Pacer>,
     last_session: AtomicU64,
     unread_bytes: AtomicUsize,
     address_rates: Option<Rates<IpAddr>>,
@@ -141,7 +144,8 @@ impl Gateway {
             is_draining: AtomicBool::new(false),
             sessions: Mutex::default(),
             line,
-            strangers: Strangers::new(),
+            strangers: Pacer::new(),
+            bulk: Pacer::new(),
             last_session: AtomicU64::new(0),
             unread_bytes: AtomicUsize::new(0),
             became_empty: Notify::new(),

@@ -14,7 +14,7 @@ pub mod token;
 
 mod line;
 mod mailbox;
-mod strangers;
+mod pacer;
 #[cfg(test)]
 mod test_support;
 mod transport;

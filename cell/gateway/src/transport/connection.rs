@@ -14,13 +14,13 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::calls::Manners;
 use super::http::{self, Next, Offer};
 use super::outgoing::Outgoing;
-use super::talk::{Input, Talk, poll_read};
+use super::talk::{Input, Talk, UNPACED_MAX, poll_read};
 use crate::counters::{Refusal, count, discount};
 use crate::gateway::Shared;
 use crate::home::SessionId;
 use crate::mailbox::Mailbox;
+use crate::pacer::{self, Waiting};
 use crate::session::{Call, Now, Reply, Turn};
-use crate::strangers::{self, Waiting};
 
 /// From the TCP connection to the end of its first request; from an answer to the next request, and from there to its end.
 const HANDSHAKE_MS: u64 = 5_000;
@@ -111,14 +111,22 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
     }
 
-    /// None is needed while a good token counts.
-    fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Option<strangers::Turn>> {
+    /// Bytes that have come at once; none unless a good token counts.
+    fn sent_with_token(&self) -> Option<usize> {
         match &self.stage {
-            Stage::Handshake { .. } if self.resting.is_some() => return Poll::Ready(None),
-            Stage::Open(talk) if talk.session.has_good_token() => return Poll::Ready(None),
-            _ => {}
+            Stage::Handshake { received, .. } if self.resting.is_some() => Some(received.len()),
+            Stage::Open(talk) if talk.session.has_good_token() => Some(talk.at_once),
+            _ => None,
         }
-        let turn = ready!(self.shared.strangers.poll_turn(cx, &mut self.waiting));
+    }
+
+    fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Option<pacer::Turn>> {
+        let pacer = match self.sent_with_token() {
+            Some(..=UNPACED_MAX) => return Poll::Ready(None),
+            Some(_) => &self.shared.bulk,
+            None => &self.shared.strangers,
+        };
+        let turn = ready!(pacer.poll_turn(cx, &mut self.waiting));
         // The line is not the client's fault, and TLS has not even begun before the first turn.
         if let Stage::Handshake { deadline_ms, looks_again_ms: None, .. } = &mut self.stage {
             *deadline_ms += turn.excused.as_millis() as u64;
@@ -322,6 +330,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             Input::Gone => return self.end_talk(now, None, false),
             Input::Closed => return self.end_talk(now, None, true),
             Input::Violated => return self.end_talk(now, Some(PROTOCOL_ERROR), true),
+            Input::Deferred => return true,
             Input::Some | Input::None => {}
         }
         talk.wake(shared, now);
@@ -428,7 +437,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         self.mailbox.register(cx.waker());
-        let turn = ready!(self.poll_turn(cx));
+        let mut turn = ready!(self.poll_turn(cx));
         let now = self.shared.now();
         let mut steps = 0;
         while self.step(cx, now) {
@@ -437,9 +446,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
                 cx.waker().wake_by_ref();
                 break;
             }
+            if turn.is_none() && self.sent_with_token().is_some() {
+                let Poll::Ready(taken) = self.poll_turn(cx) else { break };
+                turn = taken;
+            }
         }
         if let Some(turn) = turn {
-            self.shared.strangers.end(&turn);
+            turn.end();
         }
         self.count_unread();
         if matches!(self.stage, Stage::Done) {

@@ -54,6 +54,11 @@ impl Decoder {
         self.buffer.extend_from_slice(bytes);
     }
 
+    /// Bytes that have not come out yet.
+    pub(super) fn held(&self) -> usize {
+        self.buffer.len() - self.consumed + self.message.as_ref().map_or(0, |message| message.payload.len())
+    }
+
     /// The next message, once it is complete. After an error there is none.
     pub(super) fn next(&mut self) -> Result<Option<Incoming>, Violation> {
         while let Some((opcode, is_final, payload)) = self.frame()? {

@@ -21,6 +21,9 @@ use crate::session::{Call, Now, Outputs, Session, Turn};
 /// Bytes read at a time, per thread.
 const SCRATCH_LEN: usize = 16 << 10;
 
+/// So many bytes of a signed-in client are looked at without a turn: a few short frames, or 0.2 ms of the costliest (ADR 0054).
+pub(super) const UNPACED_MAX: usize = 1 << 10;
+
 thread_local! {
     static SCRATCH: RefCell<Box<[u8]>> = RefCell::new(vec![0; SCRATCH_LEN].into());
 }
@@ -30,6 +33,8 @@ pub(super) struct Talk {
     pub(super) session: Session,
     incoming: Source,
     pub(super) outputs: Outputs,
+    /// Bytes of its WebSocket since there last was nothing to read, with those of a message that was not complete then.
+    pub(super) at_once: usize,
 }
 
 enum Source {
@@ -46,6 +51,8 @@ pub(super) enum Input {
     /// Nothing to read, or nothing wanted.
     None,
     Some,
+    /// More than [`UNPACED_MAX`]: it is left for the next step, which has a turn.
+    Deferred,
     /// The connection broke.
     Gone,
     /// The client closed the WebSocket.
@@ -58,14 +65,15 @@ impl Talk {
     pub(super) fn new(id: SessionId, now: Now, early: &[u8]) -> Self {
         let mut decoder = Decoder::default();
         decoder.push(early);
-        Self { session: Session::new(id, now), incoming: Source::WebSocket(decoder), outputs: Outputs::default() }
+        let (incoming, outputs) = (Source::WebSocket(decoder), Outputs::default());
+        Self { session: Session::new(id, now), incoming, outputs, at_once: early.len() }
     }
 
     /// Of a client that has asked this over HTTP; `early` came right behind it.
     pub(super) fn called(id: SessionId, call: Call, manners: Manners, early: &[u8], shared: &Shared, now: Now) -> Self {
         let mut outputs = Outputs::default();
         let session = Session::called(id, &mut Turn { now, environment: &shared.environment, out: &mut outputs }, call);
-        Self { session, incoming: Source::Http(manners, early.to_vec()), outputs }
+        Self { session, incoming: Source::Http(manners, early.to_vec()), outputs, at_once: 0 }
     }
 
     /// How the request is to be answered, and what came after it.
@@ -158,11 +166,17 @@ impl Talk {
             return (Input::None, false);
         }
         let read = match self.fill(cx, stream) {
-            Poll::Pending => return (Input::None, true),
+            Poll::Pending => {
+                self.at_once = if let Source::WebSocket(decoder) = &self.incoming { decoder.held() } else { 0 };
+                return (Input::None, true);
+            }
             Poll::Ready(Ok(read)) if read > 0 => read,
             Poll::Ready(_) => return (Input::Gone, true),
         };
         count(&shared.counters().bytes_in, read as u64);
+        if self.at_once > UNPACED_MAX && self.session.has_good_token() {
+            return (Input::Deferred, true);
+        }
         let input = self.feed(outgoing, shared, now);
         if self.session.is_opening() && self.is_gone(cx, stream) {
             // The home never hears of it: another connection of this device may be open there.
@@ -179,7 +193,10 @@ impl Talk {
 
     fn fill<S: AsyncRead + Unpin>(&mut self, cx: &mut Context<'_>, stream: &mut S) -> Poll<io::Result<usize>> {
         poll_read(cx, stream, |bytes| match &mut self.incoming {
-            Source::WebSocket(decoder) => decoder.push(bytes),
+            Source::WebSocket(decoder) => {
+                self.at_once = self.at_once.saturating_add(bytes.len());
+                decoder.push(bytes);
+            }
             Source::Http(_, early) => early.extend_from_slice(bytes),
             Source::Rest => {}
         })

@@ -110,3 +110,47 @@ async fn others_run_while_a_crowd_shows_forged_tokens_and_each_is_answered() {
     }
     assert_eq!(world.gateway.counters().frames_in, FORGERS);
 }
+
+/// Set up as the one before. The second time, the last few bytes of each message come by themselves.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn others_run_while_a_signed_in_crowd_sends_thousands_of_lines_and_each_is_answered() {
+    use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+    use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
+
+    const SENDERS: u64 = 100;
+    const LINES: u64 = 4_000;
+    let (lines, last) = ("{}\n".repeat(LINES as usize), r#"{"t":"ping","id":7}"#);
+    let part = |text: &str, data, is_last| Message::Frame(Frame::message(text.to_owned(), OpCode::Data(data), is_last));
+    for begins_early in [false, true] {
+        let (world, mut crowd) = (Arc::new(World::new()), Vec::new());
+        for _ in 0..SENDERS {
+            crowd.push(world.alice().await);
+        }
+        let mut rest = part(&format!("{lines}{last}"), Data::Text, true);
+        if begins_early {
+            let bytes_in = world.gateway.counters().bytes_in + SENDERS * lines.len() as u64;
+            for client in &mut crowd {
+                client.socket.send(part(&lines, Data::Text, false)).await.unwrap();
+            }
+            while world.gateway.counters().bytes_in < bytes_in {
+                sleep(MOMENT).await;
+            }
+            rest = part(last, Data::Continue, true);
+        }
+        let seen = Arc::clone(&world);
+        let at_once = tokio::spawn(tokio::task::unconstrained(async move {
+            for client in &mut crowd {
+                client.socket.send(rest.clone()).await.unwrap();
+            }
+            let behind_them = tokio::spawn(async move { seen.gateway.counters().frames_in });
+            tokio::spawn(async {});
+            (crowd, behind_them)
+        }));
+        let (mut crowd, behind_them) = at_once.await.unwrap();
+        assert!(behind_them.await.unwrap() < SENDERS * LINES / 2, "another task has waited for most of them");
+        for client in &mut crowd {
+            assert_eq!(tokio::time::timeout(Duration::from_secs(60), client.hear()).await.unwrap()[0]["id"], 7);
+        }
+        assert_eq!(world.gateway.counters().frames_in, SENDERS * (LINES + 2));
+    }
+}

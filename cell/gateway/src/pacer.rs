@@ -1,7 +1,7 @@
-//! Connections without a good token work for a few milliseconds in all, and then pause for everybody else (ADR 0054).
+//! Connections that may be costly work for a few milliseconds in all, and then pause for everybody else (ADR 0054).
 //!
-//! Anybody can have thousands of them speak at the same instant, and a forged token takes up to milliseconds to refuse. Raft's
-//! heartbeats would wait behind them all.
+//! Anybody can have thousands of them speak at the same instant, and a forged token or a message of many lines takes milliseconds.
+//! Raft's heartbeats would wait behind them all.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 
-/// Of all strangers together between two pauses: a hundred honest hellos or so.
+/// Of all together between two pauses: a hundred honest hellos or so.
 const SHARE: Duration = Duration::from_millis(5);
 
 /// They work so many times as long as they pause. Whatever is ready to run behind them does so then.
@@ -27,8 +27,8 @@ const EXCUSED_MAX: Duration = Duration::from_secs(30);
 /// So many are woken by the end of a pause. The others wait for their places, in the order in which they came.
 const PLACES: usize = 64;
 
-/// What all of a gateway's have in common.
-pub(crate) struct Strangers {
+/// What those who take turns have in common.
+pub(crate) struct Pacer {
     places: Arc<Semaphore>,
     share: Mutex<Share>,
 }
@@ -50,15 +50,16 @@ pub(crate) struct Waiting {
     excused: Duration,
 }
 
-/// A stranger may work now.
+/// A connection may work now.
 pub(crate) struct Turn {
     began: Instant,
     /// How much of its wait is not to count against its limits of time.
     pub(crate) excused: Duration,
+    pacer: Arc<Pacer>,
     _place: OwnedSemaphorePermit,
 }
 
-impl Strangers {
+impl Pacer {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self { places: Arc::new(Semaphore::new(PLACES)), share: Mutex::default() })
     }
@@ -70,22 +71,13 @@ impl Strangers {
             && self.pause_until().is_none()
             && let Ok(place) = Arc::clone(&self.places).try_acquire_owned()
         {
-            return Poll::Ready(Turn { began, excused: Duration::ZERO, _place: place });
+            return Poll::Ready(Turn { began, excused: Duration::ZERO, pacer: Arc::clone(self), _place: place });
         }
         let (since, place) = waiting.line.get_or_insert_with(|| (began, Box::pin(Arc::clone(self).wait())));
         let excused = (began - *since).min(EXCUSED_MAX - waiting.excused);
-        let turn = Turn { began, excused, _place: ready!(place.as_mut().poll(cx)) };
+        let turn = Turn { began, excused, _place: ready!(place.as_mut().poll(cx)), pacer: Arc::clone(self) };
         *waiting = Waiting { line: None, excused: waiting.excused + excused };
         Poll::Ready(turn)
-    }
-
-    pub(crate) fn end(&self, turn: &Turn) {
-        let (now, mut share) = (Instant::now(), self.share());
-        share.spent += (now - turn.began).min(TURN_MAX);
-        if share.spent >= SHARE {
-            let begins = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
-            *share = Share { spent: Duration::ZERO, begins: Some(begins) };
-        }
     }
 
     async fn wait(self: Arc<Self>) -> OwnedSemaphorePermit {
@@ -105,6 +97,17 @@ impl Strangers {
     }
 }
 
+impl Turn {
+    pub(crate) fn end(self) {
+        let (now, mut share) = (Instant::now(), self.pacer.share());
+        share.spent += (now - self.began).min(TURN_MAX);
+        if share.spent >= SHARE {
+            let begins = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
+            *share = Share { spent: Duration::ZERO, begins: Some(begins) };
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::future::poll_fn;
@@ -115,15 +118,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_is_a_fifth_of_the_work_and_excused_for_half_a_minute_in_all() {
-        let (strangers, mut waiting) = (Strangers::new(), Waiting::default());
+        let (pacer, mut waiting) = (Pacer::new(), Waiting::default());
         let (mut waits_ms, mut excused) = (Vec::new(), Duration::ZERO);
         for work_ms in [4, 6, 100].into_iter().chain([60_000; 400]) {
             let came = Instant::now();
-            let turn = poll_fn(|cx| strangers.poll_turn(cx, &mut waiting)).await;
+            let turn = poll_fn(|cx| pacer.poll_turn(cx, &mut waiting)).await;
             waits_ms.push(came.elapsed().as_millis());
             excused += turn.excused;
             advance(Duration::from_millis(work_ms)).await;
-            strangers.end(&turn);
+            turn.end();
         }
         assert_eq!((&waits_ms[..5], excused), (&[0, 0, 2, 20, 100][..], EXCUSED_MAX));
     }
