@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::Running;
+use super::{Inner, Running};
 use crate::runtime::run_blocking;
 use crate::volume::{core_error, guarded};
 
@@ -18,8 +18,12 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// A voter that was silent for longer may be gone.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
+/// By the cell's clock, its replicas may leave so long after each other, the first one again after the fifth.
+const TURN_MS: u64 = 10_000;
+const TURNS: u64 = 5;
+
 /// Damage that nobody has met ends this replica only when the cell can spare it: until then it serves all other rows.
-pub(super) async fn run(running: Arc<Running>) {
+pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     loop {
         tokio::time::sleep(PERIOD).await;
         if let Err(error) = running.receiver.remove_abandoned().await {
@@ -28,11 +32,22 @@ pub(super) async fn run(running: Arc<Running>) {
         let checked = round(&running).await;
         running.is_damaged.store(checked.is_err(), Ordering::Relaxed);
         let Err(error) = checked else { continue };
-        if error.kind() != std::io::ErrorKind::InvalidData || can_be_spared(&running) {
+        if error.kind() != std::io::ErrorKind::InvalidData || may_leave(&inner, &running).await {
             return running.faults.raise_io("the scrub found the state file damaged", &error);
         }
         tracing::error!(%error, "the state file is damaged; this replica goes on while the cell lacks another voter to rebuild it");
     }
+}
+
+/// Replicas that started together find damage together, and each would rely on the other. By its turn, the one before is missed.
+async fn may_leave(inner: &Inner, running: &Running) -> bool {
+    if !can_be_spared(running) {
+        return false;
+    }
+    let (own_ms, all_ms) = (u64::from(inner.options.replica.ordinal().unwrap_or(0)) * TURN_MS, TURNS * TURN_MS);
+    let wait_ms = (own_ms + all_ms - inner.time().as_millis() % all_ms) % all_ms;
+    tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+    can_be_spared(running)
 }
 
 /// The other voters that are there are a majority.

@@ -109,6 +109,32 @@ fn a_volume_that_was_put_back_from_minutes_ago_is_unmasked_although_the_process_
 }
 
 #[test]
+fn a_volume_that_was_put_back_is_unmasked_later_if_an_ignorant_peer_has_confirmed_it() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let knowing = world.leader().await;
+        let (put_back, ignorant) = ((knowing + 1) % 3, (knowing + 2) % 3);
+        world.agree().await;
+        world.kill(ignorant);
+        world.kill(put_back);
+        let earlier = world.slots[put_back].volume.copy();
+        world.start(put_back).await;
+        world.until(put_back, "it is back", |status| status.is_ready()).await;
+        world.kill(put_back);
+        world.slots[put_back].volume.put_back(earlier);
+        world.isolate(knowing, true);
+        world.start(ignorant).await;
+        world.start(put_back).await;
+        world.until(put_back, "it runs", |status| status.lifecycle == Lifecycle::Running).await;
+        world.isolate(knowing, false);
+        world.until(put_back, "it says so", |status| status.messages.concat().contains("rolled back")).await;
+        world
+            .until(put_back, "it is another voter", |status| status.is_ready() && status.node.unwrap().get() == 4)
+            .await;
+    });
+}
+
+#[test]
 fn a_copy_from_while_a_start_waited_is_unmasked_by_a_peer_that_waits_too() {
     run(|| async {
         let mut world = World::founded(3).await;

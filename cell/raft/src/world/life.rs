@@ -387,3 +387,27 @@ fn commands_that_wait_through_a_stall_are_applied_in_order_and_none_is_refused()
         assert_eq!(numbers, (0..201).map(|n| n / 50 + 1).collect::<Vec<_>>());
     });
 }
+
+#[test]
+fn a_change_of_voters_that_was_given_up_half_way_is_finished() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let leader = world.leader().await;
+        let (new, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        world.kill(new);
+        world.slots[new].volume.wipe();
+        world.start(new).await;
+        let is_learner = |status: &crate::Status| {
+            status.members.iter().any(|member| member.node.get() == 4) && status.applied == status.last_log
+        };
+        world.until(leader, "the successor learns", is_learner).await;
+        // The old voters have no majority without it.
+        world.isolate(other, true);
+        world.until(leader, "both sets of voters count", |status| status.last_log > status.applied).await;
+        sleep(Duration::from_secs(7)).await;
+        world.isolate(other, false);
+        world.until(new, "it is a voter", |status| status.is_ready()).await;
+        world.kill(other);
+        world.send().await;
+    });
+}

@@ -185,6 +185,39 @@ fn the_scrub_finds_a_row_that_nobody_reads_and_ends_its_replica_when_that_can_be
 }
 
 #[test]
+fn two_replicas_whose_scrubs_find_damage_together_are_rebuilt_one_after_the_other() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        write_much(&mut world).await;
+        let leader = world.leader().await;
+        let rotten = [1, 2].map(|later| (leader + later) % 3).map(|n| (n, world.status(n).node));
+        rotten.iter().for_each(|(n, _)| rot(&world, *n));
+        tokio::time::sleep(Duration::from_secs(240)).await;
+        for (n, node) in rotten {
+            world.until(n, "it is rebuilt", |status| status.is_ready() && status.node != node).await;
+        }
+        world.send().await;
+    });
+}
+
+#[test]
+fn a_state_from_before_the_beginning_of_its_log_is_rebuilt() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let follower = (world.leader().await + 1) % 3;
+        world.replica(follower).checkpoint().await;
+        let earlier = world.slots[follower].volume.copy().remove("state.redb").unwrap();
+        write_much(&mut world).await;
+        world.until(follower, "its log is purged", |status| status.purged > 0).await;
+        world.kill(follower);
+        world.slots[follower].volume.damage("state.redb", |bytes| *bytes = earlier);
+        world.start(follower).await;
+        let status = world.until(follower, "it is a voter again", |status| status.is_ready()).await;
+        assert_eq!(status.node.unwrap().get(), 4);
+    });
+}
+
+#[test]
 fn a_leader_with_a_damaged_row_has_another_replica_send_the_snapshot() {
     run(|| async {
         let mut world = World::founded(3).await;

@@ -61,6 +61,17 @@ fn after_an_orderly_end_damage_to_the_last_entry_is_noticed() {
 }
 
 #[test]
+fn what_a_killed_process_wrote_counts_only_once_it_is_synced() {
+    let (volume, store) = three_appends();
+    // Else opening writes a row, which syncs too.
+    store.seal().unwrap();
+    volume.cut_power();
+    let database = volume.log_database();
+    volume.fail_syncs(true);
+    assert!(Entries::open(&volume, &database, 1, 16 << 10).is_err());
+}
+
+#[test]
 fn damage_to_the_last_commit_is_no_way_back_to_the_one_before() {
     let (volume, store) = three_appends();
     let vote = Vote::new(0x1234_5678, 3);
