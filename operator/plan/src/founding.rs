@@ -6,7 +6,7 @@ use cell_types::{Epoch, KeyRange, Lifecycle, ReplicaName};
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::number;
-use crate::{Action, FIRST_INCARNATION, FoundingRecord, Object, Restart, Verb};
+use crate::{Action, FIRST_INCARNATION, FoundingRecord, Object, ReplicaStatus, Restart, Verb};
 
 /// The first cell, `c0`: it is born with the whole key space, every later one with nothing.
 const FIRST: u32 = 0;
@@ -30,10 +30,13 @@ fn confirm(cell: &Cell<'_>) -> Vec<Action> {
 }
 
 fn record(cell: &Cell<'_>) -> Vec<Action> {
+    let wanted = cell.slots_of(cell.desired.replicas);
     // Every volume there is must say that it is empty. One that does not answer may hold the cell.
     for replica in cell.must_run() {
         match cell.status(&replica) {
-            None => return vec![wait_for(&replica, "every volume is asked before a cell is founded")],
+            // Fewer are wished, perhaps because nothing has room for this one.
+            None if cell.slot(&replica).volume_unmade && !wanted.contains(&replica) => {}
+            None => return without_answer(cell, &replica),
             Some(status) if status.holds_a_part() => {
                 let why = format!("{replica} was told to found {}, and no founders are recorded", cell.name);
                 let clears = "Put the record back, or begin anew with new volumes".to_owned();
@@ -45,10 +48,10 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
         }
     }
     // The cell was not wanted for a moment.
-    let doomed = cell.slots_of(cell.desired.replicas).into_iter().filter(|replica| cell.slot(replica).volume_ending);
+    let doomed = wanted.iter().filter(|replica| cell.slot(replica).volume_ending).cloned();
     let mut restarts: Vec<Action> = doomed.map(start_on_another_volume).collect();
-    let is_outdated = |replica: &ReplicaName| cell.slot(replica).outdated && !cell.slot(replica).volume_ending;
-    restarts.extend(cell.slots_of(cell.desired.replicas).into_iter().filter(is_outdated).map(start_as_wished));
+    let is_outdated = |replica: &&ReplicaName| cell.slot(replica).outdated && !cell.slot(replica).volume_ending;
+    restarts.extend(wanted.iter().filter(is_outdated).cloned().map(start_as_wished));
     if !restarts.is_empty() {
         return restarts;
     }
@@ -63,12 +66,29 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
         cluster: cell.desired.cluster.clone(),
         cell: cell.name.clone(),
         incarnation: FIRST_INCARNATION,
-        founders: cell.slots_of(cell.desired.replicas).into_iter().filter_map(volume).collect(),
+        founders: wanted.into_iter().filter_map(volume).collect(),
         voters: cell.desired.replicas,
         ranges: if first { vec![(KeyRange::ALL, Epoch::ZERO.next())] } else { Vec::new() },
     };
     let why = format!("every volume of {} is empty, and no founders are recorded", cell.name);
     vec![Action { verb: Verb::RecordFounders(record), why }]
+}
+
+fn without_answer(cell: &Cell<'_>, silent: &ReplicaName) -> Vec<Action> {
+    let slot = cell.slot(silent);
+    if slot.lost {
+        let why = format!("{silent} is out of reach, and every volume is asked before {} is founded", cell.name);
+        let clears =
+            format!("Bring its node back; or, if {} is new, delete the claim and the pod of {silent}", cell.name);
+        return vec![blocked(silent, why, clears)];
+    }
+    // As they are wished, they may leave room for it.
+    let is_in_the_way = |(replica, status): &(&ReplicaName, &ReplicaStatus)| {
+        let is_empty = status.lifecycle == Lifecycle::Empty && !status.holds_a_part();
+        slot.unplaced.is_some() && is_empty && cell.slot(replica).outdated
+    };
+    let restarts = cell.answers().filter(is_in_the_way).map(|(replica, _)| start_as_wished(replica.clone()));
+    restarts.chain([wait_for(silent, "every volume is asked before a cell is founded")]).collect()
 }
 
 fn start_on_another_volume(replica: ReplicaName) -> Action {
@@ -78,7 +98,9 @@ fn start_on_another_volume(replica: ReplicaName) -> Action {
 }
 
 fn start_as_wished(replica: ReplicaName) -> Action {
-    let why = format!("{replica} is empty, was started with older settings, and may not know all other founders");
+    let why = format!(
+        "{replica} is empty, was started with older settings, and may not know all other founders or leave room for them"
+    );
     Action { verb: Verb::RestartReplica { replica, restart: Restart::Now }, why }
 }
 

@@ -17,9 +17,10 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     // What does not run has nothing to lose: perhaps the newer image is what mends it.
     let mut actions: Vec<Action> =
         outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell, updates))).collect();
-    // A new cell that finds no node has no users, and the wished settings may be what makes room for it.
-    let has_no_place =
-        |cell: &Cell<'_>| !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some());
+    // A new cell that finds no node, or has lost it, has no users, and the wished settings may be what makes room for it.
+    let has_no_place = |cell: &Cell<'_>| {
+        !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some() || slot.lost)
+    };
     let unwell = living().filter(|cell| !is_well(cell) && !has_no_place(cell)).count();
     let has_canary_lived = living().any(|cell| self::outdated(cell).is_empty() && is_well(cell));
     let together = if has_canary_lived { (living().count() / CELLS_PER_RENEWAL).max(1) } else { 1 };
@@ -83,8 +84,12 @@ fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
     let slot = cell.slot(replica);
     let is_proven = renewed(cell).any(|other| cell.serves(other)) && keyless(cell, false).is_empty();
     let outdated = outdated(cell);
-    let is_due = outdated == unwell || (updates == Policy::Automatic && is_proven);
+    let is_due = outdated == unwell || (updates == Policy::Automatic && is_proven) || is_awaited(cell);
     (is_due && outdated.contains(&replica) && slot.status.is_some() && !slot.ending).then(|| {
+        if is_awaited(cell) {
+            let why = format!("{replica} does not serve, and must be renewed before others can join {}", cell.name);
+            return restart(replica, Restart::Now, why);
+        }
         let why = format!("{replica} does not serve, and another does with the settings and the image that are wished");
         restart(replica, Restart::WhenSpared, why)
     })

@@ -1,22 +1,27 @@
 //! Replacing a replica whose volume is out of reach: slowly and with care, because what it holds is given up.
 
-use cell_types::ReplicaName;
+use cell_types::{ReplicaCount, ReplicaName};
 
 use crate::cell::Cell;
 use crate::{Action, Object, Verb};
 
-/// One at a time, and only when all others are well: then nothing is held by the lost one alone.
+/// One at a time, and only while a majority serves and all that are not lost run: then nothing is held by the lost ones alone.
 pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
-    let lost = |replica: &&ReplicaName| cell.slot(replica).lost && !cell.runs(replica);
-    let wanted = cell.slots_of(cell.desired.replicas);
-    let Some(lost) = wanted.iter().find(lost) else { return Vec::new() };
+    let is_lost = |replica: &&ReplicaName| cell.slot(replica).lost && !cell.runs(replica);
+    let mut wanted = cell.slots_of(cell.desired.replicas);
+    // On the way from five to one, the three in between must be well.
+    if cell.leader().is_some_and(|(_, leader)| leader.voters_wanted == Some(ReplicaCount::Five)) {
+        wanted.extend(cell.slots_of(ReplicaCount::Three));
+    }
+    let Some(lost) = wanted.iter().find(is_lost) else { return Vec::new() };
     // Those that are still to join hold nothing, and may wait for a restart that waits for this.
     let others_run = cell.serving_leader().is_some_and(|(_, leader)| {
-        wanted.intersection(&leader.voters).filter(|replica| *replica != lost).all(|replica| cell.runs(replica))
+        wanted.intersection(&leader.voters).all(|replica| cell.runs(replica) || is_lost(&replica))
     });
     let replica = lost.clone();
-    if wanted.len() == 1 || !others_run {
-        let why = format!("{lost} is out of reach, and is replaced only when all other replicas of {} run", cell.name);
+    if !others_run {
+        let why =
+            format!("{lost} is out of reach, and is replaced only when the other replicas of {} serve", cell.name);
         return vec![Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why }];
     }
     let why = format!("{lost} has been out of reach for too long; another one takes its place on an empty volume");

@@ -5,9 +5,11 @@ mod support;
 
 use std::collections::BTreeMap;
 
-use cell_types::Lifecycle::{Joining, Running};
+use cell_types::Lifecycle::{Empty, Joining, Running};
 use cell_types::{CellName, ReplicaName};
-use operator_plan::{ConditionKind, Desired, Observed, ObservedCell, Policy, Restart, Slot, Verb, assess, plan};
+use operator_plan::{
+    Action, ConditionKind, Desired, Observed, ObservedCell, Policy, Restart, Slot, Verb, assess, plan,
+};
 use support::{Seen, desired, replica};
 
 /// A cell that is well, with these slots outdated.
@@ -205,4 +207,76 @@ fn a_replica_out_of_reach_is_replaced_when_all_others_run() {
     alone.status(0).lifecycle = Running;
     slot(&mut alone, 0).lost = true;
     assert_eq!(alone.planned(1), Vec::<String>::new(), "it runs");
+}
+
+#[test]
+fn a_lost_replica_that_a_shrinking_cell_waits_for_is_replaced() {
+    let replaced = |mut seen: Seen, lost| {
+        slot(&mut seen, lost).lost = true;
+        seen.planned(1).contains(&format!("replace c0-{lost}"))
+    };
+    assert!(replaced(seen(3, &[]).silent(0).led(1, 0..3, 3), 0));
+    assert!(replaced(seen(5, &[]).silent(1), 1));
+    assert!(!replaced(seen(3, &[]).silent(0).silent(2).led(1, 0..3, 3), 0), "another one is missing too");
+    assert!(!replaced(seen(3, &[]).silent(2), 2), "it leaves");
+    assert!(!replaced(seen(1, &[]).silent(0), 0), "it is all there is");
+}
+
+#[test]
+fn neither_of_two_voters_is_renewed() {
+    let planned = seen(3, &[0, 1]).answering(2, Joining).led(0, 0..2, 3).planned(3);
+    assert!(!planned.iter().any(|verb| verb.starts_with("restart")), "{planned:?}");
+}
+
+#[test]
+fn two_lost_replicas_of_five_are_replaced_one_after_the_other() {
+    let replaced = |mut seen: Seen, lost: &[u32]| {
+        lost.iter().for_each(|ordinal| slot(&mut seen, *ordinal).lost = true);
+        seen.planned(5).into_iter().filter(|verb| verb.starts_with("replace")).collect::<Vec<_>>()
+    };
+    let two_silent = || seen(5, &[]).silent(1).silent(2);
+    assert_eq!(replaced(two_silent(), &[1, 2]), ["replace c0-1"]);
+    assert_eq!(replaced(two_silent().wiped(1, Joining), &[2]), [""; 0], "the first successor does not vote yet");
+    assert_eq!(replaced(two_silent().silent(3), &[1, 2, 3]), [""; 0], "they may hold what no other has");
+}
+
+#[test]
+fn an_upgrade_is_taken_back_also_from_a_cell_that_grows() {
+    let mut growing = seen(3, &[0, 1, 2]).answering(3, Empty).answering(4, Empty).led(0, 0..3, 5);
+    growing.status(1).serving = false;
+    let is_it = |action: &Action| action.verb == Verb::RestartReplica { replica: replica(1), restart: Restart::Now };
+    assert!(growing.actions(5).iter().any(is_it), "{:?}", growing.planned(5));
+}
+
+#[test]
+fn a_new_cell_is_founded_without_replicas_that_found_no_node_and_are_not_wished_any_more() {
+    let is_recorded = |volume_unmade, replicas| {
+        let mut new = Seen::empty(3).backing_off(3).backing_off(4);
+        (3..5).for_each(|ordinal| slot(&mut new, ordinal).volume_unmade = volume_unmade);
+        new.actions(replicas).iter().any(|action| matches!(action.verb, Verb::RecordFounders(_)))
+    };
+    assert_eq!([is_recorded(true, 3), is_recorded(false, 3), is_recorded(true, 5)], [true, false, false]);
+}
+
+#[test]
+fn empty_replicas_are_renewed_to_leave_room_for_another_founder() {
+    let mut new = Seen::empty(2).backing_off(2);
+    slot(&mut new, 0).outdated = true;
+    assert!(!new.planned(3).contains(&"restart c0-0".to_owned()), "the third one has a node");
+    slot(&mut new, 2).unplaced = Some("no node has room".to_owned());
+    assert!(new.planned(3).contains(&"restart c0-0".to_owned()), "{:?}", new.planned(3));
+}
+
+#[test]
+fn a_new_cell_whose_node_is_lost_asks_for_a_person_and_does_not_hold_up_an_upgrade() {
+    let mut observed = many(2, |cell| cell == 0, |cell| cell == 1);
+    let second = observed.cells.values_mut().last().unwrap();
+    second.founding_confirmed = false;
+    second.slots.values_mut().for_each(|slot| slot.lost = true);
+    assert_eq!(restarts(&observed), ["restart c0-0"]);
+    let mut new = Seen::empty(2).silent(2);
+    slot(&mut new, 2).lost = true;
+    let verbs: Vec<Verb> = new.actions(3).into_iter().map(|action| action.verb).collect();
+    assert!(matches!(verbs[0], Verb::Blocked { .. }), "{verbs:?}");
+    assert!(!verbs.iter().any(|verb| matches!(verb, Verb::ReplaceReplica { .. })), "it may hold the cell");
 }

@@ -106,6 +106,31 @@ fn the_first_cell_may_end_like_any_other() {
     assert!(cluster.owned(0).is_empty() && cluster.owned(1) == [KeyRange::ALL]);
 }
 
+/// Of two cells one owns everything. The other one is not recorded, and its replica says this.
+fn planned_beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>, cells: u32) -> Vec<Verb> {
+    let owned = |cell| if cell == unrecorded { &[][..] } else { &["0-10000000000000000"] };
+    let mut observed = example::observed(&[("c0", owned(0)), ("c1", owned(1))]);
+    let seen = observed.cells.get_mut(&name(unrecorded)).unwrap();
+    seen.founding_confirmed = false;
+    seen.slots.values_mut().for_each(|slot| slot.status = lifecycle.map(|lifecycle| support::status(0, lifecycle)));
+    plan(&wish(cells, 1), &observed).into_iter().map(|action| action.verb).collect()
+}
+
+#[test]
+fn a_cell_too_many_whose_record_is_lost_keeps_its_volume_unless_that_is_empty() {
+    let is_set_aside = |lifecycle| {
+        planned_beside_unrecorded(1, lifecycle, 1).iter().any(|verb| matches!(verb, Verb::SetVolumeAside { .. }))
+    };
+    assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);
+}
+
+#[test]
+fn a_first_cell_that_is_founded_late_is_born_with_nothing() {
+    let planned = planned_beside_unrecorded(0, Some(Lifecycle::Empty), 2);
+    let is_it = |verb: &Verb| matches!(verb, Verb::RecordFounders(record) if record.ranges.is_empty());
+    assert!(planned.iter().any(is_it), "{planned:?}");
+}
+
 #[test]
 fn a_range_on_its_way_to_a_cell_that_is_to_go_stays_where_it_is() {
     let mut cluster = idle(1);
