@@ -254,7 +254,9 @@ mod tests {
         assert_eq!(due(&cell), [""; 0]);
         cell.wait(hour);
         cell.send("carol", "alice", "it is later now");
-        assert_eq!(due(&cell), ["phone 1"]);
+        assert_eq!(due(&cell), [""; 0], "also not afterwards");
+        cell.send("alice", "bob", "again");
+        assert_eq!(due(&cell), ["phone 2"]);
     }
 
     #[test]

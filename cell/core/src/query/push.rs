@@ -91,8 +91,8 @@ impl State {
                 MailboxKind::Head { cseq, .. } => (*cseq, None),
                 _ => continue,
             };
-            // One's own message is read.
-            if cseq <= member.read {
+            // One's own message is read. What came before a mute ended would be told whenever somebody looks next, perhaps at night.
+            if cseq <= member.read || self.is_muted(user, conversation, entry.at)? {
                 break;
             }
             let with = self.with(user, conversation)?;
