@@ -79,7 +79,7 @@ impl Session {
         }
         match token {
             Ok(jwt) => {
-                self.tokens.set_jwt(jwt);
+                self.tokens.set_jwt(jwt, now.unix);
                 self.attempt(now);
             }
             Err(why) => self.lost(now, Wait::Backoff, &format!("the token provider failed: {why}")),
@@ -91,7 +91,7 @@ impl Session {
             return;
         }
         // An attempt starts only with a token.
-        let (token, freshness) = self.tokens.show().unwrap_or((String::new(), Freshness::Kept));
+        let (token, freshness) = self.tokens.show(now.unix).unwrap_or((String::new(), Freshness::Kept));
         let resume = self.position.resume().cloned();
         let hello =
             Hello { version: limits::VERSION, device: self.config.device.clone(), token, resume: resume.clone() };

@@ -1,12 +1,19 @@
 //! Which token goes into `hello`: the resume token while the server takes it, else a JWT from the provider.
 
+use std::time::Duration;
+
+use cell_types::Timestamp;
+
+/// A JWT that has waited longer for a connection may be signed with a key that is withdrawn.
+const FRESH_FOR: Duration = Duration::from_mins(5);
+
 /// The tokens at hand.
 #[derive(Debug, Default)]
 pub(super) struct Tokens {
     resume: Option<String>,
     jwt: Option<String>,
-    /// The JWT has not been shown to a server yet.
-    fresh: bool,
+    /// Set until the JWT is shown to a server.
+    fresh_until: Option<Timestamp>,
 }
 
 impl Tokens {
@@ -15,25 +22,26 @@ impl Tokens {
     }
 
     /// A JWT came from the provider.
-    pub(super) fn set_jwt(&mut self, jwt: String) {
+    pub(super) fn set_jwt(&mut self, jwt: String, now: Timestamp) {
         self.jwt = Some(jwt);
-        self.fresh = true;
+        self.fresh_until = Some(now.plus(FRESH_FOR));
     }
 
     /// The token for a `hello`, and whether it comes straight from the provider: if the server refuses that one for
     /// good, asking the provider again would not help.
-    pub(super) fn show(&mut self) -> Option<(String, Freshness)> {
+    pub(super) fn show(&mut self, now: Timestamp) -> Option<(String, Freshness)> {
         if let Some(token) = &self.resume {
             return Some((token.clone(), Freshness::Kept));
         }
         let token = self.jwt.clone()?;
-        let freshness = if std::mem::take(&mut self.fresh) { Freshness::Fresh } else { Freshness::Kept };
+        let is_fresh = self.fresh_until.take().is_some_and(|until| now <= until);
+        let freshness = if is_fresh { Freshness::Fresh } else { Freshness::Kept };
         Some((token, freshness))
     }
 
     /// A welcome brought a resume token; the JWT has done its work.
     pub(super) fn set_resume(&mut self, token: String) {
-        *self = Self { resume: Some(token), jwt: None, fresh: false };
+        *self = Self { resume: Some(token), jwt: None, fresh_until: None };
     }
 
     /// The server takes none of them any more.
@@ -42,7 +50,7 @@ impl Tokens {
     }
 }
 
-/// Whether a token was shown to a server before.
+/// Whether a token comes straight from the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Freshness {
     Fresh,
@@ -55,13 +63,13 @@ mod tests {
 
     #[test]
     fn the_resume_token_is_preferred_and_a_jwt_is_fresh_once() {
-        let mut tokens = Tokens::default();
-        tokens.set_jwt("jwt".into());
-        assert_eq!(tokens.show(), Some(("jwt".into(), Freshness::Fresh)));
-        assert_eq!(tokens.show(), Some(("jwt".into(), Freshness::Kept)));
+        let (mut tokens, now) = (Tokens::default(), Timestamp::default());
+        tokens.set_jwt("jwt".into(), now);
+        assert_eq!(tokens.show(now), Some(("jwt".into(), Freshness::Fresh)));
+        assert_eq!(tokens.show(now), Some(("jwt".into(), Freshness::Kept)));
         tokens.set_resume("rt".into());
-        assert_eq!(tokens.show(), Some(("rt".into(), Freshness::Kept)));
+        assert_eq!(tokens.show(now), Some(("rt".into(), Freshness::Kept)));
         tokens.clear();
-        assert!(tokens.is_empty() && tokens.show().is_none());
+        assert!(tokens.is_empty() && tokens.show(now).is_none());
     }
 }

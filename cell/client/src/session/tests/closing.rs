@@ -108,6 +108,23 @@ fn a_refused_resume_token_is_replaced_by_a_fresh_jwt_and_a_refused_fresh_jwt_is_
 }
 
 #[test]
+fn a_jwt_that_has_waited_long_for_a_connection_is_replaced_when_it_is_refused() {
+    let mut rig = Rig::new();
+    while rig.token_fetches == 0 {
+        rig.pass_to_deadline();
+    }
+    rig.input(Input::Token(Ok("old".into())));
+    while rig.connects.len() < 100 {
+        rig.pass_to_deadline();
+    }
+    rig.connect();
+    assert_eq!(rig.hello().token, "old");
+    refuse_token(&mut rig, 4403);
+    rig.connect();
+    assert_eq!((rig.token_fetches, rig.hello().token.as_str()), (2, "jwt"));
+}
+
+#[test]
 fn a_refused_token_is_not_shown_again_whatever_ends_the_connection() {
     let mut rig = Rig::live(9);
     rig.close(None);
