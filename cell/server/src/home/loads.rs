@@ -189,12 +189,12 @@ impl Loads {
     }
 }
 
-/// Half of the entries are for keys before this one.
+/// Half of the entries are for keys before this one. None if they are few, or have faded to nothing.
 fn middle(weights: &[(PlacementKey, f64)]) -> Option<PlacementKey> {
-    if weights.len() < MIDDLE_MIN {
+    let half = weights.iter().map(|(_, weight)| weight).sum::<f64>() / 2.0;
+    if weights.len() < MIDDLE_MIN || half < 0.5 {
         return None;
     }
-    let half = weights.iter().map(|(_, weight)| weight).sum::<f64>() / 2.0;
     let mut before = 0.0;
     let reaches = |(_, weight): &&(PlacementKey, f64)| {
         before += weight;
@@ -259,6 +259,17 @@ mod tests {
         assert!((2_900..3_100).contains(&rates[0]) && (950..1_050).contains(&rates[1]), "{rates:?}");
         let found = loads.of(&[range("0-80")], [3, 4, 0x90].map(PlacementKey::new).into_iter());
         assert_eq!((found[0].sessions, found[0].middle.map(PlacementKey::get)), (2, Some(0x20)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_range_without_load_has_no_middle() {
+        let loads = Loads::default();
+        let has_middle = |text| loads.of(&[range(text)], std::iter::empty())[0].middle.is_some();
+        (0..1_000).for_each(|number| loads.note(PlacementKey::new(0x1000 + number), 0));
+        loads.expect("0-1000".parse().unwrap(), 0);
+        assert_eq!([has_middle("0-1000"), has_middle("1000-2000")], [false, true]);
+        advance(Duration::from_hours(7)).await;
+        assert!(!has_middle("1000-2000"));
     }
 
     #[tokio::test(start_paused = true)]
