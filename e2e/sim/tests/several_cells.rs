@@ -46,3 +46,22 @@ fn a_fault_comes_at_the_moment_of_its_step() {
     plan.faults.pop();
     assert_eq!(world::run(&plan, &Telling::Silent).faults, [""; 0]);
 }
+
+/// They have been asking around since the old one died, with pauses that grow.
+#[test]
+fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
+    let later_by = |seed| {
+        let mut plan = Plan::calm(seed, Sizes { cells: 2, chaos_ms: 10_000, ..Sizes::usual() });
+        plan.faults = vec![Fault { at_ms: 5_000, upon: None, for_ms: 4_000, cell: 0, what: What::Kill(Aim::Leader) }];
+        let outcome = world::run(&plan, &Telling::Told { logs: "cell_server::uplink::serve=debug".into() });
+        assert_eq!(outcome.findings, [], "{plan:?}");
+        let since_death = outcome.story.iter().skip_while(|line| !line.contains("kill"));
+        let linked = |cell: &str| {
+            let is_it = |line: &&String| line.contains("have their home here") && line.contains(cell);
+            since_death.clone().find(is_it).unwrap().split_whitespace().next().unwrap().parse::<f64>().unwrap()
+        };
+        linked("from=c1") - linked("from=c0")
+    };
+    let seconds = [1, 2, 3, 4, 5].map(later_by);
+    assert!(seconds.iter().all(|later_by| *later_by < 0.05), "{seconds:?}");
+}

@@ -106,6 +106,14 @@ impl Board {
         }
     }
 
+    /// Waits until any leader has been heard of since, the same one included.
+    pub(crate) async fn led_anew(&self, lead: &Lead) {
+        let mut changes = self.changes();
+        while self.lead(&lead.cell, &lead.replica).leadership <= lead.leadership {
+            changes.changed().await.expect("the board outlives this call");
+        }
+    }
+
     /// It owns nothing any more, and only answers what became of things.
     pub fn has_ended(&self, cell: &CellName) -> bool {
         self.known().cards.get(cell).is_some_and(|card| card.is_retired)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_gateway::Gateway;
 use cell_raft::seams::Connection;
 use cell_types::{CellName, Incarnation, ReplicaName};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::down::Down;
 use super::frames;
@@ -66,8 +66,10 @@ impl Uplink {
             } else if !begins_anew {
                 attempt += 1;
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            match timeout(pause, self.board.led_anew(&lead)).await {
+                Ok(()) => (pause, attempt, hint) = (PAUSE_MIN, 0, None),
+                Err(_) => pause = (pause * 2).min(PAUSE_MAX),
+            }
         }
     }
 
