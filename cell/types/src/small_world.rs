@@ -17,6 +17,8 @@ pub enum Limit {
     LastBytes,
     /// Bytes that a courier brings in one command.
     PackBytes,
+    /// Bytes that wait for a link before mailboxes wait for it.
+    CrowdedBytes,
 }
 
 thread_local! {

@@ -1,5 +1,6 @@
 //! One world from its beginning to its end: people chat while things go wrong, then everything heals, then it is quiet.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use cell_types::small_world::{Limit, set_catch_up_period};
 use jsonwebtoken::{EncodingKey, Header};
 use rand::RngExt;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::check::{Checks, Finding, Truth};
@@ -24,6 +25,9 @@ use crate::{logs, story};
 
 /// From the machines' start to a cell that serves; a late replica included.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(30);
+
+/// People chat for so long before a lull, if there is one.
+const BEFORE_LULL: Duration = Duration::from_secs(10);
 
 /// A healed cell serves again within this (docs/architecture.md, "The promises").
 const SERVES_WITHIN: Duration = Duration::from_secs(2);
@@ -96,6 +100,7 @@ pub fn run(plan: &Plan, telling: &Telling) -> Outcome {
         Limit::ChangedRows.set(plan.sizes.changed_rows_max);
         Limit::LastBytes.set(plan.sizes.last_bytes_max);
         Limit::PackBytes.set(plan.sizes.pack_bytes);
+        Limit::CrowdedBytes.set(plan.sizes.crowded_bytes);
         set_catch_up_period(Duration::from_millis(200));
         live(plan, telling)
     })
@@ -111,7 +116,7 @@ async fn live(plan: &Plan, telling: &Telling) -> Outcome {
     let checks = Checks::new(plan.skew_between_cells());
     let mut outcome = Outcome::default();
     let mut world = World::new(plan, &checks);
-    let longest = Duration::from_millis(plan.sizes.chaos_ms) + ENDS_WITHIN;
+    let longest = Duration::from_millis(plan.sizes.chaos_ms + plan.sizes.lull_ms.unwrap_or(0)) + ENDS_WITHIN;
     let network = world.cluster.network.clone();
     tokio::select! {
         // Not at random, or every world would be another one.
@@ -163,7 +168,12 @@ impl<'a> World<'a> {
             return self.checks.found("live after healing", "not every cell was founded");
         }
         self.cluster.attend(&self.users, self.checks, &self.mood.subscribe(), self.seed);
-        self.bring_people();
+        let from = Instant::now() + BEFORE_LULL;
+        let lull = self.plan.sizes.lull_ms.map(|ms| from..from + Duration::from_millis(ms));
+        self.bring_people(lull.as_ref());
+        if let Some(lull) = lull {
+            sleep_until(lull.end).await;
+        }
         self.suffer(outcome).await;
         story::tell(|| "everything heals".into());
         self.cluster.heal();
@@ -175,23 +185,23 @@ impl<'a> World<'a> {
         }
     }
 
-    fn bring_people(&mut self) {
+    fn bring_people(&mut self, lull: Option<&Range<Instant>>) {
         let mut random = self.seed.fork("people", 0).numbers();
         let mut number = 0;
         for user in self.users.clone() {
             let devices = random.random_range(1..=self.plan.sizes.devices_max);
             for device in 0..devices {
-                self.bring(&user, device, number);
+                self.bring(&user, device, number, lull);
                 number += 1;
             }
         }
         if self.plan.sizes.twins {
             let user = self.users[0].clone();
-            self.bring(&user, 0, number);
+            self.bring(&user, 0, number, lull);
         }
     }
 
-    fn bring(&mut self, user: &UserId, device: u32, number: u32) {
+    fn bring(&mut self, user: &UserId, device: u32, number: u32, lull: Option<&Range<Instant>>) {
         let seed = self.seed.fork("device", u64::from(number));
         let sizes = &self.plan.sizes;
         let setup = Setup {
@@ -208,6 +218,7 @@ impl<'a> World<'a> {
                 customs: sizes.customs,
                 ..Habits::draw(&mut seed.numbers(), sizes.sends_ms, sizes.body_len_max)
             },
+            lull: lull.cloned(),
             token: Arc::new(token),
             clock: WallClock::new(self.began),
             network: self.cluster.network.clone(),

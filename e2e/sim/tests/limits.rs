@@ -2,7 +2,7 @@
 #![cfg(simulation)]
 
 use e2e_sim::network::Weather;
-use e2e_sim::plan::{Moves, Plan, Sizes};
+use e2e_sim::plan::{Moves, Plan, Scale, Sizes};
 use e2e_sim::reached::Reached;
 use e2e_sim::world::{self, Outcome, Telling};
 
@@ -68,4 +68,21 @@ fn all_help_ends_when_couriers_have_caught_up() {
         run_clean(&Plan::calm(1, Sizes { pack_bytes: Some(1), users: 24, sends_ms: 500, weather: FAR, ..busy() }));
     let [began, ended] = ["one more carrier begins", "one more carrier ends"].map(|words| said(&outcome, words));
     assert!(began > 0 && ended == began, "{began} began, {ended} ended");
+}
+
+#[test]
+fn mailboxes_that_waited_for_a_crowded_link_go_on() {
+    run_clean(&Plan::calm(1, Sizes { crowded_bytes: Some(1), sends_ms: 100, chaos_ms: 10_000, ..Sizes::usual() }));
+}
+
+/// Links to other cells and couriers end after an idle minute.
+#[test]
+fn everything_goes_on_after_minutes_in_which_nobody_wrote() {
+    for seed in 1..5 {
+        let mut plan = Plan::of(seed).over_cells(2);
+        // A planner leaves the ranges alone once they are spread.
+        plan.sizes.scales = vec![Scale { at_ms: 0, cells: 2 }];
+        plan.sizes.lull_ms = Some(150_000);
+        run_clean(&plan);
+    }
 }

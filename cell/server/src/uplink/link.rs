@@ -158,7 +158,8 @@ impl Outlet for LocalOutlet {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::UserId;
+    use cell_gateway::home::{Open, OpenFrom, Stay};
+    use cell_types::{Timestamp, UserId};
     use tokio::time::advance;
 
     use super::*;
@@ -177,6 +178,31 @@ mod tests {
             remote.is_idle()
         });
         assert_eq!(is_idle, [false, true]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_is_needed_until_its_quiet_subscriber_has_left() {
+        let (mut remote, session, user) =
+            (Remote::new(Arc::default()), SessionId(1), "alice".parse::<UserId>().unwrap());
+        let (key, device, now) = (user.placement(), "phone".parse().unwrap(), Timestamp::default());
+        let open = Open {
+            session,
+            user,
+            device,
+            hello_at: now,
+            hello_nonce: 0,
+            attempt: 1,
+            stay: Stay::Connection,
+            from: OpenFrom::Nothing,
+            unacked: Vec::new(),
+            is_stream: false,
+            issued_at: now,
+        };
+        for (message, is_idle) in [(ToHome::Open(open), false), (ToHome::Close { session }, true)] {
+            remote.push(key, message);
+            advance(IDLE_MAX * 2).await;
+            assert_eq!(remote.is_idle(), is_idle);
+        }
     }
 
     #[tokio::test]

@@ -3,6 +3,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use cell_types::small_world::Limit;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
@@ -38,6 +39,12 @@ struct Waiting<T> {
     due: Option<Instant>,
 }
 
+impl<T> Waiting<T> {
+    fn is_crowded(&self) -> bool {
+        self.bytes > Limit::CrowdedBytes.or(CROWDED_BYTES)
+    }
+}
+
 impl<T> Default for Queue<T> {
     fn default() -> Self {
         let waiting = Waiting { items: Vec::new(), bytes: 0, is_overfull: false, due: None };
@@ -71,7 +78,7 @@ impl<T: Weigh> Queue<T> {
 
     /// Whether what can wait should, until [`Self::cleared`].
     pub(super) fn is_crowded(&self) -> bool {
-        self.waiting.lock().expect("no panic happens under this lock").bytes > CROWDED_BYTES
+        self.waiting.lock().expect("no panic happens under this lock").is_crowded()
     }
 
     /// Ends once after each time that it was crowded.
@@ -88,7 +95,7 @@ impl<T: Weigh> Queue<T> {
                     return None;
                 }
                 if waiting.due.is_some_and(|due| due <= Instant::now()) {
-                    if waiting.bytes > CROWDED_BYTES {
+                    if waiting.is_crowded() {
                         self.cleared.notify_one();
                     }
                     (waiting.bytes, waiting.due) = (0, None);

@@ -85,3 +85,40 @@ fn message(message: &MessageView) -> usize {
 fn conversations(conversations: &[ConversationView]) -> usize {
     conversations.iter().map(|one| ENVELOPE_LEN + one.last.iter().map(message).sum::<usize>()).sum()
 }
+
+#[cfg(test)]
+mod tests {
+    use cell_gateway::home::{HomeTarget, RequestId, SessionId, TraceId};
+    use cell_protocol::PageMore;
+    use cell_types::{Body, ConversationId, Cseq, MessageId, Timestamp, Useq};
+
+    use super::*;
+
+    #[test]
+    fn a_message_weighs_its_body_both_ways() {
+        const LEN: usize = 60_000;
+        let (session, request, user) = (SessionId(1), RequestId(1), "alice".parse::<UserId>().unwrap());
+        let (conversation, mid) = (ConversationId::direct(&user, &user), MessageId::from_u128(1));
+        let body = Body::from_checked("1".repeat(LEN).into());
+        let view = MessageView {
+            conversation,
+            cseq: Cseq::ZERO,
+            from: user.clone(),
+            mid: Some(mid),
+            ts: Timestamp::default(),
+            body: Some(body.clone()),
+            rev: 0,
+            deleted: false,
+            hidden: false,
+            re: None,
+            reactions: Vec::new(),
+            exp: None,
+        };
+        let command = HomeCommand::Send { to: HomeTarget::User(user.clone()), mid, body, after: None, re: None };
+        let send = ToHome::Command { session, trace: TraceId(1, request), request, user, command };
+        let events = vec![Event { useq: Useq::ZERO, covers: 1, kind: EventKind::Message(view.clone()) }];
+        let result = Ok(Answer::Page { conversation, messages: vec![view], more: PageMore::OneWay(false) });
+        let down = [FromHome::Events { session, events }, FromHome::Answered { session, request, result }];
+        assert_eq!([send.weight(), down[0].weight(), down[1].weight()].map(|weight| weight > LEN), [true; 3]);
+    }
+}

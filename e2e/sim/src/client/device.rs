@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::pending;
+use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,6 +42,8 @@ pub struct Setup {
     /// Whose gateways it knows.
     pub gateways: Vec<Slot>,
     pub habits: Habits,
+    /// When the person does nothing, not even leave.
+    pub lull: Option<Range<Instant>>,
     pub token: Arc<dyn Fn(&UserId) -> String + Send + Sync>,
     pub clock: WallClock,
     pub network: Network,
@@ -376,9 +379,14 @@ impl Device {
         Now { elapsed: self.began.elapsed(), unix: self.setup.clock.now() }
     }
 
-    /// Some time with this mean from now on.
+    /// Some time with this mean from now on, not counting a lull.
     fn after(&mut self, mean_ms: u64) -> Instant {
-        Instant::now() + Duration::from_millis(self.random.random_range(0..=mean_ms * 2))
+        let now = Instant::now();
+        let at = now + Duration::from_millis(self.random.random_range(0..=mean_ms * 2));
+        match &self.setup.lull {
+            Some(lull) if now < lull.end && at >= lull.start => at + (lull.end - lull.start.max(now)),
+            _ => at,
+        }
     }
 }
 

@@ -48,6 +48,12 @@ pub struct Sizes {
     /// Bytes that a courier brings in one command, if that is not 256 KiB as everywhere else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pack_bytes: Option<usize>,
+    /// Mailboxes wait while so many bytes wait for their link, if that is not 16 MiB as everywhere else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crowded_bytes: Option<usize>,
+    /// Before anything goes wrong, people chat a little and then do nothing for so long: what is idle ends meanwhile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lull_ms: Option<u64>,
     /// What people do beyond writing to each other.
     #[serde(default, skip_serializing_if = "Customs::are_none")]
     pub customs: Customs,
@@ -112,6 +118,8 @@ impl Sizes {
             changed_rows_max: None,
             last_bytes_max: None,
             pack_bytes: None,
+            crowded_bytes: None,
+            lull_ms: None,
             customs: Customs::default(),
             rates: None,
             omits_after: false,
@@ -146,6 +154,8 @@ impl Sizes {
             changed_rows_max: None,
             last_bytes_max: None,
             pack_bytes: None,
+            crowded_bytes: None,
+            lull_ms: None,
             customs: Customs::default(),
             rates: None,
             omits_after: false,
