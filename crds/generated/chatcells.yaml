@@ -42,6 +42,12 @@ spec:
           spec:
             description: "A chat cluster: how many cells share its users, and how each of them runs. Every field may be left out."
             properties:
+              authoritiesConfigMap:
+                description: |-
+                  A ConfigMap whose key `ca.crt` has certificate authorities in PEM. Replicas trust them beside the public ones, for `tokens.jwksUrl`
+                  and for pushes. It is read when a pod starts; another name restarts them one by one.
+                nullable: true
+                type: string
               balance:
                 description: |-
                   Who moves ranges to even out the load. With `manual` they move only to fill new cells, to empty cells that are to go, and when

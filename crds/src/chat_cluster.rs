@@ -126,6 +126,9 @@ pub struct Spec {
     /// Names of Secrets with the passwords of the image's registry.
     #[cfg_attr(feature = "kube", schemars(length(max = 16)))]
     pub image_pull_secrets: Option<Vec<String>>,
+    /// A ConfigMap whose key `ca.crt` has certificate authorities in PEM. Replicas trust them beside the public ones, for `tokens.jwksUrl`
+    /// and for pushes. It is read when a pod starts; another name restarts them one by one.
+    pub authorities_config_map: Option<String>,
     /// Each replica's volume. A local cluster keeps everything in one folder.
     pub storage: Option<Storage>,
     /// What each replica's pod asks for. A local cluster takes what there is.
@@ -224,6 +227,7 @@ impl Spec {
             ("push.secret", push.as_ref().is_some_and(|push| push.secret.is_some())),
             ("image", image.is_some()),
             ("imagePullSecrets", self.image_pull_secrets.is_some()),
+            ("authoritiesConfigMap", self.authorities_config_map.is_some()),
             ("storage", storage.is_some()),
             ("resources", resources.is_some()),
             ("placement", placement.is_some()),

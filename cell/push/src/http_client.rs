@@ -1,5 +1,6 @@
 //! Connections to providers. Redirects are not followed, and no answer is read to its end if it is long.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -147,8 +148,28 @@ fn tcp() -> HttpConnector<Resolver> {
 }
 
 /// The certificate authorities of the machine (`SSL_CERT_FILE` names another file); Mozilla's where it has none, as in an image with
-/// nothing but one program. What cannot be read is logged, with `whom` it may concern.
+/// nothing but one program. Beside these, those in the PEM file that `CHATCELLS_EXTRA_CA_CERTS` names. What cannot be read is logged,
+/// with `whom` it may concern.
 pub fn trusted_roots(whom: &str) -> RootCertStore {
+    let mut roots = roots_of_machine(whom);
+    if let Some(file) = std::env::var_os("CHATCELLS_EXTRA_CA_CERTS") {
+        add_roots(&mut roots, Path::new(&file), whom);
+    }
+    roots
+}
+
+fn add_roots(roots: &mut RootCertStore, file: &Path, whom: &str) {
+    let found = rustls_native_certs::load_certs_from_paths(Some(file), None);
+    let ((added, unusable), file, errors) =
+        (roots.add_parsable_certificates(found.certs), file.display(), found.errors);
+    if added > 0 && unusable == 0 && errors.is_empty() {
+        tracing::info!(%file, added, "certificate authorities of your own are trusted for {whom}");
+    } else {
+        tracing::error!(%file, added, unusable, ?errors, "{whom} may not be trusted: put certificates in PEM into this file, and restart");
+    }
+}
+
+fn roots_of_machine(whom: &str) -> RootCertStore {
     let mut roots = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     for error in found.errors {
@@ -225,8 +246,9 @@ mod tests {
         let router = Router::new().fallback(async |asked: Asked| format!("{:?}", asked.version()));
         tokio::spawn(async move { axum::serve(listener, router).await });
 
-        let mut roots = RootCertStore::empty();
-        roots.add(cert.der().clone()).unwrap();
+        let (mut roots, file) = (RootCertStore::empty(), tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(&file, cert.pem()).unwrap();
+        add_roots(&mut roots, file.path(), "this server");
         (url, roots)
     }
 

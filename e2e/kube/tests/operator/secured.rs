@@ -18,9 +18,13 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
         "gateway": { "tlsSecret": "chat-tls" },
         "tokens": { "jwksConfigMap": "chat-keys", "issuer": ISSUER },
         "push": { "secret": "chat-push" },
+        // Every namespace has it.
+        "authoritiesConfigMap": "kube-root-ca.crt",
     });
     wish(cluster, &spec.to_string()).await?;
     settles(cluster).await?;
+    let logs = cluster.kubectl(&format!("logs {}", PODS[0])).await?;
+    ensure!(logs.contains("authorities of your own are trusted"), "the platform's authority is not trusted:\n{logs}");
     let ask = async |scheme: &str| cluster.ask(&format!("{scheme}demo-c0-0:8080"), "/").await;
     let (secured, plain) = (ask("https:").await, ask("").await);
     let is_page = |answer: &anyhow::Result<String>| answer.as_ref().is_ok_and(|page| page.contains("page.js"));
@@ -53,7 +57,7 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
     // On the connections from before.
     write(&mut alice, &mut bob, 2).await?;
 
-    wish(cluster, r#"{"gateway":null,"tokens":null,"push":null}"#).await?;
+    wish(cluster, r#"{"gateway":null,"tokens":null,"push":null,"authoritiesConfigMap":null}"#).await?;
     settles(cluster).await?;
     cluster.kubectl("delete secret/chat-tls secret/chat-push configmap/chat-keys").await.map(drop)
 }

@@ -192,10 +192,7 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
             "name": CONTAINER,
             "image": image,
             "args": arguments(names, wish, set),
-            "env": [
-                { "name": "ORDINAL", "valueFrom": { "fieldRef": { "fieldPath": "metadata.labels['apps.kubernetes.io/pod-index']" } } },
-                { "name": "SEEDS", "valueFrom": { "configMapKeyRef": { "name": names.record(), "key": SEEDS } } },
-            ],
+            "env": environment(names, &wish.pods),
             "ports": [
                 { "name": "chat", "containerPort": CLIENT_PORT, "protocol": "TCP" },
                 { "name": "peers", "containerPort": PEER_PORT, "protocol": "TCP" },
@@ -219,15 +216,28 @@ fn pod(names: &Names, wish: &Wish, set: &CellSet) -> Value {
     })
 }
 
+fn environment(names: &Names, pods: &Pods) -> Vec<Value> {
+    let mut variables = vec![
+        json!({ "name": "ORDINAL", "valueFrom": { "fieldRef": { "fieldPath": "metadata.labels['apps.kubernetes.io/pod-index']" } } }),
+        json!({ "name": "SEEDS", "valueFrom": { "configMapKeyRef": { "name": names.record(), "key": SEEDS } } }),
+    ];
+    if pods.authorities_config_map.is_some() {
+        variables.push(json!({ "name": "CHATCELLS_EXTRA_CA_CERTS", "value": "/authorities/ca.crt" }));
+    }
+    variables
+}
+
 /// Folders that a replica reads, each with the volume that it shows.
 fn files(names: &Names, pods: &Pods) -> Vec<(Value, Value)> {
     let secret =
         |name: &str, of: &str| (name.to_owned(), json!({ "secret": { "secretName": of, "defaultMode": 0o440 } }));
+    let config_map = |name: &str, of: &str| (name.to_owned(), json!({ "configMap": { "name": of } }));
     let sources = [
         Some(secret("keys", &names.keys())),
         pods.tls_secret.as_ref().map(|of| secret("tls", of)),
         pods.push_secret.as_ref().map(|of| secret("push", of)),
-        pods.jwks_config_map.as_ref().map(|of| ("jwks".to_owned(), json!({ "configMap": { "name": of } }))),
+        pods.jwks_config_map.as_ref().map(|of| config_map("jwks", of)),
+        pods.authorities_config_map.as_ref().map(|of| config_map("authorities", of)),
     ];
     let mounted = |(name, mut source): (String, Value)| {
         source["name"] = json!(name);

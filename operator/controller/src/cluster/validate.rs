@@ -57,6 +57,8 @@ pub(crate) struct Pods {
     pub(crate) tls_secret: Option<String>,
     /// With the keys of users' tokens.
     pub(crate) jwks_config_map: Option<String>,
+    /// With certificate authorities that are trusted beside the public ones.
+    pub(crate) authorities_config_map: Option<String>,
     /// With the settings of push providers.
     pub(crate) push_secret: Option<String>,
 }
@@ -113,6 +115,7 @@ pub(crate) fn validate<'a>(
         spread: spread.unwrap_or_default(),
         tls_secret,
         jwks_config_map: tokens.and_then(|tokens| tokens.jwks_config_map),
+        authorities_config_map: cluster.spec.authorities_config_map.clone(),
         push_secret: push.and_then(|push| push.secret),
     };
     let wish = Wish {
