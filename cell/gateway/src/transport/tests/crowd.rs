@@ -128,12 +128,11 @@ async fn others_run_while_a_signed_in_crowd_sends_thousands_of_lines_and_each_is
         }
         let mut rest = part(&format!("{lines}{last}"), Data::Text, true);
         if begins_early {
-            let bytes_in = world.gateway.counters().bytes_in + SENDERS * lines.len() as u64;
             for client in &mut crowd {
                 client.socket.send(part(&lines, Data::Text, false)).await.unwrap();
-            }
-            while world.gateway.counters().bytes_in < bytes_in {
-                sleep(MOMENT).await;
+                // Its answer shows that all has been read.
+                client.socket.send(Message::Ping(Vec::new().into())).await.unwrap();
+                assert!(client.socket.next().await.unwrap().unwrap().is_pong());
             }
             rest = part(last, Data::Continue, true);
         }
