@@ -135,10 +135,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// One pass over everything that may have happened. True: there is more to do at once.
-    fn step(&mut self, cx: &mut Context<'_>, now: Now) -> bool {
+    fn step(&mut self, cx: &mut Context<'_>, now: Now, has_turn: bool) -> bool {
         match &self.stage {
             Stage::Handshake { .. } => self.shake_hands(cx, now),
-            Stage::Open(_) => self.talk(cx, now),
+            Stage::Open(_) => self.talk(cx, now, has_turn),
             Stage::Closing { .. } => self.finish(cx, now),
             Stage::Done => false,
         }
@@ -320,11 +320,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         false
     }
 
-    fn talk(&mut self, cx: &mut Context<'_>, now: Now) -> bool {
+    fn talk(&mut self, cx: &mut Context<'_>, now: Now, has_turn: bool) -> bool {
         let Stage::Open(talk) = &mut self.stage else { return false };
         let shared = &*self.shared;
         talk.hear(self.mailbox.take(), shared, now);
-        let (input, wanted) = talk.read(cx, &mut self.stream, &mut self.outgoing, shared, now);
+        let (input, wanted) = talk.read(cx, &mut self.stream, &mut self.outgoing, shared, now, has_turn);
         talk.tell_homes(shared);
         match input {
             Input::Gone => return self.end_talk(now, None, false),
@@ -440,7 +440,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
         let mut turn = ready!(self.poll_turn(cx));
         let now = self.shared.now();
         let mut steps = 0;
-        while self.step(cx, now) {
+        while self.step(cx, now, turn.is_some()) {
             steps += 1;
             if steps == READS_MAX {
                 cx.waker().wake_by_ref();

@@ -146,6 +146,7 @@ impl Talk {
         outgoing: &mut Outgoing,
         shared: &Shared,
         now: Now,
+        has_turn: bool,
     ) -> (Input, bool) {
         if let Source::Http(_, early) = &mut self.incoming {
             if early.len() > HEAD_LEN_MAX {
@@ -174,7 +175,7 @@ impl Talk {
             Poll::Ready(_) => return (Input::Gone, true),
         };
         count(&shared.counters().bytes_in, read as u64);
-        if self.at_once > UNPACED_MAX && self.session.has_good_token() {
+        if self.at_once > UNPACED_MAX && !has_turn && self.session.has_good_token() {
             return (Input::Deferred, true);
         }
         let input = self.feed(outgoing, shared, now);
