@@ -4,7 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::{Inner, Running};
+use cell_types::NodeId;
+use futures_util::future::join_all;
+
+use super::{Inner, Running, digests};
+use crate::network::{ASK_TIMEOUT, Request, Response};
 use crate::runtime::run_blocking;
 use crate::volume::{core_error, guarded};
 
@@ -17,6 +21,9 @@ const CHUNK_BYTES: usize = 1 << 20;
 
 /// A voter that was silent for longer may be gone.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// A voter that applies an entry so much later than this one is not relied on.
+const BEHIND_MAX: Duration = Duration::from_secs(1);
 
 /// By the cell's clock, its replicas may leave so long after each other, the first one again after the fifth.
 const TURN_MS: u64 = 10_000;
@@ -41,20 +48,26 @@ pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
 
 /// Replicas that started together find damage together, and each would rely on the other. By its turn, the one before is missed.
 async fn may_leave(inner: &Inner, running: &Running) -> bool {
-    if !can_be_spared(running) {
+    if !can_be_spared(inner, running).await {
         return false;
     }
     let (own_ms, all_ms) = (u64::from(inner.options.replica.ordinal().unwrap_or(0)) * TURN_MS, TURNS * TURN_MS);
     let wait_ms = (own_ms + all_ms - inner.time().as_millis() % all_ms) % all_ms;
     tokio::time::sleep(Duration::from_millis(wait_ms)).await;
-    can_be_spared(running)
+    can_be_spared(inner, running).await
 }
 
-/// The other voters that are there are a majority.
-fn can_be_spared(running: &Running) -> bool {
-    let voters = running.voters();
-    let heard = voters.iter().filter(|node| **node != running.node).filter_map(|node| running.heard.of(*node));
-    heard.filter(|heard| heard.at.elapsed() <= SILENCE_MAX).count() > voters.len() / 2
+/// The other voters that are there and have caught up are a majority. One that still needs a snapshot is heard, too.
+async fn can_be_spared(inner: &Inner, running: &Running) -> bool {
+    let own = digests::own(running).map_or(0, |own| own.index);
+    tokio::time::sleep(BEHIND_MAX).await;
+    let membership = running.metrics().membership_config;
+    let is_heard = |id: &u64| running.heard.of(NodeId::new(*id)).is_some_and(|heard| heard.at.elapsed() <= SILENCE_MAX);
+    let others = membership.voter_ids().filter(|id| *id != running.node.get()).filter(is_heard);
+    let asked = others.filter_map(|id| membership.get_node(&id));
+    let answers = join_all(asked.map(|voter| inner.links.ask(&voter.replica, &Request::Digest, ASK_TIMEOUT))).await;
+    let is_level = |answer: &Response| matches!(answer, Response::Digest(Some(theirs)) if theirs.index >= own);
+    answers.into_iter().flatten().filter(is_level).count() > membership.voter_ids().count() / 2
 }
 
 /// Every row is read, and the core checks their sums. Each chunk is of the newest checkpoint: a round takes hours in a large cell,

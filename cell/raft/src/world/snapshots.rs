@@ -201,6 +201,23 @@ fn two_replicas_whose_scrubs_find_damage_together_are_rebuilt_one_after_the_othe
 }
 
 #[test]
+fn a_damaged_replica_stays_while_another_one_waits_for_a_snapshot() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        let leader = world.leader().await;
+        let (rotten, behind) = ((leader + 1) % 3, (leader + 2) % 3);
+        world.kill(behind);
+        write_much(&mut world).await;
+        world.net.break_bulk_after(Some(2));
+        world.start(behind).await;
+        rot(&world, rotten);
+        tokio::time::sleep(Duration::from_secs(130)).await;
+        assert!(world.status(rotten).is_damaged);
+        world.send().await;
+    });
+}
+
+#[test]
 fn a_state_from_before_the_beginning_of_its_log_is_rebuilt() {
     run(|| async {
         let mut world = World::founded(3).await;
