@@ -84,10 +84,19 @@ impl<'a> Cell<'a> {
         self.seen.is_founded()
     }
 
-    /// The slots that should have a process: those wanted, and every volume that its cell has not given up. Existing volumes
+    /// The wanted slots; and on the way from five to one the three in between, which must be well.
+    pub(crate) fn needed(&self) -> BTreeSet<ReplicaName> {
+        let has_five = self.leader().is_some_and(|(_, leader)| leader.voters_wanted == Some(ReplicaCount::Five));
+        let is_between = has_five && self.desired.replicas == ReplicaCount::One;
+        self.slots_of(if is_between { ReplicaCount::Three } else { self.desired.replicas })
+    }
+
+    /// The slots that should have a process: those needed, founders that are waited for, and every volume that its cell has not given up. Existing volumes
     /// are always asked first, also those that nobody wants any more: they may be all that is left of the cell.
     pub(crate) fn must_run(&self) -> BTreeSet<ReplicaName> {
-        let mut slots = self.slots_of(self.desired.replicas);
+        let mut slots = self.needed();
+        let founding = self.seen.founding.iter().filter(|_| !self.is_founded());
+        slots.extend(founding.flat_map(|record| record.founders.keys().cloned()));
         slots.extend(self.seen.slots.iter().filter(|(_, slot)| slot.volume_exists).map(|(replica, _)| replica.clone()));
         slots.retain(|replica| !self.has_left(replica));
         slots

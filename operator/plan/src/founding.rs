@@ -78,8 +78,10 @@ fn without_answer(cell: &Cell<'_>, silent: &ReplicaName) -> Vec<Action> {
     let slot = cell.slot(silent);
     if slot.lost {
         let why = format!("{silent} is out of reach, and every volume is asked before {} is founded", cell.name);
-        let clears =
-            format!("Bring its node back; or, if {} is new, delete the claim and the pod of {silent}", cell.name);
+        let clears = format!(
+            "Bring its node back; or, if {} is new, delete the claim of {silent}, then its pod with `--force`",
+            cell.name
+        );
         return vec![blocked(silent, why, clears)];
     }
     // As they are wished, they may leave room for it.
@@ -118,6 +120,11 @@ fn tell(cell: &Cell<'_>, record: &FoundingRecord) -> Vec<Action> {
             "Put the files of {replica} back; or, if nobody has used this cluster yet, remove all its files and begin anew"
         );
         return vec![blocked(replica, why, clears)];
+    }
+    let is_gone = |replica: &&ReplicaName| cell.status(replica).is_none() && cell.slot(replica).lost;
+    if let Some(gone) = record.founders.keys().find(is_gone) {
+        let why = format!("the founder {gone} is out of reach, and the founding of {} is not confirmed", cell.name);
+        return vec![blocked(gone, why, format!("Bring the node or the volume of {gone} back"))];
     }
     if let Some(silent) = record.founders.keys().find(|replica| cell.status(replica).is_none()) {
         return vec![wait_for(silent, "a cell is founded when all of its founders answer")];

@@ -32,7 +32,19 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     };
     actions.extend(outdated.into_iter().filter(may_go).filter_map(step).take(together.saturating_sub(unwell)));
     actions.dedup();
-    actions
+    actions.into_iter().map(|action| keep_last_volume(cells, &action.verb).unwrap_or(action)).collect()
+}
+
+/// A deleted volume goes when its process ends.
+fn keep_last_volume(cells: &Cells<'_>, verb: &Verb) -> Option<Action> {
+    let Verb::RestartReplica { replica, .. } = verb else { return None };
+    let cell = cells.all.iter().find(|cell| cell.seen.slots.contains_key(replica))?;
+    let is_alone = !cell.seen.slots.keys().any(|other| other != replica && cell.runs(other));
+    (cell.is_founded() && cell.slot(replica).volume_ending && is_alone).then(|| {
+        let why =
+            format!("the volume of {replica} is being deleted, and a restart would lose all that {} has", cell.name);
+        Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why }
+    })
 }
 
 /// Those at which nobody can sign in, of the outdated ones or of the others.
@@ -121,6 +133,10 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
 /// Followers first: the leader's place is changed once, and at a moment of our choice.
 fn next(cell: &Cell<'_>) -> Option<Action> {
     let (leader, status) = cell.serving_leader()?;
+    // A cell that shrinks keeps whoever leads at that moment, which a restart would change.
+    if status.voters.len() > cell.slots_of(cell.desired.replicas).len() && !is_awaited(cell) {
+        return None;
+    }
     // These first: if the new settings are no better, nothing more is lost.
     let outdated = Some(keyless(cell, true)).filter(|keyless| !keyless.is_empty()).unwrap_or_else(|| outdated(cell));
     let when = if is_awaited(cell) { Restart::Now } else { Restart::WhenSpared };

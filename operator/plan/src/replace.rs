@@ -1,6 +1,6 @@
 //! Replacing a replica whose volume is out of reach: slowly and with care, because what it holds is given up.
 
-use cell_types::{ReplicaCount, ReplicaName};
+use cell_types::ReplicaName;
 
 use crate::cell::Cell;
 use crate::{Action, Object, Verb};
@@ -8,11 +8,7 @@ use crate::{Action, Object, Verb};
 /// One at a time, and only while a majority serves and all that are not lost run: then nothing is held by the lost ones alone.
 pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
     let is_lost = |replica: &&ReplicaName| cell.slot(replica).lost && !cell.runs(replica);
-    let mut wanted = cell.slots_of(cell.desired.replicas);
-    // On the way from five to one, the three in between must be well.
-    if cell.leader().is_some_and(|(_, leader)| leader.voters_wanted == Some(ReplicaCount::Five)) {
-        wanted.extend(cell.slots_of(ReplicaCount::Three));
-    }
+    let wanted = cell.needed();
     let Some(lost) = wanted.iter().find(is_lost) else { return Vec::new() };
     // Those that are still to join hold nothing, and may wait for a restart that waits for this.
     let others_run = cell.serving_leader().is_some_and(|(_, leader)| {

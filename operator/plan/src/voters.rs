@@ -65,6 +65,12 @@ fn shrink(
         let why = format!("{replica} must be well before others leave {name}");
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
     }
+    if let Some(replica) = target.iter().find(|replica| cell.slot(replica).volume_ending) {
+        let why = format!(
+            "the volume of {replica} is being deleted: restart it, so that it is rebuilt before others leave {name}"
+        );
+        return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
+    }
     if let (false, Some(to)) = (target.contains(leader), target.first()) {
         let why = format!("{leader} leads and is to leave {name}, which is to have {replicas} replicas");
         let verb = Verb::HandOver { cell: name, leader: leader.clone(), to: to.clone() };

@@ -274,9 +274,34 @@ fn a_new_cell_whose_node_is_lost_asks_for_a_person_and_does_not_hold_up_an_upgra
     second.founding_confirmed = false;
     second.slots.values_mut().for_each(|slot| slot.lost = true);
     assert_eq!(restarts(&observed), ["restart c0-0"]);
-    let mut new = Seen::empty(2).silent(2);
-    slot(&mut new, 2).lost = true;
-    let verbs: Vec<Verb> = new.actions(3).into_iter().map(|action| action.verb).collect();
-    assert!(matches!(verbs[0], Verb::Blocked { .. }), "{verbs:?}");
-    assert!(!verbs.iter().any(|verb| matches!(verb, Verb::ReplaceReplica { .. })), "it may hold the cell");
+    for mut new in [Seen::empty(2).silent(2), Seen::empty(2).silent(2).recorded(3)] {
+        slot(&mut new, 2).lost = true;
+        let verbs: Vec<Verb> = new.actions(3).into_iter().map(|action| action.verb).collect();
+        assert!(matches!(verbs[0], Verb::Blocked { .. }), "{verbs:?}");
+        assert!(!verbs.iter().any(|verb| matches!(verb, Verb::ReplaceReplica { .. })), "it may hold the cell");
+    }
+}
+
+#[test]
+fn a_cell_does_not_shrink_to_a_volume_that_is_being_deleted_and_is_not_restarted_on_its_last() {
+    let doomed = |mut seen: Seen| {
+        slot(&mut seen, 0).volume_ending = true;
+        seen
+    };
+    assert_eq!(doomed(seen(3, &[])).planned(1), ["wait for c0-0"]);
+    assert_eq!(doomed(seen(1, &[0])).planned(1), ["wait for c0-0"]);
+    assert_eq!(doomed(seen(3, &[0]).led(1, 0..3, 3)).planned(3), ["restart c0-0"], "the others rebuild it");
+}
+
+#[test]
+fn a_cell_shrinks_before_it_is_renewed() {
+    assert_eq!(seen(3, &[0]).planned(1), seen(3, &[]).planned(1));
+}
+
+#[test]
+fn a_replica_without_a_volume_is_started_while_it_is_waited_for_although_fewer_are_wished() {
+    for mut seen in [Seen::serving(5), Seen::empty(3).recorded(3)] {
+        seen.0.slots.remove(&replica(1));
+        assert!(seen.planned(1).contains(&"start c0-1".to_owned()), "{:?}", seen.planned(1));
+    }
 }

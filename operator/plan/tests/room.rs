@@ -3,10 +3,11 @@
 
 mod support;
 
+use cell_types::{Lifecycle, MovePhase};
 use operator_plan::asked::{ByHand, WantedMove};
-use operator_plan::{Action, Observed, plan, rebalance};
+use operator_plan::{Action, Observed, Process, ReplicaStatus, Slot, Verb, plan, rebalance};
 use support::cluster::wish;
-use support::example::{cell, observed, range, status};
+use support::example::{cell, observed, range, status, under_way};
 
 const LOW: &str = "0-8000000000000000";
 const HIGH: &str = "8000000000000000-10000000000000000";
@@ -44,4 +45,21 @@ fn a_move_by_hand_that_waits_for_room_does_not_keep_a_cell_from_being_emptied() 
     by_hand.add(&[WantedMove { range: range("10-20"), to: cell("c0") }], &seen);
     let moves = format!("move {} from c2 to c1", range("10-20"));
     assert_eq!(verbs(&by_hand.over(plan(&wish(2, 1), &seen))), [moves.as_str(), "blocked at c0-0"]);
+}
+
+#[test]
+fn a_copy_is_taken_back_before_it_fills_a_follower_and_waits_for_a_leader() {
+    let is_taken_back = |leader_lacks_room, lacks_room| {
+        let mut seen = observed(&[("c0", &[LOW, HIGH]), ("c1", &[])]);
+        status(&mut seen, "c0").moves = vec![under_way(HIGH, "c1", MovePhase::Copying, 100)];
+        status(&mut seen, "c1").lacks_room = leader_lacks_room;
+        let follower = ReplicaStatus { lacks_room, ..support::status(1, Lifecycle::Running) };
+        let slot = Slot { volume_exists: true, process: Process::Running, status: Some(follower), ..Slot::default() };
+        seen.cells.get_mut(&cell("c1")).unwrap().slots.insert("c1-1".parse().unwrap(), slot);
+        plan(&wish(2, 1), &seen).iter().any(|action| matches!(action.verb, Verb::TakeBack { .. }))
+    };
+    assert_eq!(
+        [is_taken_back(false, true), is_taken_back(false, false), is_taken_back(true, true)],
+        [true, false, false]
+    );
 }

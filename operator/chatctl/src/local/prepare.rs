@@ -165,6 +165,11 @@ fn nothing_runs(dir: &DataDir, last: Option<&ClusterFile>) -> Result<Observed, E
 /// Those that the planner starts first, and those that have a volume: they are asked before anything is decided.
 fn slots(dir: &DataDir, desired: &Desired, observed: &Observed) -> Result<Vec<ReplicaName>, Error> {
     let mut slots = dir.volumes()?;
+    // A replica is told of its peers when it starts: so also of those without a volume that its cell may need.
+    for (cell, ordinal) in slots.clone().iter().filter_map(|replica| replica.cell().zip(replica.ordinal())) {
+        let needed = desired.replicas.get().max(if ordinal < 3 { 0 } else { 3 });
+        slots.extend((0..needed).map(|ordinal| ReplicaName::in_cell(&cell, ordinal)));
+    }
     slots.extend(plan(desired, observed).into_iter().filter_map(|action| match action.verb {
         Verb::StartReplica { replica } => Some(replica),
         _ => None,
@@ -204,6 +209,20 @@ mod tests {
 
     fn replicas(count: u32) -> Spec {
         Spec { replicas: Some(count.try_into().unwrap()), ..Spec::default() }
+    }
+
+    #[test]
+    fn replicas_without_a_volume_keep_their_addresses_while_their_cell_may_need_them() {
+        let folder = Folder::new();
+        let start = |flags| folder.start(Ask { flags, ..Ask::default() }, &[]).unwrap().executor.cluster.replicas;
+        start(Spec { cells: Some(2), ..replicas(5) });
+        for replica in ["c0-0", "c0-4", "c1-1"] {
+            std::fs::create_dir(folder.0.path().join(replica)).unwrap();
+            std::fs::write(folder.0.path().join(replica).join("state"), "x").unwrap();
+        }
+        let known: Vec<String> =
+            start(Spec { cells: Some(1), ..replicas(1) }).keys().map(ToString::to_string).collect();
+        assert_eq!(known, ["c0-0", "c0-1", "c0-2", "c0-4", "c1-0", "c1-1"]);
     }
 
     fn clients(prepared: &Prepared) -> Vec<u16> {
