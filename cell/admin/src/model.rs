@@ -101,6 +101,8 @@ pub struct Status {
     pub catching_up: bool,
     /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
     pub lacks_token_keys: bool,
+    /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
+    pub damaged: bool,
     /// For people: what is wrong, or what it waits for.
     pub messages: Vec<String>,
     pub connections: u32,

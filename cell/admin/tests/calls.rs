@@ -107,6 +107,7 @@ fn status() -> Status {
         durable_index: 7,
         catching_up: true,
         lacks_token_keys: true,
+        damaged: true,
         measuring: true,
         space: Some(cell_types::Space { used_bytes: 3, size_bytes: 4 }),
         serving: true,

@@ -93,6 +93,7 @@ impl Admin for ReplicaAdmin {
             space: self.volume.space(),
             serving: self.health.why_not_ready().is_none(),
             lacks_token_keys,
+            damaged: status.is_damaged,
             catching_up: !status.has_caught_up,
             messages: status.messages.into_iter().chain(status.fatal).chain(keyless).chain(contested).collect(),
             connections: self.health.connections(),

@@ -215,6 +215,7 @@ impl Cells {
             space: self.space,
             serving: is_voter && cell.leader.is_some(),
             lacks_token_keys: false,
+            damaged: false,
             catching_up: self.unreached.contains(replica),
             messages: Vec::new(),
             connections: 0,

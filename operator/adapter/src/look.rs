@@ -104,6 +104,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         retired: status.retired,
         serving: status.serving && !status.catching_up,
         lacks_token_keys: status.lacks_token_keys,
+        damaged: status.damaged,
         lacks_room: status.space.is_some_and(Space::is_nearly_full),
         messages: status.messages,
     }

@@ -67,6 +67,7 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             arrived: Vec::new(),
             took_too_long: Vec::new(),
             lacks_token_keys: false,
+            damaged: false,
             lacks_room: false,
             measuring: false,
             receives: Vec::new(),

@@ -141,9 +141,9 @@ impl ByHand {
         let next = wanted.iter().flat_map(|wanted| wanted.next_among(&owned, observed, &mut self.turns)).collect();
         self.keep_place(wanted);
         self.under_way.extend(wanted.iter().flat_map(|wanted| wanted.under_way(&owned)));
-        let has_room = |to: &CellName| observed.cells.get(to).and_then(ObservedCell::lacking_room).is_none();
+        let is_fit = |to: &CellName| observed.cells.get(to).and_then(ObservedCell::unfit).is_none();
         let is_possible = |wanted: &&WantedMove| {
-            (wanted.can_arrive(observed) && has_room(&wanted.to)) || wanted.permille_among(&owned) == PERMILLE
+            (wanted.can_arrive(observed) && is_fit(&wanted.to)) || wanted.permille_among(&owned) == PERMILLE
         };
         self.possible.extend(wanted.iter().filter(is_possible).cloned());
         let before = self.actions.len();
@@ -210,8 +210,18 @@ impl WantedMove {
         for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
             if *owned.cell == self.to {
                 actions.extend(stay(owned));
-            } else if let Some(full) = observed.cells.get(&self.to).and_then(ObservedCell::lacking_room) {
-                return vec![room::blocked(full, &format!("{} does not go there", self.range))];
+            } else if let Some(full) = observed.cells.get(&self.to).and_then(ObservedCell::follower_lacking_room)
+                && owned
+                    .status
+                    .moves
+                    .iter()
+                    .any(|one| (one.range, &one.to, one.phase) == (owned.range, &self.to, MovePhase::Copying))
+            {
+                let verb =
+                    Verb::TakeBack { cell: owned.cell.clone(), leader: owned.leader.clone(), range: owned.range };
+                return vec![Action { verb, why: room::would_fill(full) }];
+            } else if let Some(unfit) = observed.cells.get(&self.to).and_then(ObservedCell::unfit) {
+                return vec![room::blocked(unfit, &format!("{} does not go there", self.range))];
             } else if !self.can_arrive(observed) {
                 // A copy would be tried for a minute, again and again, and its cell could send nothing else.
                 let why = format!("it has no leader that serves, and {} is to go there", self.range);

@@ -20,11 +20,11 @@ pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
     let givers = ledger.givers(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaves && sure));
     let givers = givers.into_iter().filter(|giver| !ledger.carriers[*giver].pieces.is_empty());
     let givers: Vec<usize> = givers.collect();
-    // None if one of them has room.
-    let full: Option<Vec<_>> = staying.iter().map(|cell| cell.seen.lacking_room()).collect();
-    if let (Some(giver), Some([full, ..])) = (givers.first(), full.as_deref()) {
+    // None if one of them can take ranges.
+    let unfit: Option<Vec<_>> = staying.iter().map(|cell| cell.seen.unfit()).collect();
+    if let (Some(giver), Some([unfit, ..])) = (givers.first(), unfit.as_deref()) {
         let waits = format!("no cell takes what {} has", ledger.carriers[*giver].cell.name);
-        return vec![room::blocked(full, &waits)];
+        return vec![room::blocked(*unfit, &waits)];
     }
     let mut actions = Vec::new();
     for (from, to) in givers.into_iter().zip(ledger.takers()) {

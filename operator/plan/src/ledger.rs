@@ -115,7 +115,7 @@ impl<'a> Ledger<'a> {
     /// Cells that may take ranges for good, the lightest first.
     pub(crate) fn takers(&self) -> Vec<usize> {
         let mut takers = self.indices(|carrier| {
-            carrier.cell.purpose == Purpose::Serves && !carrier.takes && carrier.cell.seen.lacking_room().is_none()
+            carrier.cell.purpose == Purpose::Serves && !carrier.takes && carrier.cell.seen.unfit().is_none()
         });
         takers.sort_by(|a, b| self.weight(*a).total_cmp(&self.weight(*b)));
         takers

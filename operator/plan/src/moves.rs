@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 
 use cell_types::moves::RANGES_MAX;
-use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey, ReplicaName};
+use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey};
 
 use crate::balance::would_come_back;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Object, Observed, Policy, Verb, pieces};
+use crate::{Action, Object, Observed, Policy, Verb, pieces, room};
 
 pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let purposes: BTreeMap<&CellName, Purpose> =
         ledger.cells.all.iter().map(|cell| (&cell.name, cell.purpose)).collect();
+    let target = |to: &CellName| ledger.cells.all.iter().find(|cell| cell.name == *to);
     let follow = |from: usize, under_way: &MoveStatus| {
         let (carrier, to) = (&ledger.carriers[from], &under_way.to);
         let why_not = match purposes.get(to) {
             // Later nobody can tell: the target may own it already.
             _ if under_way.phase != MovePhase::Copying => None,
-            Some(Purpose::Serves) if let Some(full) = fills_unseen(ledger, to) => {
-                Some(format!("the volume of {full} is nearly full, and the copy would fill it"))
+            Some(Purpose::Serves) if let Some(full) = target(to).and_then(|cell| cell.seen.follower_lacking_room()) => {
+                Some(room::would_fill(full))
             }
             Some(Purpose::Serves) => in_vain(ledger, from, under_way).filter(|_| balance == Policy::Automatic),
             // A cell that is silent may have ended: then this one is not too many.
@@ -36,12 +37,6 @@ pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let moves = moves.flat_map(|(from, carrier)| carrier.status.moves.iter().map(move |one| (from, one)));
     let forgets = ledger.carriers.iter().filter_map(|carrier| forget(ledger, carrier));
     moves.map(|(from, under_way)| follow(from, under_way)).chain(forgets).collect()
-}
-
-/// A follower without room. A copy pauses only for the leader's own volume.
-fn fills_unseen<'a>(ledger: &Ledger<'a>, to: &CellName) -> Option<&'a ReplicaName> {
-    let target = ledger.carriers.iter().find(|carrier| carrier.cell.name == *to)?;
-    target.cell.seen.lacking_room().filter(|_| !target.status.lacks_room)
 }
 
 /// Why a range had better stay in a cell that serves.

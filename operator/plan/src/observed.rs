@@ -35,6 +35,13 @@ pub struct ObservedCell {
     pub slots: BTreeMap<ReplicaName, Slot>,
 }
 
+/// The replica whose volume keeps its cell from taking ranges.
+#[derive(Clone, Copy)]
+pub(crate) enum Unfit<'a> {
+    Full(&'a ReplicaName),
+    Deleted(&'a ReplicaName),
+}
+
 impl ObservedCell {
     /// The replicas that answered.
     pub fn answers(&self) -> impl Iterator<Item = (&ReplicaName, &ReplicaStatus)> {
@@ -56,8 +63,33 @@ impl ObservedCell {
     }
 
     /// A replica for whose sake no range is to move here.
-    pub(crate) fn lacking_room(&self) -> Option<&ReplicaName> {
+    fn lacking_room(&self) -> Option<&ReplicaName> {
         self.answers().find(|(_, status)| status.lacks_room).map(|(replica, _)| replica)
+    }
+
+    /// Its volume is deleted and goes when its process ends, and without it no majority serves that would rebuild it.
+    pub(crate) fn has_last_volume(&self, replica: &ReplicaName) -> bool {
+        let others_serve = self.serving_leader().is_some_and(|(_, leader)| {
+            let others = self.answers().filter(|(other, status)| *other != replica && status.serving);
+            others.filter(|(other, _)| leader.voters.contains(*other)).count() > leader.voters.len() / 2
+        });
+        self.is_founded() && self.slots.get(replica).is_some_and(|slot| slot.volume_ending) && !others_serve
+    }
+
+    /// Why it is to get no ranges, if so.
+    pub(crate) fn unfit(&self) -> Option<Unfit<'_>> {
+        let voters = self.leader().map(|(_, leader)| &leader.voters);
+        let deleted = voters.and_then(|voters| {
+            let ending: Vec<_> =
+                voters.iter().filter(|voter| self.slots.get(*voter).is_some_and(|slot| slot.volume_ending)).collect();
+            ending.first().copied().filter(|_| ending.len() > voters.len() / 2)
+        });
+        deleted.map(Unfit::Deleted).or_else(|| self.lacking_room().map(Unfit::Full))
+    }
+
+    /// The same as [`Self::lacking_room`] while the leader has room: a copy pauses only for the leader's own volume.
+    pub(crate) fn follower_lacking_room(&self) -> Option<&ReplicaName> {
+        self.lacking_room().filter(|_| self.leader().is_some_and(|(_, leader)| !leader.lacks_room))
     }
 
     /// The founding is committed. One replica that has seen the cell alive is enough.
@@ -169,6 +201,8 @@ pub struct ReplicaStatus {
     pub serving: bool,
     /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
     pub lacks_token_keys: bool,
+    /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
+    pub damaged: bool,
     /// Its volume is nearly full.
     pub lacks_room: bool,
     pub messages: Vec<String>,

@@ -69,6 +69,8 @@ pub enum Refusal {
     NothingIsLeft(CellName),
     #[error("{0} does not answer, or its volume is empty: name one that is left")]
     NotLeft(ReplicaName),
+    #[error("the volume of {replica} is being deleted, and would go when it restarts. {how}", replica = .0, how = crate::room::how_to_keep(.0))]
+    BeingDeleted(ReplicaName),
     #[error(
         "{silent} has a volume and does not answer: it may have more than others. Wait for it, or name the replica to go on from"
     )]
@@ -114,6 +116,10 @@ pub fn recover(
         check_serving(observed, (name, order), leader, status)?;
     }
     let status = what_is_left(seen, name, order.from.as_ref())?;
+    let is_source = |slot: &crate::Slot| slot.status.as_ref().is_some_and(|other| other.volume == status.volume);
+    if let Some((doomed, _)) = seen.slots.iter().find(|(_, slot)| slot.volume_ending && is_source(slot)) {
+        return Err(Refusal::BeingDeleted(doomed.clone()));
+    }
     check_awaited(observed, name, status)?;
     let mut claims = owners(observed, name, status)?;
     // Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time.

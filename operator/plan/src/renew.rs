@@ -3,9 +3,10 @@
 
 use cell_types::ReplicaName;
 
+use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::{Action, Object, Policy, Process, Restart, Verb};
+use crate::{Action, Object, Policy, Process, Restart, Verb, room};
 
 /// Of so many cells one may be in the middle of being renewed.
 const CELLS_PER_RENEWAL: usize = 10;
@@ -17,6 +18,8 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     // What does not run has nothing to lose: perhaps the newer image is what mends it.
     let mut actions: Vec<Action> =
         outdated.iter().filter_map(|cell| at_once(cell).or_else(|| left_behind(cell, updates))).collect();
+    actions.extend(outdated.iter().filter_map(|cell| keep_last_volume(cell)));
+    outdated.retain(|cell| keep_last_volume(cell).is_none());
     // A new cell that finds no node, or has lost it, has no users, and the wished settings may be what makes room for it.
     let has_no_place = |cell: &Cell<'_>| {
         !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some() || slot.lost)
@@ -32,19 +35,15 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     };
     actions.extend(outdated.into_iter().filter(may_go).filter_map(step).take(together.saturating_sub(unwell)));
     actions.dedup();
-    actions.into_iter().map(|action| keep_last_volume(cells, &action.verb).unwrap_or(action)).collect()
+    actions
 }
 
-/// A deleted volume goes when its process ends.
-fn keep_last_volume(cells: &Cells<'_>, verb: &Verb) -> Option<Action> {
-    let Verb::RestartReplica { replica, .. } = verb else { return None };
-    let cell = cells.all.iter().find(|cell| cell.seen.slots.contains_key(replica))?;
-    let is_alone = !cell.seen.slots.keys().any(|other| other != replica && cell.runs(other));
-    (cell.is_founded() && cell.slot(replica).volume_ending && is_alone).then(|| {
-        let why =
-            format!("the volume of {replica} is being deleted, and a restart would lose all that {} has", cell.name);
-        Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why }
-    })
+/// In place of a restart that would lose what the cell has.
+fn keep_last_volume(cell: &Cell<'_>) -> Option<Action> {
+    let replica = outdated(cell).into_iter().find(|replica| cell.seen.has_last_volume(replica))?.clone();
+    let why = format!("the volume of {replica} is being deleted, and a restart may lose all that {} has", cell.name);
+    let clears = room::how_to_keep(&replica);
+    Some(Action { verb: Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica), clears }, why })
 }
 
 /// Those at which nobody can sign in, of the outdated ones or of the others.
@@ -79,7 +78,7 @@ fn renewed<'a>(cell: &Cell<'a>) -> impl Iterator<Item = &'a ReplicaName> {
 
 /// Every voter serves, so one of them can be missed. Those that are to join do not count: perhaps they wait for this very
 /// renewal, because the others were started without knowing them.
-fn is_well(cell: &Cell<'_>) -> bool {
+pub(crate) fn is_well(cell: &Cell<'_>) -> bool {
     unwell_voters(cell).is_some_and(|unwell| unwell.is_empty())
 }
 
@@ -119,13 +118,17 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
         && status.voters.len() == 1
         && cell.slots_of(cell.desired.replicas).len() > 1
         && cell.slot(leader).outdated
+        && !cell.seen.has_last_volume(leader)
         && renewed(cell).next().is_some()
     {
         let why = format!("{leader} was started alone, and is to have company");
         return Some(restart(leader, Restart::Now, why));
     }
     // One that is only silent may be well, and out of reach of whoever asks.
-    let broken = outdated(cell).into_iter().find(|replica| cell.slot(replica).process == Process::BackingOff)?;
+    let is_broken = |replica: &&ReplicaName| {
+        cell.slot(replica).process == Process::BackingOff && !cell.seen.has_last_volume(replica)
+    };
+    let broken = outdated(cell).into_iter().find(is_broken)?;
     let why = format!("{broken} does not run, and its settings or its image are older than wished");
     Some(restart(broken, Restart::Now, why))
 }

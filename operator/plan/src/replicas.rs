@@ -38,6 +38,11 @@ pub(crate) fn stop(cell: &Cell<'_>) -> Vec<Action> {
     let is_left_over = |slot: &Slot| slot.volume_exists || slot.process != Process::Absent;
     let left = cell.seen.slots.iter().filter(|(replica, slot)| cell.has_left(replica) && is_left_over(slot));
     let Some((replica, slot)) = left.max_by_key(|(replica, _)| replica.ordinal()) else { return Vec::new() };
+    // A StatefulSet would end that voter too. The cell grows again first, and then has the right ones.
+    let is_later = |voter: &ReplicaName| voter.ordinal() > replica.ordinal();
+    if cell.leader().is_some_and(|(_, leader)| leader.voters.iter().any(is_later)) {
+        return Vec::new();
+    }
     let (name, wanted) = (&cell.name, cell.desired.replicas);
     let why = format!("{replica} has left {name}, whose number of replicas is to be {wanted}");
     let replica = replica.clone();

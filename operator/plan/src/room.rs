@@ -1,27 +1,43 @@
-//! A cell with a volume that is nearly full takes no ranges: a full one would stop it, for its own users too.
+//! A cell with a volume that is nearly full takes no ranges: a full one would stop it, for its own users too. Nor does one most of whose
+//! volumes are being deleted.
 //!
-//! A copy under way is left to the cells: it pauses while the volume may grow, and then is given up, to go in smaller parts.
+//! A copy that fills its target's leader is left to the cells: it pauses while the volume may grow, and then is given up, to go in smaller
+//! parts. One that fills a follower is taken back.
 
 use cell_types::ReplicaName;
 
 use crate::action::Gate;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
+use crate::observed::Unfit;
 use crate::{Action, Object, Verb};
+
+/// How to keep a volume whose claim is being deleted.
+pub(crate) fn how_to_keep(replica: &ReplicaName) -> String {
+    format!("Have its PersistentVolume retained, delete the pod of {replica}, and bind that volume to a new claim")
+}
 
 /// Whoever has asked for one more cell must hear why it gets nothing.
 pub(crate) fn stay_empty(ledger: &Ledger<'_>) -> Vec<Action> {
     let stays_empty = |carrier: &Carrier<'_>| {
         let cell = carrier.cell;
-        let full = cell.seen.lacking_room().filter(|_| cell.purpose == Purpose::Serves && carrier.is_empty())?;
-        Some(blocked(full, &format!("{} stays empty", cell.name)))
+        let unfit = cell.seen.unfit().filter(|_| cell.purpose == Purpose::Serves && carrier.is_empty())?;
+        Some(blocked(unfit, &format!("{} stays empty", cell.name)))
     };
     ledger.carriers.iter().filter_map(stays_empty).collect()
 }
 
-/// `waits`: what cannot be done for want of room there.
-pub(crate) fn blocked(full: &ReplicaName, waits: &str) -> Action {
-    let clears = "Make room on that disk, or let the volume grow".to_owned();
-    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Replica(full.clone()), clears };
-    Action { verb, why: format!("the volume of {full} is nearly full, so {waits}") }
+/// `waits`: what cannot be done because of it.
+pub(crate) fn blocked(unfit: Unfit<'_>, waits: &str) -> Action {
+    let (replica, is, clears) = match unfit {
+        Unfit::Full(replica) => (replica, "nearly full", "Make room on that disk, or let the volume grow".to_owned()),
+        Unfit::Deleted(replica) => (replica, "being deleted", how_to_keep(replica)),
+    };
+    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Replica(replica.clone()), clears };
+    Action { verb, why: format!("the volume of {replica} is {is}, so {waits}") }
+}
+
+/// Why a copy is taken back.
+pub(crate) fn would_fill(follower: &ReplicaName) -> String {
+    format!("the volume of {follower} is nearly full, and the copy would fill it")
 }

@@ -9,7 +9,8 @@ use cell_types::{Lifecycle, ReplicaCount, ReplicaName};
 
 use crate::action::Gate;
 use crate::cell::Cell;
-use crate::{Action, Object, ReplicaStatus, Verb};
+use crate::renew::is_well;
+use crate::{Action, Object, ReplicaStatus, Restart, Verb};
 
 pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     if !cell.is_founded() {
@@ -61,15 +62,20 @@ fn shrink(
     let stays = step.map_or_else(BTreeSet::new, |step| cell.slots_of(step));
     let (name, replicas) = (cell.name.clone(), cell.desired.replicas);
     let votes = |replica: &&ReplicaName| cell.leader().is_some_and(|(_, status)| status.voters.contains(*replica));
-    if let Some(replica) = target.iter().chain(stays.iter().filter(votes)).find(|replica| !cell.serves(replica)) {
+    let is_damaged = |replica| step.is_some() && cell.status(replica).is_some_and(|status| status.damaged);
+    let mut staying = target.iter().chain(stays.iter().filter(votes));
+    if let Some(replica) = staying.find(|replica| !cell.serves(replica) || is_damaged(replica)) {
         let why = format!("{replica} must be well before others leave {name}");
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
     }
-    if let Some(replica) = target.iter().find(|replica| cell.slot(replica).volume_ending) {
-        let why = format!(
-            "the volume of {replica} is being deleted: restart it, so that it is rebuilt before others leave {name}"
-        );
-        return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
+    if let Some(replica) = target.iter().find(|replica| step.is_some() && cell.slot(replica).volume_ending) {
+        let why =
+            format!("the volume of {replica} is being deleted, and it must be rebuilt before others leave {name}");
+        let verb = match is_well(cell) {
+            true => Verb::RestartReplica { replica: replica.clone(), restart: Restart::WhenSpared },
+            false => Verb::Wait { object: Object::Replica(replica.clone()) },
+        };
+        return Some(Action { verb, why });
     }
     if let (false, Some(to)) = (target.contains(leader), target.first()) {
         let why = format!("{leader} leads and is to leave {name}, which is to have {replicas} replicas");

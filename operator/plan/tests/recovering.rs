@@ -180,3 +180,10 @@ fn a_move_between_others_holds_no_recovery_up() {
     status(&mut seen, "c2").receives = vec![range("0-40")];
     assert!(claims(&seen, None, &[]).is_ok());
 }
+
+#[test]
+fn a_cell_is_not_recovered_from_a_volume_that_would_go_with_the_restart() {
+    let mut seen = lost();
+    seen.0.slots.get_mut(&replica(1)).unwrap().volume_ending = true;
+    assert_eq!(recovered(seen, None), Err(Refusal::BeingDeleted(replica(1))));
+}

@@ -288,8 +288,15 @@ fn a_cell_does_not_shrink_to_a_volume_that_is_being_deleted_and_is_not_restarted
         slot(&mut seen, 0).volume_ending = true;
         seen
     };
-    assert_eq!(doomed(seen(3, &[])).planned(1), ["wait for c0-0"]);
-    assert_eq!(doomed(seen(1, &[0])).planned(1), ["wait for c0-0"]);
+    assert_eq!(doomed(seen(3, &[])).planned(1), ["restart c0-0"]);
+    assert_eq!(doomed(seen(3, &[]).silent(2)).planned(1), ["wait for c0-0", "wait for c0-2"]);
+    assert_eq!(doomed(seen(1, &[0])).planned(1), ["blocked at c0-0"]);
+    let mut broken = doomed(seen(3, &[]).backing_off(0).backing_off(1).backing_off(2));
+    (0..3).for_each(|ordinal| slot(&mut broken, ordinal).outdated = true);
+    assert!(broken.planned(3).contains(&"restart c0-1".to_owned()), "{:?}", broken.planned(3));
+    let mut two_cells = many(2, |_| true, |_| false);
+    two_cells.cells.values_mut().next().unwrap().slots.values_mut().for_each(|slot| slot.volume_ending = true);
+    assert_eq!(restarts(&two_cells), ["restart c1-0"]);
     assert_eq!(doomed(seen(3, &[0]).led(1, 0..3, 3)).planned(3), ["restart c0-0"], "the others rebuild it");
 }
 
@@ -304,4 +311,26 @@ fn a_replica_without_a_volume_is_started_while_it_is_waited_for_although_fewer_a
         seen.0.slots.remove(&replica(1));
         assert!(seen.planned(1).contains(&"start c0-1".to_owned()), "{:?}", seen.planned(1));
     }
+}
+
+#[test]
+fn replicas_on_deleted_volumes_are_not_restarted_while_no_majority_serves() {
+    let mut seen = seen(3, &[]).backing_off(0).backing_off(1);
+    for ordinal in 0..2 {
+        (slot(&mut seen, ordinal).outdated, slot(&mut seen, ordinal).volume_ending) = (true, true);
+    }
+    assert!(!seen.planned(3).iter().any(|verb| verb.starts_with("restart")), "{:?}", seen.planned(3));
+}
+
+#[test]
+fn a_cell_does_not_shrink_to_a_damaged_replica() {
+    let mut seen = seen(3, &[]);
+    seen.status(0).damaged = true;
+    assert_eq!(seen.planned(1), ["wait for c0-0"]);
+}
+
+#[test]
+fn no_replica_is_stopped_before_a_voter_with_a_higher_number() {
+    let planned = Seen::serving(3).answering(0, Joining).answering(1, Joining).led(2, [2], 1).planned(1);
+    assert!(!planned.iter().any(|verb| verb.starts_with("stop")), "{planned:?}");
 }

@@ -56,10 +56,22 @@ fn a_copy_is_taken_back_before_it_fills_a_follower_and_waits_for_a_leader() {
         let follower = ReplicaStatus { lacks_room, ..support::status(1, Lifecycle::Running) };
         let slot = Slot { volume_exists: true, process: Process::Running, status: Some(follower), ..Slot::default() };
         seen.cells.get_mut(&cell("c1")).unwrap().slots.insert("c1-1".parse().unwrap(), slot);
-        plan(&wish(2, 1), &seen).iter().any(|action| matches!(action.verb, Verb::TakeBack { .. }))
+        let mut by_hand = ByHand::default();
+        by_hand.add(&[WantedMove { range: range(HIGH), to: cell("c1") }], &seen);
+        let planned = plan(&wish(2, 1), &seen);
+        [by_hand.over(planned.clone()), planned]
+            .map(|all| all.iter().any(|action| matches!(action.verb, Verb::TakeBack { .. })))
     };
     assert_eq!(
         [is_taken_back(false, true), is_taken_back(false, false), is_taken_back(true, true)],
-        [true, false, false]
+        [[true; 2], [false; 2], [false; 2]]
     );
+}
+
+#[test]
+fn nothing_moves_to_a_cell_whose_only_volume_is_being_deleted() {
+    let mut seen = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
+    seen.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.volume_ending = true);
+    assert_eq!(verbs(&plan(&wish(1, 1), &seen)), ["blocked at c0-0"]);
+    assert_eq!(verbs(&WantedMove { range: range(HIGH), to: cell("c0") }.next(&seen)), ["blocked at c0-0"]);
 }

@@ -166,6 +166,9 @@ pub struct StatusResponse {
     /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
     #[prost(bool, tag = "33")]
     pub lacks_token_keys: bool,
+    /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
+    #[prost(bool, tag = "34")]
+    pub damaged: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Founder {

@@ -211,8 +211,8 @@ mod tests {
         Spec { replicas: Some(count.try_into().unwrap()), ..Spec::default() }
     }
 
-    #[test]
-    fn replicas_without_a_volume_keep_their_addresses_while_their_cell_may_need_them() {
+    #[tokio::test]
+    async fn replicas_without_a_volume_keep_their_addresses_while_their_cell_may_need_them() {
         let folder = Folder::new();
         let start = |flags| folder.start(Ask { flags, ..Ask::default() }, &[]).unwrap().executor.cluster.replicas;
         start(Spec { cells: Some(2), ..replicas(5) });

@@ -31,6 +31,7 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
         arrived: Vec::new(),
         took_too_long: Vec::new(),
         lacks_token_keys: false,
+        damaged: false,
         lacks_room: false,
         measuring: false,
         receives: Vec::new(),

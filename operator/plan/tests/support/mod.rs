@@ -53,6 +53,7 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
         arrived: Vec::new(),
         took_too_long: Vec::new(),
         lacks_token_keys: false,
+        damaged: false,
         lacks_room: false,
         measuring: false,
         receives: Vec::new(),
