@@ -210,7 +210,7 @@ impl WantedMove {
         for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
             if *owned.cell == self.to {
                 actions.extend(stay(owned));
-            } else if let Some(full) = observed.cells.get(&self.to).and_then(ObservedCell::follower_lacking_room)
+            } else if let Some(why) = observed.cells.get(&self.to).and_then(room::stops_copy)
                 && owned
                     .status
                     .moves
@@ -219,7 +219,7 @@ impl WantedMove {
             {
                 let verb =
                     Verb::TakeBack { cell: owned.cell.clone(), leader: owned.leader.clone(), range: owned.range };
-                return vec![Action { verb, why: room::would_fill(full) }];
+                return vec![Action { verb, why }];
             } else if let Some(unfit) = observed.cells.get(&self.to).and_then(ObservedCell::unfit) {
                 return vec![room::blocked(unfit, &format!("{} does not go there", self.range))];
             } else if !self.can_arrive(observed) {

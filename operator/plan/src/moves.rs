@@ -19,8 +19,8 @@ pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
         let why_not = match purposes.get(to) {
             // Later nobody can tell: the target may own it already.
             _ if under_way.phase != MovePhase::Copying => None,
-            Some(Purpose::Serves) if let Some(full) = target(to).and_then(|cell| cell.seen.follower_lacking_room()) => {
-                Some(room::would_fill(full))
+            Some(Purpose::Serves) if let Some(why) = target(to).and_then(|cell| room::stops_copy(cell.seen)) => {
+                Some(why)
             }
             Some(Purpose::Serves) => in_vain(ledger, from, under_way).filter(|_| balance == Policy::Automatic),
             // A cell that is silent may have ended: then this one is not too many.

@@ -62,11 +62,6 @@ impl ObservedCell {
         self.leader().filter(|(_, status)| status.serving && has_quorum(status))
     }
 
-    /// A replica for whose sake no range is to move here.
-    fn lacking_room(&self) -> Option<&ReplicaName> {
-        self.answers().find(|(_, status)| status.lacks_room).map(|(replica, _)| replica)
-    }
-
     /// Its volume is deleted and goes when its process ends, and without it no majority serves that would rebuild it.
     pub(crate) fn has_last_volume(&self, replica: &ReplicaName) -> bool {
         let others_serve = self.serving_leader().is_some_and(|(_, leader)| {
@@ -84,12 +79,8 @@ impl ObservedCell {
                 voters.iter().filter(|voter| self.slots.get(*voter).is_some_and(|slot| slot.volume_ending)).collect();
             ending.first().copied().filter(|_| ending.len() > voters.len() / 2)
         });
-        deleted.map(Unfit::Deleted).or_else(|| self.lacking_room().map(Unfit::Full))
-    }
-
-    /// The same as [`Self::lacking_room`] while the leader has room: a copy pauses only for the leader's own volume.
-    pub(crate) fn follower_lacking_room(&self) -> Option<&ReplicaName> {
-        self.lacking_room().filter(|_| self.leader().is_some_and(|(_, leader)| !leader.lacks_room))
+        let full = || self.answers().find(|(_, status)| status.lacks_room).map(|(replica, _)| Unfit::Full(replica));
+        deleted.map(Unfit::Deleted).or_else(full)
     }
 
     /// The founding is committed. One replica that has seen the cell alive is enough.

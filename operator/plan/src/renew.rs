@@ -42,6 +42,11 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
 fn keep_last_volume(cell: &Cell<'_>) -> Option<Action> {
     let replica = outdated(cell).into_iter().find(|replica| cell.seen.has_last_volume(replica))?.clone();
     let why = format!("the volume of {replica} is being deleted, and a restart may lose all that {} has", cell.name);
+    let volumes = || cell.seen.slots.values().filter(|slot| slot.volume_exists);
+    if volumes().filter(|slot| !slot.volume_ending).count() > volumes().count() / 2 {
+        // Until the others serve again.
+        return Some(Action { verb: Verb::Wait { object: Object::Replica(replica) }, why });
+    }
     let clears = room::how_to_keep(&replica);
     Some(Action { verb: Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica), clears }, why })
 }
@@ -78,7 +83,7 @@ fn renewed<'a>(cell: &Cell<'a>) -> impl Iterator<Item = &'a ReplicaName> {
 
 /// Every voter serves, so one of them can be missed. Those that are to join do not count: perhaps they wait for this very
 /// renewal, because the others were started without knowing them.
-pub(crate) fn is_well(cell: &Cell<'_>) -> bool {
+fn is_well(cell: &Cell<'_>) -> bool {
     unwell_voters(cell).is_some_and(|unwell| unwell.is_empty())
 }
 

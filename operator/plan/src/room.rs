@@ -10,11 +10,13 @@ use crate::action::Gate;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
 use crate::observed::Unfit;
-use crate::{Action, Object, Verb};
+use crate::{Action, Object, ObservedCell, Verb};
 
 /// How to keep a volume whose claim is being deleted.
 pub(crate) fn how_to_keep(replica: &ReplicaName) -> String {
-    format!("Have its PersistentVolume retained, delete the pod of {replica}, and bind that volume to a new claim")
+    format!(
+        "Set the reclaim policy of its PersistentVolume to Retain; only then delete the pod of {replica}, and give the volume back as docs/kubernetes.md says"
+    )
 }
 
 /// Whoever has asked for one more cell must hear why it gets nothing.
@@ -37,7 +39,11 @@ pub(crate) fn blocked(unfit: Unfit<'_>, waits: &str) -> Action {
     Action { verb, why: format!("the volume of {replica} is {is}, so {waits}") }
 }
 
-/// Why a copy is taken back.
-pub(crate) fn would_fill(follower: &ReplicaName) -> String {
-    format!("the volume of {follower} is nearly full, and the copy would fill it")
+/// Why a copy to this cell is taken back, if so. It pauses by itself only for the leader's own volume.
+pub(crate) fn stops_copy(target: &ObservedCell) -> Option<String> {
+    match target.unfit()? {
+        Unfit::Deleted(replica) => Some(format!("the volume of {replica} is being deleted")),
+        Unfit::Full(_) if target.leader().is_none_or(|(_, leader)| leader.lacks_room) => None,
+        Unfit::Full(follower) => Some(format!("the volume of {follower} is nearly full, and the copy would fill it")),
+    }
 }

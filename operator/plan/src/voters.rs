@@ -9,7 +9,6 @@ use cell_types::{Lifecycle, ReplicaCount, ReplicaName};
 
 use crate::action::Gate;
 use crate::cell::Cell;
-use crate::renew::is_well;
 use crate::{Action, Object, ReplicaStatus, Restart, Verb};
 
 pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
@@ -71,9 +70,12 @@ fn shrink(
     if let Some(replica) = target.iter().find(|replica| step.is_some() && cell.slot(replica).volume_ending) {
         let why =
             format!("the volume of {replica} is being deleted, and it must be rebuilt before others leave {name}");
-        let verb = match is_well(cell) {
-            true => Verb::RestartReplica { replica: replica.clone(), restart: Restart::WhenSpared },
-            false => Verb::Wait { object: Object::Replica(replica.clone()) },
+        // Not by the disruption budget, which one that is to leave may have used up for good.
+        let verb = match cell.seen.has_last_volume(replica)
+            || cell.seen.slots.values().any(|slot| slot.ending && !slot.lost)
+        {
+            false => Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
+            true => Verb::Wait { object: Object::Replica(replica.clone()) },
         };
         return Some(Action { verb, why });
     }

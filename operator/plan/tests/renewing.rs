@@ -291,6 +291,8 @@ fn a_cell_does_not_shrink_to_a_volume_that_is_being_deleted_and_is_not_restarted
     assert_eq!(doomed(seen(3, &[])).planned(1), ["restart c0-0"]);
     assert_eq!(doomed(seen(3, &[]).silent(2)).planned(1), ["wait for c0-0", "wait for c0-2"]);
     assert_eq!(doomed(seen(1, &[0])).planned(1), ["blocked at c0-0"]);
+    assert_eq!(doomed(seen(5, &[]).silent(4)).planned(3), ["restart c0-0", "wait for c0-4"]);
+    assert_eq!(doomed(seen(3, &[0]).silent(2)).planned(3), ["wait for c0-2", "wait for c0-0"], "no person is needed");
     let mut broken = doomed(seen(3, &[]).backing_off(0).backing_off(1).backing_off(2));
     (0..3).for_each(|ordinal| slot(&mut broken, ordinal).outdated = true);
     assert!(broken.planned(3).contains(&"restart c0-1".to_owned()), "{:?}", broken.planned(3));

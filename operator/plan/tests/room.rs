@@ -74,4 +74,6 @@ fn nothing_moves_to_a_cell_whose_only_volume_is_being_deleted() {
     seen.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.volume_ending = true);
     assert_eq!(verbs(&plan(&wish(1, 1), &seen)), ["blocked at c0-0"]);
     assert_eq!(verbs(&WantedMove { range: range(HIGH), to: cell("c0") }.next(&seen)), ["blocked at c0-0"]);
+    status(&mut seen, "c1").moves = vec![under_way(HIGH, "c0", MovePhase::Copying, 100)];
+    assert!(plan(&wish(1, 1), &seen).iter().any(|action| matches!(action.verb, Verb::TakeBack { .. })));
 }
