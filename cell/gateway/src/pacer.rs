@@ -18,6 +18,9 @@ const SHARE: Duration = Duration::from_millis(5);
 /// They work so many times as long as they pause. Whatever is ready to run behind them does so then.
 const WORK_PER_PAUSE: u32 = 5;
 
+/// No pause follows work that was spread over so many times its length: others have run in between.
+const SPREAD_MIN: u32 = 3;
+
 /// In a longer turn the process has stood still, for which nobody is to wait again.
 const TURN_MAX: Duration = Duration::from_millis(500);
 
@@ -36,6 +39,8 @@ pub(crate) struct Pacer {
 #[derive(Default)]
 struct Share {
     spent: Duration,
+    /// When the first of these turns began.
+    since: Option<Instant>,
     /// None before the first pause.
     begins: Option<Instant>,
 }
@@ -101,9 +106,11 @@ impl Turn {
     pub(crate) fn end(self) {
         let (now, mut share) = (Instant::now(), self.pacer.share());
         share.spent += (now - self.began).min(TURN_MAX);
+        let since = *share.since.get_or_insert(self.began);
         if share.spent >= SHARE {
-            let begins = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
-            *share = Share { spent: Duration::ZERO, begins: Some(begins) };
+            let is_dense = now - since < share.spent * SPREAD_MIN;
+            let pause_ends = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
+            *share = Share { begins: is_dense.then_some(pause_ends).or(share.begins), ..Share::default() };
         }
     }
 }
@@ -129,5 +136,20 @@ mod tests {
             turn.end();
         }
         assert_eq!((&waits_ms[..5], excused), (&[0, 0, 2, 20, 100][..], EXCUSED_MAX));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_takes_less_than_a_third_of_the_time_never_waits() {
+        for (between_ms, waits) in [(3, false), (1, true)] {
+            let (pacer, mut waiting, mut waited) = (Pacer::new(), Waiting::default(), Duration::ZERO);
+            for _ in 0..100 {
+                let turn = poll_fn(|cx| pacer.poll_turn(cx, &mut waiting)).await;
+                advance(Duration::from_millis(1)).await;
+                turn.end();
+                waited += pacer.pause_until().map_or(Duration::ZERO, |end| end - Instant::now());
+                advance(Duration::from_millis(between_ms)).await;
+            }
+            assert_eq!(!waited.is_zero(), waits);
+        }
     }
 }
