@@ -205,22 +205,24 @@ impl WantedMove {
         owned.iter().filter(|owned| owned.range.overlaps(self.range)).filter(goes).map(|owned| owned.range).collect()
     }
 
+    fn is_copied(&self, owned: &Owned<'_>) -> bool {
+        owned
+            .status
+            .moves
+            .iter()
+            .any(|one| one.range == owned.range && one.to == self.to && one.phase == MovePhase::Copying)
+    }
+
     fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, turns: &mut Turns) -> Vec<Action> {
-        let mut actions = Vec::new();
+        let (mut actions, target) = (Vec::new(), observed.cells.get(&self.to));
         for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
             if *owned.cell == self.to {
                 actions.extend(stay(owned));
-            } else if let Some(why) = observed.cells.get(&self.to).and_then(room::stops_copy)
-                && owned
-                    .status
-                    .moves
-                    .iter()
-                    .any(|one| (one.range, &one.to, one.phase) == (owned.range, &self.to, MovePhase::Copying))
-            {
+            } else if let Some(why) = target.filter(|_| self.is_copied(owned)).and_then(room::stops_copy) {
                 let verb =
                     Verb::TakeBack { cell: owned.cell.clone(), leader: owned.leader.clone(), range: owned.range };
                 return vec![Action { verb, why }];
-            } else if let Some(unfit) = observed.cells.get(&self.to).and_then(ObservedCell::unfit) {
+            } else if let Some(unfit) = target.and_then(ObservedCell::unfit) {
                 return vec![room::blocked(unfit, &format!("{} does not go there", self.range))];
             } else if !self.can_arrive(observed) {
                 // A copy would be tried for a minute, again and again, and its cell could send nothing else.

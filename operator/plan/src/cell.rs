@@ -91,8 +91,8 @@ impl<'a> Cell<'a> {
         self.slots_of(if is_between { ReplicaCount::Three } else { self.desired.replicas })
     }
 
-    /// The slots that should have a process: those needed, founders that are waited for, and every volume that its cell has not given up. Existing volumes
-    /// are always asked first, also those that nobody wants any more: they may be all that is left of the cell.
+    /// The slots that should have a process: those needed, founders that are waited for, and every volume that its cell has not given up.
+    /// Existing volumes are always asked first, also those that nobody wants any more: they may be all that is left of the cell.
     pub(crate) fn must_run(&self) -> BTreeSet<ReplicaName> {
         let mut slots = self.needed();
         let founding = self.seen.founding.iter().filter(|_| !self.is_founded());

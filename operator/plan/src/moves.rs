@@ -1,4 +1,5 @@
-//! Moves under way: they are waited for, or taken back if they lead to a cell that is to be empty or has no room, or would have to be undone.
+//! Moves under way: they are waited for, or taken back if they lead to a cell that is to be empty or has no room, or would have to be
+//! undone.
 
 use std::collections::BTreeMap;
 

@@ -70,10 +70,9 @@ fn shrink(
     if let Some(replica) = target.iter().find(|replica| step.is_some() && cell.slot(replica).volume_ending) {
         let why =
             format!("the volume of {replica} is being deleted, and it must be rebuilt before others leave {name}");
+        let is_one_ending = cell.seen.slots.values().any(|slot| slot.ending && !slot.lost);
         // Not by the disruption budget, which one that is to leave may have used up for good.
-        let verb = match cell.seen.has_last_volume(replica)
-            || cell.seen.slots.values().any(|slot| slot.ending && !slot.lost)
-        {
+        let verb = match cell.seen.has_last_volume(replica) || is_one_ending {
             false => Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
             true => Verb::Wait { object: Object::Replica(replica.clone()) },
         };
