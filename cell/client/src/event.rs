@@ -28,7 +28,8 @@ pub enum ClientEvent {
     Delivered { conversation: ConversationId, user: UserId, upto: Cseq },
     /// This user has read everything up to here.
     Read { conversation: ConversationId, user: UserId, upto: Cseq },
-    /// A conversation was made or changed.
+    /// A conversation was made or changed. After a restart it may come again as it was then, and messages of a large group that were
+    /// taken since do not: keep the greater `head`.
     Conversation(ConversationView),
     /// Who belongs to a group has changed, or what a member may do there. `role` is what `user` has from then on.
     Member {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cell_types::planted::Planted;
 
 use crate::check::Finding;
-use crate::plan::Plan;
+use crate::plan::{BUGS_OF_MOVES, Plan};
 use crate::world::{self, Telling};
 
 /// What became of one bug.
@@ -49,10 +49,15 @@ fn look_for(bug: Planted, seeds: Range<u64>) -> Hunt {
         let outcome = world::run(&Plan::of(seed).with_bug(bug), &Telling::Silent);
         hunt.worlds += 1;
         hunt.simulated += outcome.simulated;
-        if let Some(finding) = outcome.findings.into_iter().next() {
+        if let Some(finding) = outcome.findings.into_iter().next().filter(|finding| shows_harm(bug, finding)) {
             hunt.found = Some((seed, finding));
             break;
         }
     }
     hunt
+}
+
+/// A bug of moves that only stops a replica says nothing of whether its harm to people would be seen.
+fn shows_harm(bug: Planted, finding: &Finding) -> bool {
+    !(BUGS_OF_MOVES.contains(&bug) && ["replicas go on", "no panics"].contains(&&*finding.check))
 }

@@ -290,7 +290,8 @@ impl Device {
             }
             ClientEvent::Message(message) => drop(self.heads.insert(message.conversation, message.cseq)),
             ClientEvent::Conversation(view) if view.id.kind() == ConversationKind::Group => {
-                self.heads.insert(view.id, view.head);
+                let shown = self.heads.entry(view.id).or_default();
+                *shown = view.head.max(*shown);
             }
             ClientEvent::Member { conversation, user, change, .. } if user == self.setup.user => {
                 if matches!(change, MemberChange::Remove | MemberChange::Leave) {

@@ -24,6 +24,7 @@ impl Tap {
     /// The client says this.
     pub(super) fn sends(&mut self, text: &str) {
         story::mark("client", text.as_bytes());
+        tracing::trace!(user = %self.who.user, device = %self.who.device, "sends {text}");
         for line in split_lines(text) {
             let frame = match parse_client(line) {
                 Ok(frame) => frame,
@@ -48,6 +49,7 @@ impl Tap {
     /// The server says this.
     pub(super) fn hears(&mut self, text: &str) {
         story::mark("server", text.as_bytes());
+        tracing::trace!(user = %self.who.user, device = %self.who.device, "hears {text}");
         for line in split_lines(text) {
             match parse_server(line) {
                 Ok(frame) => self.frame(&frame),
