@@ -105,8 +105,9 @@ impl Pacer {
 impl Turn {
     pub(crate) fn end(self) {
         let (now, mut share) = (Instant::now(), self.pacer.share());
-        share.spent += (now - self.began).min(TURN_MAX);
-        let since = *share.since.get_or_insert(self.began);
+        let took = (now - self.began).min(TURN_MAX);
+        share.spent += took;
+        let since = *share.since.get_or_insert(now - took);
         if share.spent >= SHARE {
             let is_dense = now - since < share.spent * SPREAD_MIN;
             let pause_ends = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;

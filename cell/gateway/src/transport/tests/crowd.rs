@@ -151,5 +151,10 @@ async fn others_run_while_a_signed_in_crowd_sends_thousands_of_lines_and_each_is
             assert_eq!(tokio::time::timeout(Duration::from_secs(60), client.hear()).await.unwrap()[0]["id"], 7);
         }
         assert_eq!(world.gateway.counters().frames_in, SENDERS * (LINES + 2));
+        // Their home is told that they have gone, and must outlive that.
+        drop(crowd);
+        while world.gateway.counters().connections > 0 {
+            sleep(MOMENT).await;
+        }
     }
 }
