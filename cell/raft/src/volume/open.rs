@@ -12,7 +12,7 @@ use super::{guarded, open_database};
 use crate::codec::corrupt;
 use crate::options::Options;
 use crate::seams::{Entropy, Volume};
-use crate::types::LogId;
+use crate::types::{LogId, log_id};
 
 /// redb's cache for `log.redb`, which has a few small rows.
 const LOG_PAGES_BYTES: usize = 1 << 20;
@@ -97,7 +97,19 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
     if let Some(found) = state.identity().map(|cell| cell.incarnation).filter(|found| *found > identity.incarnation) {
         return Err(Error::HalfRecovered { found, volume: identity.volume });
     }
+    guarded(|| drop_overtaken_log(&state, &store)).map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
     Ok(Opened { store, state })
+}
+
+/// Purges a log that ends before the state, as after a crash between installing a snapshot and purging. openraft does that itself, but
+/// compares terms first: it overlooks a log whose last entries are of a later term and were never committed.
+fn drop_overtaken_log(state: &State, store: &Store) -> std::io::Result<()> {
+    let Some(durable) = state.durable().0.map(log_id) else { return Ok(()) };
+    let last = store.entries(store.last_log()..u64::MAX)?.pop();
+    if last.is_some_and(|last| last.log_id.index < durable.index && last.log_id > durable) {
+        store.purge(&durable)?;
+    }
+    Ok(())
 }
 
 fn check_identity(found: &Identity, options: &Options) -> Result<(), Error> {
@@ -138,5 +150,41 @@ pub(crate) fn core_error(error: cell_core::Error) -> std::io::Error {
         cell_core::Error::Corrupt(what) => corrupt(what),
         error @ cell_core::Error::UnfinishedSnapshot => corrupt(error.to_string()),
         other => std::io::Error::other(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::EntryPayload;
+
+    use super::*;
+    use crate::codec::encode_entry;
+    use crate::types::{Entry, LeaderId, position};
+    use crate::world::MemoryVolume;
+
+    struct Fixed;
+
+    impl Entropy for Fixed {
+        fn fill(&self, bytes: &mut [u8]) {
+            bytes.fill(1);
+        }
+    }
+
+    #[test]
+    fn a_log_of_a_later_term_that_ends_before_the_state_goes_on_behind_the_state() {
+        let id = |term, index| LogId { leader_id: LeaderId { term, node_id: 1 }, index };
+        let append = |store: &Store, log_id: LogId| {
+            store.append(log_id.index, &[encode_entry(&Entry { log_id, payload: EntryPayload::Blank })])
+        };
+        let who = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
+        let (volume, options) = (MemoryVolume::default(), Options::new(who, "c0-0".parse().unwrap(), vec![]));
+        let Opened { store, mut state } = open(&volume, &Fixed, &options).unwrap();
+        append(&store, id(5, 0)).unwrap();
+        state.note(position(&id(3, 20)), None);
+        state.write_checkpoint().unwrap();
+        drop((store, state));
+
+        let store = open(&volume, &Fixed, &options).unwrap().store;
+        append(&store, id(6, 21)).unwrap();
     }
 }
