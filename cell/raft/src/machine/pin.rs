@@ -1,5 +1,6 @@
 //! The snapshot that a follower is receiving: it is kept, and so is the log behind it, so that a cut does not begin it anew.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
@@ -19,8 +20,8 @@ pub(super) struct Pin {
     reader: Arc<SnapshotReader>,
     /// When the last chunk was taken.
     used: Instant,
-    /// Of all its chunks that were taken.
-    bytes_sent: u64,
+    /// Of the chunks that each node has taken, and not lost again.
+    bytes_by_node: BTreeMap<u64, u64>,
 }
 
 impl Pin {
@@ -28,14 +29,22 @@ impl Pin {
     fn index(&self) -> Option<u64> {
         self.reader.header().applied.map(|at| at.index)
     }
+
+    fn bytes_sent(&self) -> u64 {
+        self.bytes_by_node.values().sum()
+    }
 }
 
 impl Machine {
-    /// A receiver has taken a chunk of this snapshot, of so many bytes.
-    pub(crate) fn pin(&self, reader: &Arc<SnapshotReader>, bytes: u64) {
+    /// A node has taken a chunk of this snapshot, of so many bytes. With the first one it begins anew: else one that loses its file again
+    /// and again would keep the log for ever.
+    pub(crate) fn pin(&self, reader: &Arc<SnapshotReader>, node: u64, bytes: u64, is_first: bool) {
         let mut pin = self.pin_slot();
-        let before = pin.as_ref().filter(|pin| Arc::ptr_eq(&pin.reader, reader)).map_or(0, |pin| pin.bytes_sent);
-        *pin = Some(Pin { reader: reader.clone(), used: Instant::now(), bytes_sent: before + bytes });
+        let same = pin.take().filter(|pin| Arc::ptr_eq(&pin.reader, reader));
+        let mut bytes_by_node = same.map(|pin| pin.bytes_by_node).unwrap_or_default();
+        let taken = bytes_by_node.entry(node).or_default();
+        *taken = if is_first { bytes } else { *taken + bytes };
+        *pin = Some(Pin { reader: reader.clone(), used: Instant::now(), bytes_by_node });
     }
 
     /// This node has installed it, and goes on with the log.
@@ -53,10 +62,10 @@ impl Machine {
     /// Gives up an interrupted transfer once a new one would be less to send than the rest of this one and the log behind it.
     /// `purgeable`: the last entry after which the log has so many bytes.
     pub(super) fn unpin_if_outgrown(&self, purgeable: impl FnOnce(u64) -> Option<u64>) {
-        let is_outgrown = |pin: &mut Pin| pin.used.elapsed() > SILENCE && purgeable(pin.bytes_sent) > pin.index();
-        if let Some(Pin { bytes_sent, .. }) = self.pin_slot().take_if(is_outgrown) {
+        let is_outgrown = |pin: &mut Pin| pin.used.elapsed() > SILENCE && purgeable(pin.bytes_sent()) > pin.index();
+        if let Some(pin) = self.pin_slot().take_if(is_outgrown) {
             tracing::info!(
-                bytes_sent,
+                bytes_sent = pin.bytes_sent(),
                 "the receiver of a snapshot is silent; it will get a new one, and the log is let go"
             );
         }
@@ -64,7 +73,7 @@ impl Machine {
 
     /// As [`crate::Status::snapshot_bytes_sent`].
     pub(crate) fn snapshot_bytes_sent(&self) -> u64 {
-        self.pin_slot().as_ref().map_or(0, |pin| pin.bytes_sent)
+        self.pin_slot().as_ref().map_or(0, Pin::bytes_sent)
     }
 
     /// The snapshot that is being sent, or whose transfer may be resumed.

@@ -48,7 +48,7 @@ pub(super) async fn send(
         let len = bytes.len() as u64;
         link.request(to, &Request::SnapshotChunk(bytes), SNAPSHOT_CHUNK_TIMEOUT).await?;
         // From here on it is worth resuming; a follower that is away altogether gets the newest when it is back.
-        machine.pin(reader, len);
+        machine.pin(reader, to, len, after.is_none());
         is_done = next.is_none();
         after = next;
     }

@@ -5,6 +5,8 @@ use std::time::Duration;
 use super::process::set_disk_delay;
 use super::{World, run};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
+use crate::seams::Volume;
+use crate::volume::INCOMING_FILE;
 
 /// More than the tail of the log that is kept.
 async fn write_much(world: &mut World) {
@@ -113,6 +115,23 @@ fn the_log_is_kept_for_a_dead_receiver_only_while_it_is_less_than_what_was_sent(
             assert!(bytes(&world) < 3, "nobody needs {} MiB", bytes(&world));
         });
     }
+}
+
+#[test]
+fn what_a_receiver_has_lost_of_a_snapshot_keeps_no_log() {
+    run(|| async {
+        let (mut world, leader, away) = with_a_dead_receiver(20).await;
+        world.slots[away].volume.remove(INCOMING_FILE).unwrap();
+        // The offer and two chunks, each with its answer.
+        world.net.break_bulk_after(Some(6));
+        let frames = world.net.bulk_carried() + 6;
+        world.start(away).await;
+        world.eventually("the transfer is cut again", |world| world.net.bulk_carried() == frames).await;
+        world.kill(away);
+        write_much(&mut world).await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert!(world.status(leader).log_bytes >> 20 < 10, "{:?}", world.status(leader));
+    });
 }
 
 /// A replica has just installed a snapshot, and has much of the log yet to take from slow disks: the world, its leader, and that replica.
@@ -269,7 +288,7 @@ fn a_snapshot_that_came_twice_leaves_no_file() {
         world.send().await;
         world.agree().await;
         assert!(world.net.bulk_carried() > 2 * frames);
-        assert!(!world.slots[away].volume.names().iter().any(|name| name == crate::volume::INCOMING_FILE));
+        assert!(!world.slots[away].volume.names().iter().any(|name| name == INCOMING_FILE));
     });
 }
 
