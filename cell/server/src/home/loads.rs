@@ -135,6 +135,8 @@ impl Loads {
     /// A range comes from another cell, where it got so many thousandths of an entry per second: it will go on like this.
     pub(super) fn expect(&self, range: KeyRange, load: u64) {
         let mut known = self.lock();
+        // It may have been here a moment ago, and its load tells of that time too.
+        known.entries.kept.retain(|kept| !range.contains(kept.key));
         let at = Instant::now();
         let step = range.len() / EXPECTED;
         let stands_for = load as f64 / 1_000.0 * FADING.as_secs_f64() / EXPECTED as f64;
@@ -298,6 +300,16 @@ mod tests {
         advance(FADING).await;
         let found = rates(&loads, &["0-80", "80-100"]);
         assert!(found[0].abs_diff(found[1]) < 70 && found[0] < 450, "{found:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_range_that_comes_back_counts_once() {
+        let loads = Loads::default();
+        serve(&loads, &[(0x10, 1_000)], 120).await;
+        advance(Duration::from_secs(10)).await;
+        loads.expect("0-80".parse().unwrap(), 1_000_000);
+        let found = rates(&loads, &["0-80"]);
+        assert!((950..1_050).contains(&found[0]), "{found:?}");
     }
 
     #[tokio::test(start_paused = true)]
