@@ -41,38 +41,52 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// A copy that does not go on for so long was forgotten by its source: refusing it is always safe.
 const STALE_AFTER: Duration = Duration::from_secs(90);
 
-/// Runs until the process ends.
-pub(super) fn start(tools: Tools, mut changes: watch::Receiver<u64>) {
+/// Runs until the process ends. In two tasks: a removal can take hours, and a cell takes no range while it waits for another.
+pub(super) fn start(tools: Tools, changes: watch::Receiver<u64>) {
+    let (remover, mut remover_changes) = (tools.clone(), changes.clone());
     vital::spawn(async move {
-        let mut seen: BTreeMap<(CellName, Attempt), (CopyProgress, Instant)> = BTreeMap::new();
         loop {
-            remove_rows(&tools).await;
-            let leads = tools.term().is_some();
-            let transfers = tools.caller.replica.read(|state| state.transfers().clone()).filter(|_| leads);
-            let transfers = transfers.unwrap_or_default();
-            seen.retain(|(source, attempt), _| {
-                transfers.incoming.iter().any(|incoming| incoming.source == *source && incoming.attempt == *attempt)
-            });
-            for incoming in transfers.incoming {
-                let Incoming { source, attempt, range, epoch, progress, .. } = incoming;
-                let before =
-                    seen.entry((source.clone(), attempt)).or_insert_with(|| (progress.clone(), Instant::now()));
-                let at_source = Claim { range, cell: source.clone(), epoch };
-                let is_over = !tools.caller.board.successors(&at_source).is_empty();
-                if before.0 != progress {
-                    *before = (progress, Instant::now());
-                }
-                if is_over || before.1.elapsed() > STALE_AFTER {
-                    tracing::warn!(%range, %source, "a range does not come any more; what came of it is removed");
-                    let refuse = RefuseRange { source, attempt, range, epoch };
-                    drop(tools.caller.replica.propose(Command::RefuseRange(refuse)).await);
-                }
-            }
-            if let Ok(Err(_)) = timeout(LOOK_INTERVAL, changes.changed()).await {
+            remove_rows(&remover).await;
+            if !next_look(&mut remover_changes).await {
                 return;
             }
         }
     });
+    vital::spawn(refuse_abandoned(tools, changes));
+}
+
+/// False if the process ends.
+async fn next_look(changes: &mut watch::Receiver<u64>) -> bool {
+    !matches!(timeout(LOOK_INTERVAL, changes.changed()).await, Ok(Err(_)))
+}
+
+async fn refuse_abandoned(tools: Tools, mut changes: watch::Receiver<u64>) {
+    let mut seen: BTreeMap<(CellName, Attempt), (CopyProgress, Instant)> = BTreeMap::new();
+    loop {
+        let leads = tools.term().is_some();
+        let transfers = tools.caller.replica.read(|state| state.transfers().clone()).filter(|_| leads);
+        let transfers = transfers.unwrap_or_default();
+        seen.retain(|(source, attempt), _| {
+            transfers.incoming.iter().any(|incoming| incoming.source == *source && incoming.attempt == *attempt)
+        });
+        for incoming in transfers.incoming {
+            let Incoming { source, attempt, range, epoch, progress, .. } = incoming;
+            let before = seen.entry((source.clone(), attempt)).or_insert_with(|| (progress.clone(), Instant::now()));
+            let at_source = Claim { range, cell: source.clone(), epoch };
+            let is_over = !tools.caller.board.successors(&at_source).is_empty();
+            if before.0 != progress {
+                *before = (progress, Instant::now());
+            }
+            if is_over || before.1.elapsed() > STALE_AFTER {
+                tracing::warn!(%range, %source, "a range does not come any more; what came of it is removed");
+                let refuse = RefuseRange { source, attempt, range, epoch };
+                drop(tools.caller.replica.propose(Command::RefuseRange(refuse)).await);
+            }
+        }
+        if !next_look(&mut changes).await {
+            return;
+        }
+    }
 }
 
 /// Until none are left. Followers only read them ahead.

@@ -84,7 +84,8 @@ impl Progress {
             },
         };
         let cleaning = transfers.leftovers.iter().filter_map(|left| {
-            let owner = |claim: &&Claim| claim.range.contains(left.range.start());
+            // Of a copy that a later one has displaced, only the later one's keys are concluded.
+            let owner = |claim: &&Claim| claim.range.overlaps(left.range);
             let to = transfers.claims().iter().find(owner)?.cell.clone();
             Some(MoveStatus { range: left.range, to, phase: MovePhase::CleaningUp, permille: 1_000 })
         });
@@ -93,5 +94,28 @@ impl Progress {
 
     fn known(&self) -> MutexGuard<'_, Known> {
         self.0.lock().expect("no panic happens under this lock")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_core::transfer::Leftover;
+    use cell_types::Epoch;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_copy_that_was_displaced_by_one_of_its_upper_half_is_shown_while_it_is_removed() {
+        let (whole, epoch) = ("0-100".parse().unwrap(), Epoch::new(2));
+        let mut transfers = serde_json::to_value(Transfers::default()).unwrap();
+        transfers["leftovers"] = json!([Leftover { range: whole, epoch, after: Vec::new() }]);
+        transfers["concluded"] =
+            json!([Claim { range: "80-100".parse().unwrap(), cell: "c1".parse().unwrap(), epoch }]);
+        let shown = Progress::default().of(&serde_json::from_value(transfers).unwrap());
+        assert_eq!(
+            shown.iter().map(|one| (one.range, one.phase)).collect::<Vec<_>>(),
+            [(whole, MovePhase::CleaningUp)]
+        );
     }
 }
