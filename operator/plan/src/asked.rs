@@ -147,7 +147,7 @@ impl ByHand {
         };
         self.possible.extend(wanted.iter().filter(is_possible).cloned());
         let before = self.actions.len();
-        self.actions.extend(moves::in_parts(next, observed));
+        self.actions.extend(moves::prepared(next, observed));
         &self.actions[before..]
     }
 

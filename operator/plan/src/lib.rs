@@ -56,7 +56,7 @@ fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<
     actions.extend(ending::retire(&ledger));
     actions.extend(renew::renew(&cells, desired.updates));
     actions.extend(even_out(&mut ledger, desired.balance));
-    moves::in_parts(actions, observed)
+    moves::prepared(actions, observed)
 }
 
 /// The next steps towards an even load, as if [`Policy::Automatic`] was wanted: for a person who asks. Moves under way are
@@ -78,7 +78,7 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
     if actions.is_empty() {
         actions.extend(ledger.carriers.iter().filter(|_| ledger.carriers.len() > 1).filter_map(balance::measuring));
     }
-    moves::in_parts(actions, observed)
+    moves::prepared(actions, observed)
 }
 
 /// The cells that there are to be, by number: those that stay, then new ones, whose names come from the counter.

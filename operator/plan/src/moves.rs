@@ -75,12 +75,22 @@ pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
     Action { verb: Verb::Wait { object: Object::Range(under_way.range) }, why }
 }
 
-/// What could not be handed over in time goes in smaller parts: people waited for it in vain.
-pub(crate) fn in_parts(actions: Vec<Action>, observed: &Observed) -> Vec<Action> {
-    actions.into_iter().map(|action| cut(&action.verb, observed).unwrap_or(action)).collect()
+/// In place of each move that would be given up, what must come before it.
+pub(crate) fn prepared(actions: Vec<Action>, observed: &Observed) -> Vec<Action> {
+    let before = |verb: &Verb| cut(verb, observed).or_else(|| wait_for_removal(verb, observed));
+    actions.into_iter().map(|action| before(&action.verb).unwrap_or(action)).collect()
 }
 
-/// The split that comes before a move, if the last attempt took too long and the cell may have one more range.
+/// A cell refuses a range while it removes what it had of it, which can take longer than the source goes on offering.
+fn wait_for_removal(verb: &Verb, observed: &Observed) -> Option<Action> {
+    let Verb::Move { range, to, .. } = verb else { return None };
+    let (_, target) = observed.cells.get(to)?.leader()?;
+    let left = target.moves.iter().find(|one| one.phase == MovePhase::CleaningUp && one.range.overlaps(*range))?;
+    let why = format!("it is to go to {to}, which still removes what it had of {}", left.range);
+    Some(Action { verb: Verb::Wait { object: Object::Range(*range) }, why })
+}
+
+/// What could not be handed over in time goes in smaller parts, if the cell may have one more range: people waited for it in vain.
 fn cut(verb: &Verb, observed: &Observed) -> Option<Action> {
     let Verb::Move { cell, leader, range, .. } = verb else { return None };
     let (_, status) = observed.cells.get(cell)?.leader()?;

@@ -111,6 +111,14 @@ fn what_is_about_to_leave_the_cell_that_is_to_have_it_stays() {
 }
 
 #[test]
+fn a_range_goes_back_only_when_the_cell_has_removed_what_it_had_of_it() {
+    let mut seen = observed(&[("c0", &[]), ("c1", &[LOW, HIGH])]);
+    status(&mut seen, "c0").moves = vec![under_way("0-10", "c1", MovePhase::CleaningUp, 1_000)];
+    assert_eq!(next(&wanted(LOW, "c0"), &seen), [format!("wait for {}", range(LOW))]);
+    assert_eq!(next(&wanted(HIGH, "c0"), &seen), [format!("move {} from c1 to c0", range(HIGH))]);
+}
+
+#[test]
 fn moves_that_belong_together_leave_a_cell_one_after_the_other() {
     let seen = observed(&[("c0", &[]), ("c1", &[LOW, HIGH])]);
     let back = [wanted(LOW, "c0"), wanted(HIGH, "c0")];
