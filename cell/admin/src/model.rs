@@ -97,7 +97,7 @@ pub struct Status {
     pub space: Option<Space>,
     /// Takes client connections and can serve them.
     pub serving: bool,
-    /// No leader has brought it up to date since it started: its cell cannot spare another replica yet.
+    /// No leader has brought it up to date since it started, or it is cut off: its cell cannot spare another replica yet.
     pub catching_up: bool,
     /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
     pub lacks_token_keys: bool,

@@ -94,7 +94,7 @@ impl Admin for ReplicaAdmin {
             serving: self.health.why_not_ready().is_none(),
             lacks_token_keys,
             damaged: status.is_damaged,
-            catching_up: !status.has_caught_up,
+            catching_up: !status.has_caught_up || (status.is_cut_off && !leads),
             messages: status.messages.into_iter().chain(status.fatal).chain(keyless).chain(contested).collect(),
             connections: self.health.connections(),
             process: process::id(),

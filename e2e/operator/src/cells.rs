@@ -27,6 +27,8 @@ pub struct Cells {
     pub space: Option<Space>,
     /// Replicas that run, and that their leader has not reached.
     pub unreached: BTreeSet<ReplicaName>,
+    /// Replicas that lack most of the log, and do not know it.
+    pub behind: BTreeSet<ReplicaName>,
     term: u64,
 }
 
@@ -101,6 +103,7 @@ impl Cells {
             destroyed: BTreeSet::new(),
             space: None,
             unreached: BTreeSet::new(),
+            behind: BTreeSet::new(),
             term: 0,
         }
     }
@@ -189,6 +192,7 @@ impl Cells {
             (false, false) => Lifecycle::Empty,
         };
         let ranges = cell.ranges.iter().map(|(range, epoch)| OwnedRange { range: *range, epoch: *epoch });
+        let index = if self.behind.contains(replica) { 1 } else { 10_000 };
         Some(Status {
             identity: CellIdentity { cluster: self.cluster.clone(), cell: name, incarnation: Incarnation::new(1) },
             replica: replica.clone(),
@@ -208,10 +212,10 @@ impl Cells {
             retired: is_voter && cell.retired,
             voters: cell.voters.keys().cloned().collect(),
             voters_wanted: ReplicaCount::try_from(cell.wanted).ok().filter(|_| is_voter),
-            log_index: 0,
-            committed_index: 0,
-            applied_index: 0,
-            durable_index: 0,
+            log_index: index,
+            committed_index: index,
+            applied_index: index,
+            durable_index: index,
             space: self.space,
             serving: is_voter && cell.leader.is_some(),
             lacks_token_keys: false,

@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Status;
-use cell_types::{CellName, ReplicaName, Space, VolumeId};
+use cell_types::{CellName, ReplicaName, Role, Space, VolumeId};
 use operator_plan::{FoundingRecord, Observed, ObservedCell, Process, ReplicaStatus, Slot};
 
 use crate::names::number_after;
 
 /// A volume that is not opened yet.
 const NO_VOLUME: VolumeId = VolumeId::new(0);
+
+/// A follower that lacks more entries of its leader's last checkpoint is far behind. Not 0: the two do not answer at the same time.
+const BEHIND_ENTRIES_MAX: u64 = 1_000;
 
 /// What an executor found. What it could not ask is absent.
 #[derive(Debug, Clone, Default)]
@@ -48,6 +51,7 @@ pub struct Look {
 
 impl From<Look> for Observed {
     fn from(mut look: Look) -> Self {
+        note_who_is_far_behind(&mut look.statuses);
         // Whatever is left of a cell makes it known: places for processes, volumes, or the record of its founders.
         let slots: BTreeSet<&ReplicaName> = look.volumes.iter().chain(look.processes.keys()).collect();
         let mut cells: BTreeMap<CellName, ObservedCell> = BTreeMap::new();
@@ -83,6 +87,17 @@ impl From<Look> for Observed {
 /// Whether a replica has opened its volume. Before that it cannot say anything of itself.
 pub fn is_known(status: &Status) -> bool {
     status.volume != NO_VOLUME
+}
+
+/// A follower that was cut off for long and waits for a snapshot does not know that itself, and its vote commits nothing.
+fn note_who_is_far_behind(statuses: &mut BTreeMap<ReplicaName, Status>) {
+    let leaders = statuses.values().filter(|status| status.role == Role::Leader);
+    let durable: BTreeMap<_, _> = leaders.map(|leader| (leader.replica.clone(), leader.durable_index)).collect();
+    for status in statuses.values_mut() {
+        let of_its_leader = status.leader.as_ref().and_then(|leader| durable.get(leader));
+        status.catching_up |=
+            of_its_leader.is_some_and(|index| index.saturating_sub(status.log_index) > BEHIND_ENTRIES_MAX);
+    }
 }
 
 fn in_plan(status: Status) -> ReplicaStatus {

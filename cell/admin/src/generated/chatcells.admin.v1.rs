@@ -157,7 +157,7 @@ pub struct StatusResponse {
     pub volume_size_bytes: u64,
     #[prost(uint64, tag = "30")]
     pub volume_used_bytes: u64,
-    /// No leader has brought it up to date since it started: its cell cannot spare another replica yet.
+    /// No leader has brought it up to date since it started, or it is cut off: its cell cannot spare another replica yet.
     #[prost(bool, tag = "31")]
     pub catching_up: bool,
     /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.

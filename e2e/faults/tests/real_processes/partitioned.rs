@@ -78,6 +78,11 @@ async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others() -> anyho
     cell.network.mend()?;
     cell.wait_role(old, "follower").await?;
     assert_eq!(Notes::open(&target, cell.client(old), "reader").await?.follow(&writer).newest().await?, 2);
+
+    cell.wait_counted_on(old, true).await?;
+    cell.network.cut(old, one)?;
+    cell.network.cut(old, other)?;
+    cell.wait_counted_on(old, false).await?;
     cell.finish();
     Ok(())
 }

@@ -40,14 +40,14 @@ fn retained_volumes_of_a_cell_that_has_ended_stay_and_are_never_used_again() {
     });
 }
 
-/// From three replicas to five, restarts do not ask the disruption budget.
+/// From three replicas to five, restarts do not ask the disruption budget. The one that is missing anyway may be restarted.
 #[test]
 fn none_is_restarted_while_another_one_has_not_caught_up() {
     in_its_time(async {
         let mut operator = Operator::start(&Server::default());
         let server = operator.server.clone();
         let uids = || {
-            ["demo-c0-0", "demo-c0-1", "demo-c0-2"]
+            ["demo-c0-0", "demo-c0-1"]
                 .map(|pod| Some(server.way().kubernetes.api.get("pods", pod)?["metadata"]["uid"].clone()))
         };
         operator.wish(r#"{"cells":1}"#);
@@ -57,7 +57,11 @@ fn none_is_restarted_while_another_one_has_not_caught_up() {
         operator.wish(r#"{"cells":1,"replicas":5}"#);
         operator.look_often(20).await;
         assert_eq!(uids(), before);
+        server.way().kubernetes.cells.behind.insert("c0-2".parse().unwrap());
         server.way().kubernetes.cells.unreached.clear();
+        operator.look_often(20).await;
+        assert_eq!(uids(), before, "it does not know itself how far behind it is");
+        server.way().kubernetes.cells.behind.clear();
         operator.settle().await.unwrap();
         assert_ne!(uids(), before);
     });
