@@ -81,13 +81,17 @@ fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
     let is_owned = ownership::first_gap(&directory).is_none();
     for cell in cells.iter().filter(|cell| counts(cell) && !(is_owned && is_excused(cell))) {
         let Some((leader, status)) = cell.leader() else {
-            return condition(false, "NoLeader", format!("{} has no leader", cell.name));
+            return condition(false, "NoLeader", format!("{} has no leader{}", cell.name, last_resort(cell)));
         };
         if !status.serving {
-            return condition(false, "NotServing", format!("{leader} leads {} and does not serve yet", cell.name));
+            return condition(
+                false,
+                "NotServing",
+                format!("{leader} leads {} and does not serve yet{}", cell.name, last_resort(cell)),
+            );
         }
         if !cell.seen.has_quorum(&status.voters) {
-            let message = format!("{leader} leads {} without a majority of its voters", cell.name);
+            let message = format!("{leader} leads {} without a majority of its voters{}", cell.name, last_resort(cell));
             return condition(false, "NoQuorum", message);
         }
     }
@@ -106,6 +110,23 @@ fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
         Some(key) => condition(false, "NoOwner", format!("no cell owns the range from {key}")),
         None => condition(true, "Serving", "every cell has a leader and every range an owner".to_owned()),
     }
+}
+
+/// What a person can do when so many voters have been out of reach for long that no others can replace them; else nothing.
+fn last_resort(cell: &Cell<'_>) -> String {
+    let knowing = cell.answers().map(|(_, status)| status).filter(|status| !status.voters.is_empty());
+    let Some(status) = knowing.max_by_key(|status| status.raft_term) else { return String::new() };
+    let is_lost = |voter: &&ReplicaName| cell.slot(voter).lost && cell.status(voter).is_none();
+    let lost: Vec<&str> = status.voters.iter().filter(is_lost).map(ReplicaName::as_str).collect();
+    if status.voters.len() - lost.len() > status.voters.len() / 2 {
+        return String::new();
+    }
+    format!(
+        "; bring back {}. If they are lost for good, the command `recover {}`, from the replica with the longest log, goes on \
+         without what only they had",
+        lost.join(", "),
+        cell.name
+    )
 }
 
 /// Whether users notice when it does not serve, now or soon.

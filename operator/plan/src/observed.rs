@@ -62,10 +62,11 @@ impl ObservedCell {
         self.leader().filter(|(_, status)| status.serving && has_quorum(status))
     }
 
-    /// Its volume is deleted and goes when its process ends, and without it no majority serves that would rebuild it.
+    /// Its volume is deleted and goes when its process ends, and without it no majority serves and is whole that would rebuild it.
     pub(crate) fn has_last_volume(&self, replica: &ReplicaName) -> bool {
         let others_serve = self.serving_leader().is_some_and(|(_, leader)| {
-            let others = self.answers().filter(|(other, status)| *other != replica && status.serving);
+            let others =
+                self.answers().filter(|(other, status)| *other != replica && status.serving && !status.damaged);
             others.filter(|(other, _)| leader.voters.contains(*other)).count() > leader.voters.len() / 2
         });
         self.is_founded() && self.slots.get(replica).is_some_and(|slot| slot.volume_ending) && !others_serve

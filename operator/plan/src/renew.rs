@@ -42,7 +42,11 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
 fn keep_last_volume(cell: &Cell<'_>) -> Option<Action> {
     let replica = outdated(cell).into_iter().find(|replica| cell.seen.has_last_volume(replica))?.clone();
     let why = format!("the volume of {replica} is being deleted, and a restart may lose all that {} has", cell.name);
-    let volumes = || cell.seen.slots.values().filter(|slot| slot.volume_exists);
+    // Those that are new to the cell may wait for this very restart.
+    let votes = |replica| cell.leader().is_some_and(|(_, leader)| leader.voters.contains(replica));
+    let is_new = |replica| !votes(replica) && cell.status(replica).is_some_and(|status| !status.holds_a_part());
+    let slots = || cell.seen.slots.iter().filter(|(replica, slot)| slot.volume_exists && !is_new(*replica));
+    let volumes = || slots().map(|(_, slot)| slot);
     if volumes().filter(|slot| !slot.volume_ending).count() > volumes().count() / 2 {
         // Until the others serve again.
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica) }, why });
@@ -97,6 +101,9 @@ fn unwell_voters<'a>(cell: &Cell<'a>) -> Option<Vec<&'a ReplicaName>> {
 fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
     let unwell = unwell_voters(cell)?;
     let [replica] = unwell[..] else { return None };
+    if cell.seen.has_last_volume(replica) {
+        return None;
+    }
     let slot = cell.slot(replica);
     let is_proven = renewed(cell).any(|other| cell.serves(other)) && keyless(cell, false).is_empty();
     let outdated = outdated(cell);
@@ -128,6 +135,20 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
     {
         let why = format!("{leader} was started alone, and is to have company");
         return Some(restart(leader, Restart::Now, why));
+    }
+    // Neither of two voters is renewed before a third one has joined, which its older settings may keep it from.
+    if let Some((_, status)) = cell.serving_leader().filter(|(_, status)| status.voters.len() == 2) {
+        let is_to_join = |replica: &&ReplicaName| {
+            let slot = cell.slot(replica);
+            !status.voters.contains(*replica)
+                && cell.needed().contains(*replica)
+                && slot.status.is_some()
+                && !slot.ending
+        };
+        if let Some(third) = outdated(cell).into_iter().find(is_to_join) {
+            let why = format!("{third} does not vote yet, and its settings or its image are older than wished");
+            return Some(restart(third, Restart::Now, why));
+        }
     }
     // One that is only silent may be well, and out of reach of whoever asks.
     let is_broken = |replica: &&ReplicaName| {

@@ -62,6 +62,12 @@ fn shrink(
     let (name, replicas) = (cell.name.clone(), cell.desired.replicas);
     let votes = |replica: &&ReplicaName| cell.leader().is_some_and(|(_, status)| status.voters.contains(*replica));
     let is_damaged = |replica| step.is_some() && cell.status(replica).is_some_and(|status| status.damaged);
+    let is_doomed = |replica| is_damaged(replica) || (step.is_some() && cell.slot(replica).volume_ending);
+    if let Some(blocked) =
+        target.iter().filter(|replica| is_doomed(replica)).find_map(|replica| cannot_be_rebuilt(cell, replica))
+    {
+        return Some(blocked);
+    }
     let mut staying = target.iter().chain(stays.iter().filter(votes));
     if let Some(replica) = staying.find(|replica| !cell.serves(replica) || is_damaged(replica)) {
         let why = format!("{replica} must be well before others leave {name}");
@@ -85,6 +91,22 @@ fn shrink(
     }
     let why = format!("more replicas vote in {name} than the {replicas} it is to have");
     step.map(|step| set_voters(cell, leader, step, why))
+}
+
+/// Without this replica no majority is left, and those that are lost are not replaced, because they are to leave.
+fn cannot_be_rebuilt(cell: &Cell<'_>, replica: &ReplicaName) -> Option<Action> {
+    let voters = &cell.leader()?.1.voters;
+    let is_gone = |voter: &&ReplicaName| cell.slot(voter).lost && !cell.runs(voter) && !cell.needed().contains(*voter);
+    let gone: Vec<_> = voters.iter().filter(is_gone).collect();
+    (!gone.is_empty() && voters.len() - gone.len() - 1 <= voters.len() / 2).then(|| {
+        let clears = format!("Ask for {} replicas again until all of them are well", voters.len());
+        let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica.clone()), clears };
+        let why = format!(
+            "the volume of {replica} is damaged or being deleted, and cannot be rebuilt without {}",
+            list(gone)
+        );
+        Action { verb, why }
+    })
 }
 
 fn set_voters(cell: &Cell<'_>, leader: &ReplicaName, voters: ReplicaCount, why: String) -> Action {

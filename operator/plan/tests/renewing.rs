@@ -229,6 +229,13 @@ fn neither_of_two_voters_is_renewed() {
 }
 
 #[test]
+fn a_third_replica_that_two_voters_wait_for_is_renewed() {
+    let mut seen = seen(3, &[]).answering(2, Joining).led(0, 0..2, 3);
+    slot(&mut seen, 2).outdated = true;
+    assert!(seen.planned(3).contains(&"restart c0-2".to_owned()), "{:?}", seen.planned(3));
+}
+
+#[test]
 fn two_lost_replicas_of_five_are_replaced_one_after_the_other() {
     let replaced = |mut seen: Seen, lost: &[u32]| {
         lost.iter().for_each(|ordinal| slot(&mut seen, *ordinal).lost = true);
@@ -329,6 +336,48 @@ fn a_cell_does_not_shrink_to_a_damaged_replica() {
     let mut seen = seen(3, &[]);
     seen.status(0).damaged = true;
     assert_eq!(seen.planned(1), ["wait for c0-0"]);
+}
+
+#[test]
+fn a_deleted_volume_is_not_given_up_for_damaged_ones() {
+    let mut seen = seen(3, &[]);
+    slot(&mut seen, 0).volume_ending = true;
+    (1..3).for_each(|ordinal| seen.status(ordinal).damaged = true);
+    assert_eq!(seen.planned(1), ["wait for c0-0"]);
+    let mut idle = seen.led(1, 0..3, 3);
+    (slot(&mut idle, 0).outdated, idle.status(0).serving) = (true, false);
+    assert!(!idle.planned(3).contains(&"restart c0-0".to_owned()), "{:?}", idle.planned(3));
+}
+
+#[test]
+fn a_cell_that_cannot_grow_without_giving_up_its_only_volume_asks_for_a_person() {
+    let mut growing = seen(1, &[0]).answering(1, Empty).answering(2, Empty);
+    slot(&mut growing, 0).volume_ending = true;
+    assert!(growing.planned(3).contains(&"blocked at c0-0".to_owned()), "{:?}", growing.planned(3));
+    let mut healing = seen(3, &[0]).wiped(2, Joining);
+    slot(&mut healing, 0).volume_ending = true;
+    assert!(!healing.planned(3).contains(&"blocked at c0-0".to_owned()), "{:?}", healing.planned(3));
+}
+
+#[test]
+fn a_cell_that_can_neither_shrink_to_a_replica_nor_rebuild_it_asks_for_a_person() {
+    let is_blocked = |replicas: u32, wished| {
+        let mut seen = seen(replicas, &[]).silent(replicas - 1);
+        slot(&mut seen, replicas - 1).lost = true;
+        seen.status(0).damaged = true;
+        seen.planned(wished).contains(&"blocked at c0-0".to_owned())
+    };
+    assert_eq!([is_blocked(3, 1), is_blocked(3, 3), is_blocked(5, 3)], [true, false, false]);
+}
+
+#[test]
+fn a_cell_most_of_whose_replicas_are_out_of_reach_for_long_says_what_is_left_to_do() {
+    let advises = |lost: &[u32]| {
+        let mut seen = seen(3, &[]).silent(1).silent(2);
+        lost.iter().for_each(|ordinal| slot(&mut seen, *ordinal).lost = true);
+        assess(&desired(3), &seen.observed()).conditions[0].message.contains("`recover c0`")
+    };
+    assert_eq!([advises(&[1, 2]), advises(&[2])], [true, false]);
 }
 
 #[test]
