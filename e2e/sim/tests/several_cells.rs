@@ -1,7 +1,7 @@
 //! Several cells in one world: clients come in through any of them, and faults hit each at its own moments.
 #![cfg(simulation)]
 
-use e2e_sim::plan::{Aim, Fault, Moves, Plan, Sizes, Step, Upon, What};
+use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
 use e2e_sim::reached::Reached;
 use e2e_sim::world::{self, Telling};
 
@@ -69,9 +69,10 @@ fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
 #[test]
 fn what_is_due_for_another_cell_goes_to_its_new_leader_as_soon_as_that_is_heard_of() {
     let later_by = |seed| {
-        let sizes = Sizes { cells: 2, users: 12, sends_ms: 100, chaos_ms: 10_000, ..Sizes::usual() };
+        let scales = vec![Scale { at_ms: 0, cells: 2 }];
+        let sizes = Sizes { cells: 2, scales, sends_ms: 500, chaos_ms: 15_000, ..Sizes::usual() };
         let mut plan = Plan::calm(seed, sizes);
-        plan.faults = vec![Fault { at_ms: 5_000, upon: None, for_ms: 4_000, cell: 0, what: What::Kill(Aim::Leader) }];
+        plan.faults = vec![Fault { at_ms: 10_000, upon: None, for_ms: 4_000, cell: 0, what: What::Kill(Aim::Leader) }];
         let logs = "cell_server::uplink::serve=debug,cell_server::courier=debug".into();
         let outcome = world::run(&plan, &Telling::Told { logs });
         assert_eq!(outcome.findings, [], "{plan:?}");
