@@ -1,7 +1,7 @@
 //! Several cells in one world: clients come in through any of them, and faults hit each at its own moments.
 #![cfg(simulation)]
 
-use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
+use e2e_sim::plan::{Aim, Fault, Moves, Plan, Sizes, Step, Upon, What};
 use e2e_sim::reached::Reached;
 use e2e_sim::world::{self, Telling};
 
@@ -64,25 +64,4 @@ fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
     };
     let seconds = [1, 2, 3, 4, 5].map(later_by);
     assert!(seconds.iter().all(|later_by| *later_by < 0.05), "{seconds:?}");
-}
-
-#[test]
-fn what_is_due_for_another_cell_goes_to_its_new_leader_as_soon_as_that_is_heard_of() {
-    let later_by = |seed| {
-        let scales = vec![Scale { at_ms: 0, cells: 2 }];
-        let sizes = Sizes { cells: 2, scales, sends_ms: 500, chaos_ms: 15_000, ..Sizes::usual() };
-        let mut plan = Plan::calm(seed, sizes);
-        plan.faults = vec![Fault { at_ms: 10_000, upon: None, for_ms: 4_000, cell: 0, what: What::Kill(Aim::Leader) }];
-        let logs = "cell_server::uplink::serve=debug,cell_server::courier=debug".into();
-        let outcome = world::run(&plan, &Telling::Told { logs });
-        assert_eq!(outcome.findings, [], "{plan:?}");
-        let since_death = outcome.story.iter().skip_while(|line| !line.contains("kill"));
-        let at = |words: [&str; 2]| {
-            let line = since_death.clone().find(|line| words.iter().all(|word| line.contains(word))).unwrap();
-            line.split_whitespace().next().unwrap().parse::<f64>().unwrap()
-        };
-        at(["answers again", "cell=c0"]) - at(["have their home here", "from=c0"])
-    };
-    let seconds = [1, 2, 3, 4, 5].map(later_by);
-    assert!(seconds.iter().all(|later_by| *later_by < 0.1), "{seconds:?}");
 }

@@ -225,21 +225,14 @@ impl Courier {
                 }
                 continue;
             }
-            let led_anew = self.caller.board.led_anew(&cell);
             let brought = self.attempt(&mut line, (&cell, &target), keys, Lane::Fresh).await;
             target.queue().ends();
             match brought {
                 None => yield_now().await,
-                Some(Brought::Some | Brought::Nothing) => {
-                    if parcels_max == PARCELS_TO_PROBE {
-                        tracing::debug!(%cell, "another cell answers again");
-                    }
-                    (pause, parcels_max) = (PAUSE_MIN, PARCELS_MAX);
-                }
+                Some(Brought::Some | Brought::Nothing) => (pause, parcels_max) = (PAUSE_MIN, PARCELS_MAX),
                 Some(Brought::NoAnswer) => {
-                    let has_news = timeout(pause, led_anew).await.is_ok();
-                    pause = if has_news { PAUSE_MIN } else { (pause * 2).min(PAUSE_MAX) };
-                    parcels_max = PARCELS_TO_PROBE;
+                    sleep(pause).await;
+                    (pause, parcels_max) = ((pause * 2).min(PAUSE_MAX), PARCELS_TO_PROBE);
                 }
             }
         }

@@ -88,7 +88,8 @@ impl Board {
 
     /// From now on this replica is taken for its cell's leader.
     pub(crate) fn lead(&self, cell: &CellName, replica: &ReplicaName) -> Lead {
-        Lead { cell: cell.clone(), replica: replica.clone(), leadership: self.leadership(cell) }
+        let leadership = self.known().cards.get(cell).map_or_else(Version::default, |card| card.version.leadership());
+        Lead { cell: cell.clone(), replica: replica.clone(), leadership }
     }
 
     /// Whether another leader has been heard of since.
@@ -105,19 +106,12 @@ impl Board {
         }
     }
 
-    /// Waits until any leader has been heard of since this call, however much later it is awaited; the same one included.
-    pub(crate) fn led_anew(&self, cell: &CellName) -> impl Future<Output = ()> {
-        let known = self.leadership(cell);
-        async move {
-            let mut changes = self.changes();
-            while self.leadership(cell) <= known {
-                changes.changed().await.expect("the board outlives this call");
-            }
+    /// Waits until any leader has been heard of since, the same one included.
+    pub(crate) async fn led_anew(&self, lead: &Lead) {
+        let mut changes = self.changes();
+        while self.lead(&lead.cell, &lead.replica).leadership <= lead.leadership {
+            changes.changed().await.expect("the board outlives this call");
         }
-    }
-
-    fn leadership(&self, cell: &CellName) -> Version {
-        self.known().cards.get(cell).map_or_else(Version::default, |card| card.version.leadership())
     }
 
     /// It owns nothing any more, and only answers what became of things.

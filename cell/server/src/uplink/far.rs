@@ -50,7 +50,7 @@ impl Uplink {
         let replica = |attempt| self.board.replica(cell, attempt).filter(|_| !self.board.has_ended(cell));
         while let Some((known, incarnation)) = replica(attempt) {
             let leader = hint.take().unwrap_or(known);
-            let (lead, led_anew) = (self.board.lead(cell, &leader), self.board.led_anew(cell));
+            let lead = self.board.lead(cell, &leader);
             let visited = tokio::select! {
                 biased;
                 visited = self.visit(gateway, cell, (&leader, incarnation)) => visited,
@@ -66,7 +66,7 @@ impl Uplink {
             } else if !begins_anew {
                 attempt += 1;
             }
-            match timeout(pause, led_anew).await {
+            match timeout(pause, self.board.led_anew(&lead)).await {
                 Ok(()) => (pause, attempt, hint) = (PAUSE_MIN, 0, None),
                 Err(_) => pause = (pause * 2).min(PAUSE_MAX),
             }
