@@ -74,6 +74,21 @@ impl<'a> Cell<'a> {
         self.status(replica).is_some_and(|status| status.lifecycle == Lifecycle::Running)
     }
 
+    /// Its volume may be given up, and it does not run.
+    pub(crate) fn is_lost(&self, replica: &ReplicaName) -> bool {
+        self.slot(replica).lost && !self.runs(replica)
+    }
+
+    /// Its volume may be given up, and it does not even answer.
+    pub(crate) fn is_gone(&self, replica: &ReplicaName) -> bool {
+        self.slot(replica).lost && self.status(replica).is_none()
+    }
+
+    /// The leader names it as a voter.
+    pub(crate) fn votes(&self, replica: &ReplicaName) -> bool {
+        self.leader().is_some_and(|(_, leader)| leader.voters.contains(replica))
+    }
+
     /// It runs, has caught up with a leader, and takes clients.
     pub(crate) fn serves(&self, replica: &ReplicaName) -> bool {
         self.runs(replica) && self.status(replica).is_some_and(|status| status.serving)

@@ -121,7 +121,7 @@ fn tell(cell: &Cell<'_>, record: &FoundingRecord) -> Vec<Action> {
         );
         return vec![blocked(replica, why, clears)];
     }
-    let is_gone = |replica: &&ReplicaName| cell.status(replica).is_none() && cell.slot(replica).lost;
+    let is_gone = |replica: &&ReplicaName| cell.is_gone(replica);
     if let Some(gone) = record.founders.keys().find(is_gone) {
         let why = format!("the founder {gone} is out of reach, and the founding of {} is not confirmed", cell.name);
         return vec![blocked(gone, why, format!("Bring the node or the volume of {gone} back"))];

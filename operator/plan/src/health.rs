@@ -116,8 +116,7 @@ fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
 fn last_resort(cell: &Cell<'_>) -> String {
     let knowing = cell.answers().map(|(_, status)| status).filter(|status| !status.voters.is_empty());
     let Some(status) = knowing.max_by_key(|status| status.raft_term) else { return String::new() };
-    let is_lost = |voter: &&ReplicaName| cell.slot(voter).lost && cell.status(voter).is_none();
-    let lost: Vec<&str> = status.voters.iter().filter(is_lost).map(ReplicaName::as_str).collect();
+    let lost: Vec<&str> = status.voters.iter().filter(|voter| cell.is_gone(voter)).map(ReplicaName::as_str).collect();
     if status.voters.len() - lost.len() > status.voters.len() / 2 {
         return String::new();
     }

@@ -43,8 +43,7 @@ fn keep_last_volume(cell: &Cell<'_>) -> Option<Action> {
     let replica = outdated(cell).into_iter().find(|replica| cell.seen.has_last_volume(replica))?.clone();
     let why = format!("the volume of {replica} is being deleted, and a restart may lose all that {} has", cell.name);
     // Those that are new to the cell may wait for this very restart.
-    let votes = |replica| cell.leader().is_some_and(|(_, leader)| leader.voters.contains(replica));
-    let is_new = |replica| !votes(replica) && cell.status(replica).is_some_and(|status| !status.holds_a_part());
+    let is_new = |replica| !cell.votes(replica) && cell.status(replica).is_some_and(|status| !status.holds_a_part());
     let slots = || cell.seen.slots.iter().filter(|(replica, slot)| slot.volume_exists && !is_new(*replica));
     let volumes = || slots().map(|(_, slot)| slot);
     if volumes().filter(|slot| !slot.volume_ending).count() > volumes().count() / 2 {

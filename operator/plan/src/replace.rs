@@ -1,18 +1,15 @@
 //! Replacing a replica whose volume is out of reach: slowly and with care, because what it holds is given up.
 
-use cell_types::ReplicaName;
-
 use crate::cell::Cell;
 use crate::{Action, Object, Verb};
 
 /// One at a time, and only while a majority serves and all that are not lost run: then nothing is held by the lost ones alone.
 pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
-    let is_lost = |replica: &&ReplicaName| cell.slot(replica).lost && !cell.runs(replica);
     let wanted = cell.needed();
-    let Some(lost) = wanted.iter().find(is_lost) else { return Vec::new() };
+    let Some(lost) = wanted.iter().find(|replica| cell.is_lost(replica)) else { return Vec::new() };
     // Those that are still to join hold nothing, and may wait for a restart that waits for this.
     let others_run = cell.serving_leader().is_some_and(|(_, leader)| {
-        wanted.intersection(&leader.voters).all(|replica| cell.runs(replica) || is_lost(&replica))
+        wanted.intersection(&leader.voters).all(|replica| cell.runs(replica) || cell.is_lost(replica))
     });
     let replica = lost.clone();
     if !others_run {

@@ -60,7 +60,6 @@ fn shrink(
 ) -> Option<Action> {
     let stays = step.map_or_else(BTreeSet::new, |step| cell.slots_of(step));
     let (name, replicas) = (cell.name.clone(), cell.desired.replicas);
-    let votes = |replica: &&ReplicaName| cell.leader().is_some_and(|(_, status)| status.voters.contains(*replica));
     let is_damaged = |replica| step.is_some() && cell.status(replica).is_some_and(|status| status.damaged);
     let is_doomed = |replica| is_damaged(replica) || (step.is_some() && cell.slot(replica).volume_ending);
     if let Some(blocked) =
@@ -68,7 +67,7 @@ fn shrink(
     {
         return Some(blocked);
     }
-    let mut staying = target.iter().chain(stays.iter().filter(votes));
+    let mut staying = target.iter().chain(stays.iter().filter(|replica| cell.votes(replica)));
     if let Some(replica) = staying.find(|replica| !cell.serves(replica) || is_damaged(replica)) {
         let why = format!("{replica} must be well before others leave {name}");
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
@@ -96,8 +95,8 @@ fn shrink(
 /// Without this replica no majority is left, and those that are lost are not replaced, because they are to leave.
 fn cannot_be_rebuilt(cell: &Cell<'_>, replica: &ReplicaName) -> Option<Action> {
     let voters = &cell.leader()?.1.voters;
-    let is_gone = |voter: &&ReplicaName| cell.slot(voter).lost && !cell.runs(voter) && !cell.needed().contains(*voter);
-    let gone: Vec<_> = voters.iter().filter(is_gone).collect();
+    let needed = cell.needed();
+    let gone: Vec<_> = voters.difference(&needed).filter(|voter| cell.is_lost(voter)).collect();
     (!gone.is_empty() && voters.len() - gone.len() - 1 <= voters.len() / 2).then(|| {
         let clears = format!("Ask for {} replicas again until all of them are well", voters.len());
         let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica.clone()), clears };
