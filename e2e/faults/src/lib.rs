@@ -3,6 +3,7 @@
 //! A test starts a [`LocalCluster`], puts a [`Chat`] on it, breaks something, waits for the cluster to heal, and
 //! asks the chat whether anything was lost, doubled or reordered.
 
+mod admin;
 pub mod chat;
 pub mod chatctl;
 pub mod cluster;

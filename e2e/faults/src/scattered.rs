@@ -8,8 +8,6 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_admin::{CellIdentity, Fence, OperatorTerm};
-use cell_types::Incarnation;
 use e2e_load::net::Target;
 use tempfile::TempDir;
 
@@ -137,11 +135,8 @@ impl ScatteredCell {
 
     /// Waits until a site tells its operator that the cell can count on it, or that it cannot.
     pub async fn wait_counted_on(&self, site: Site, is_counted_on: bool) -> anyhow::Result<()> {
-        let identity =
-            CellIdentity { cluster: "local".parse()?, cell: "c0".parse()?, incarnation: Incarnation::new(1) };
-        let token = std::fs::read_to_string(self.data.join("peer.token"))?.parse()?;
         let address = format!("{}:{ADMIN}", self.network.address(site));
-        let admin = cell_admin::Client::new(&address, &token, Fence { identity, term: OperatorTerm::new(1) })?;
+        let admin = crate::admin::client(&self.data, ("local", "c0"), &address)?;
         await_condition("a site says whether it is up to date", ROLE_LIMIT, async || match admin.status().await {
             Ok(status) if status.catching_up != is_counted_on => Ok(()),
             other => Err(format!("{other:?}")),

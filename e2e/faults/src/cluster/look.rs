@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_admin::{CellIdentity, Fence, OperatorTerm};
 use cell_client::{Client, ClientEvent, Events};
-use cell_types::{Incarnation, UserId};
+use cell_types::UserId;
 use e2e_load::net::{Target, Url};
 
 use super::{HEAL_LIMIT, LocalCluster};
@@ -131,11 +130,8 @@ impl LocalCluster {
 
     /// For asking a cell's leader what no planner would; the cell was never recovered.
     pub async fn admin_of(&mut self, cell: &str) -> anyhow::Result<cell_admin::Client> {
-        let (cluster, address) = (self.status().await?.cluster.parse()?, self.leader_of(cell).await?.admin.to_string());
-        let identity = CellIdentity { cluster, cell: cell.parse()?, incarnation: Incarnation::new(1) };
-        let token = std::fs::read_to_string(self.data.join("peer.token")).context("failed to read the peers' token")?;
-        // That of the first `up`: a higher one would lock it out.
-        Ok(cell_admin::Client::new(&address, &token.parse()?, Fence { identity, term: OperatorTerm::new(1) })?)
+        let (cluster, address) = (self.status().await?.cluster, self.leader_of(cell).await?.admin.to_string());
+        crate::admin::client(&self.data, (&cluster, cell), &address)
     }
 
     /// Waits until some process logged this.

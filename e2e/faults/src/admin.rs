@@ -1,0 +1,15 @@
+//! Asking a replica as its operator would.
+
+use std::path::Path;
+
+use anyhow::Context;
+use cell_admin::{CellIdentity, Client, Fence, OperatorTerm};
+use cell_types::Incarnation;
+
+/// For a replica of a cell that was never recovered; `data` is the folder of its cluster.
+pub(crate) fn client(data: &Path, (cluster, cell): (&str, &str), address: &str) -> anyhow::Result<Client> {
+    let identity = CellIdentity { cluster: cluster.parse()?, cell: cell.parse()?, incarnation: Incarnation::new(1) };
+    let token = std::fs::read_to_string(data.join("peer.token")).context("failed to read the peers' token")?;
+    // That of the first `up`: a higher one would lock it out.
+    Ok(Client::new(address, &token.parse()?, Fence { identity, term: OperatorTerm::new(1) })?)
+}
