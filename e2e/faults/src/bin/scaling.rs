@@ -61,7 +61,7 @@ async fn main() -> anyhow::Result<()> {
                 cluster.begin_to_scale(cells).await?;
             }
             if kills {
-                kill_both_ends(&mut cluster).await?;
+                cluster.kill_both_ends().await?;
             }
             if kills_up {
                 cluster.wait_copying().await?;
@@ -120,16 +120,6 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
     for wait in verdict.report.waits.at_least(TARGET_MS) {
         let (at, stalled) = (seconds(wait.start_unix_ms), stalled_ms(wait, &verdict.stalls));
         println!("  a wait of {} ms at {at:.1} s; the machine stood still for {stalled} of them", wait.length_ms);
-    }
-    Ok(())
-}
-
-async fn kill_both_ends(cluster: &mut LocalCluster) -> anyhow::Result<()> {
-    let under_way = cluster.wait_copying().await?;
-    for cell in [under_way.from, under_way.to] {
-        let leader = cluster.leader_of(&cell).await?.name;
-        cluster.pid(&leader).await?.kill().await?;
-        println!("{leader} was killed");
     }
     Ok(())
 }

@@ -107,6 +107,17 @@ impl LocalCluster {
         Ok(())
     }
 
+    /// SIGKILL for the leaders of source and target of the next move that is seen copying.
+    pub async fn kill_both_ends(&mut self) -> anyhow::Result<()> {
+        let under_way = self.wait_copying().await?;
+        for cell in [under_way.from, under_way.to] {
+            let leader = self.leader_of(&cell).await?.name;
+            self.pid(&leader).await?.kill().await?;
+            println!("{leader} was killed");
+        }
+        Ok(())
+    }
+
     /// Makes a replica lead, by killing whoever leads until it does: everything is then read from it.
     pub async fn lead(&mut self, replica: &str) -> anyhow::Result<()> {
         for _ in 0..ELECTIONS_MAX {

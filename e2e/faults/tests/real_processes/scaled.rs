@@ -33,6 +33,24 @@ async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn cells_of_three_become_four_and_then_two_though_leaders_die_on_both_ways() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { is_alone: true, ..Options::default() }).await?;
+    Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
+    let mut chat = Chat::start(&mut cluster).await?;
+
+    for cells in [4, 2] {
+        cluster.begin_to_scale(cells).await?;
+        cluster.kill_both_ends().await?;
+        cluster.scale(cells).await?;
+        assert_eq!(cluster.wait_whole(HEAL_LIMIT).await?.cells.len(), cells as usize);
+        chat.goes_on().await?;
+    }
+
+    chat.end().await.assert_clean();
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
