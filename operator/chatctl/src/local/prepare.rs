@@ -86,6 +86,12 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     let cells = cells(&desired, &observed);
     let unknown = desired.offline.iter().filter(|cell| !cells.contains(cell));
     notes.extend(unknown.map(|cell| format!("{cell} is named in `offline`, and there is no such cell")));
+    if !cluster.listen.ip().is_loopback() && desired.tokens.jwks.is_none() {
+        notes.push(format!(
+            "whoever reaches {} can sign in under any name and read its chats: keep to a network that you trust, or set spec.tokens.jwksUrl",
+            cluster.listen.ip()
+        ));
+    }
     let asker = Asker::new(&cluster, &token)?;
     let executor = Executor {
         dir,
@@ -331,6 +337,16 @@ mod tests {
         let file = yaml("spec: { cells: 2, offline: [c1, c7] }");
         let notes = folder.start(Ask { file, ..Ask::default() }, &[]).unwrap().notes;
         assert_eq!(notes, ["c7 is named in `offline`, and there is no such cell"]);
+    }
+
+    #[tokio::test]
+    async fn every_start_beyond_loopback_says_if_anybody_can_sign_in() {
+        let folder = Folder::new();
+        let notes = |ask| folder.start(ask, &[]).unwrap().notes.concat();
+        assert!(notes(Ask { listen: "0.0.0.0:8080".parse().ok(), ..Ask::default() }).contains("under any name"));
+        assert!(notes(Ask::default()).contains("under any name"));
+        let file = yaml("spec: { tokens: { jwksUrl: 'https://id.example/keys', issuer: id, audience: chat } }");
+        assert_eq!(notes(Ask { file, ..Ask::default() }), "");
     }
 
     #[tokio::test]
