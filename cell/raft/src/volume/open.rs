@@ -160,15 +160,7 @@ mod tests {
     use super::*;
     use crate::codec::encode_entry;
     use crate::types::{Entry, LeaderId, position};
-    use crate::world::MemoryVolume;
-
-    struct Fixed;
-
-    impl Entropy for Fixed {
-        fn fill(&self, bytes: &mut [u8]) {
-            bytes.fill(1);
-        }
-    }
+    use crate::world::{MemoryVolume, Random};
 
     #[test]
     fn a_log_of_a_later_term_that_ends_before_the_state_goes_on_behind_the_state() {
@@ -178,13 +170,13 @@ mod tests {
         };
         let who = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
         let (volume, options) = (MemoryVolume::default(), Options::new(who, "c0-0".parse().unwrap(), vec![]));
-        let Opened { store, mut state } = open(&volume, &Fixed, &options).unwrap();
+        let Opened { store, mut state } = open(&volume, &Random::default(), &options).unwrap();
         append(&store, id(5, 0)).unwrap();
         state.note(position(&id(3, 20)), None);
         state.write_checkpoint().unwrap();
         drop((store, state));
 
-        let store = open(&volume, &Fixed, &options).unwrap().store;
+        let store = open(&volume, &Random::default(), &options).unwrap().store;
         append(&store, id(6, 21)).unwrap();
     }
 }

@@ -52,7 +52,8 @@ impl Clock for SkewedClock {
     }
 }
 
-struct Random(Mutex<u64>);
+#[derive(Default)]
+pub(crate) struct Random(Mutex<u64>);
 
 impl Entropy for Random {
     fn fill(&self, bytes: &mut [u8]) {

@@ -17,7 +17,7 @@ mod slow_links;
 mod snapshots;
 mod suite;
 
-pub(crate) use cell::{World, message, run};
+pub(crate) use cell::{Random, World, message, run};
 pub(crate) use net::Net;
 pub(crate) use process::Process;
 pub(crate) use volume::MemoryVolume;
