@@ -117,6 +117,13 @@
   labels: { severity: critical }
   annotations:
     summary: "{{ $labels.pod }} has no keys to verify tokens with: nobody can sign in there"
+- alert: ChatcellsCertificateExpires
+  # Certificates are mostly renewed when a third of their time is left, and some last only for days.
+  expr: count by (namespace, chatcells_dev_cluster) (chatcells_certificate_end_time_seconds - time() < clamp_max((chatcells_certificate_end_time_seconds - chatcells_certificate_start_time_seconds) / 6, 14 * 86400))
+  for: 10m
+  labels: { severity: warning }
+  annotations:
+    summary: "the certificate that clients of {{ $labels.chatcells_dev_cluster }} get expires soon, or has expired: renew it"
 - alert: ChatcellsStateDamaged
   expr: max by (namespace, pod) (chatcells_state_damaged) > 0
   for: 1m

@@ -46,11 +46,11 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     if let Some(parent) = options.die_with_parent {
         process::die_with_parent(parent).context("failed to tie this replica's life to its parent's")?;
     }
-    logs::start(&options.log, options.log_format)?;
+    let logs = logs::start(&options.log, options.log_format)?;
     let files_max = process::raise_open_files().context("failed to raise the limit of open files")?;
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(workers()).enable_all().build().context("failed to start")?;
-    let result = runtime.block_on(serve(options, files_max));
+    let result = runtime.block_on(serve(options, files_max, &logs));
     // Connections that would not end must not keep the process.
     runtime.shutdown_timeout(Duration::from_millis(200));
     result
@@ -90,7 +90,7 @@ struct Ports {
     metrics: TcpListener,
 }
 
-async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
+async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::Result<()> {
     let ports = Ports {
         client: listen::listen("clients", options.client)?,
         peer: listen::listen("peers", options.peer)?,
@@ -152,7 +152,7 @@ async fn serve(options: Options, files_max: u64) -> anyhow::Result<()> {
     let Assembly { replica, gateway, health, home, .. } = assembly.clone();
     vital::spawn(home.keep_messages(options.keep_direct_days, options.keep_group_days));
 
-    let scrape = Scrape::new(&assembly.meters, &assembly);
+    let scrape = Scrape::new(&assembly, logs.dropped(), certificate.as_ref().map(Certificate::validity));
     let drain = ops::drain::route(assembly.clone(), admin_token.clone());
     vital::spawn(ops::serve(ports.metrics, health.clone(), scrape, drain));
     vital::spawn(report("the planner's port", serve_admin(ports.admin, &options, admin_token, &assembly)));

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rcgen::{CertifiedKey, KeyPair, generate_simple_self_signed};
+use rcgen::{CertificateParams, CertifiedKey, KeyPair, date_time_ymd};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
@@ -18,7 +18,14 @@ pub struct Certificate(CertifiedKey<KeyPair>);
 impl Certificate {
     /// Another one each time.
     pub fn new() -> anyhow::Result<Self> {
-        Ok(Self(generate_simple_self_signed([NAME.to_owned()])?))
+        Self::until(4096)
+    }
+
+    /// It expires when that year begins.
+    pub fn until(year: i32) -> anyhow::Result<Self> {
+        let (mut wish, signing_key) = (CertificateParams::new([NAME.to_owned()])?, KeyPair::generate()?);
+        wish.not_after = date_time_ymd(year, 1, 1);
+        Ok(Self(CertifiedKey { cert: wish.self_signed(&signing_key)?, signing_key }))
     }
 
     /// The certificate as PEM.

@@ -26,6 +26,11 @@ pub struct LoneReplica {
 impl LoneReplica {
     /// `flags` come after the ones that every replica needs.
     pub async fn start(flags: &[&str]) -> anyhow::Result<Self> {
+        Self::start_logging_to(None, flags).await
+    }
+
+    /// The same with another standard error than the file that a failed test prints.
+    pub async fn start_logging_to(errors: Option<Stdio>, flags: &[&str]) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("chatcells-lone-").tempdir()?;
         let data = folder.path().join("data");
         let options = crate::Options { replicas: 1, data: Some(data.clone()), ..crate::Options::default() };
@@ -49,7 +54,7 @@ impl LoneReplica {
         ]);
         command.args(["--admin", &admin.to_string(), "--metrics", &metrics.to_string()]);
         command.arg("--peer-token").arg(data.join("peer.token")).args(flags);
-        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(errors.unwrap_or_else(|| log.into()));
         let child = command.spawn().context("failed to start the replica")?;
         Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, is_good: false, folder })
     }

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tracing_appender::non_blocking::{ErrorCounter, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 
 use crate::options::LogFormat;
@@ -12,16 +13,36 @@ use crate::options::LogFormat;
 /// Between two lines of a [`Seldom`].
 const SELDOM_PERIOD: Duration = Duration::from_secs(10);
 
+/// Lines that wait to be written, some megabytes. More are dropped: a replica must not wait for whoever reads its log.
+const WAITING_LINES_MAX: usize = 8_192;
+
+/// The thread that writes the log. When this is dropped, what waits has about a second to be written.
+pub struct Logs {
+    dropped: ErrorCounter,
+    _writer: WorkerGuard,
+}
+
+impl Logs {
+    /// Counts the lines for which there was no room.
+    pub fn dropped(&self) -> ErrorCounter {
+        self.dropped.clone()
+    }
+}
+
 /// Starts logging for the process. Errors on a filter that cannot be read.
-pub fn start(filter: &str, format: LogFormat) -> io::Result<()> {
+pub fn start(filter: &str, format: LogFormat) -> io::Result<Logs> {
     let filter = parse(filter)?;
-    // A line that cannot be written, as on a full disk, would be complained of in the same place, and that panics whoever logs.
-    let logs = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).log_internal_errors(false);
+    let queue = NonBlockingBuilder::default().buffered_lines_limit(WAITING_LINES_MAX).thread_name("log");
+    let (queue, writer) = queue.finish(io::stderr());
+    let dropped = queue.error_counter();
+    // A complaint about a line would go straight to standard error.
+    let logs = tracing_subscriber::fmt().with_env_filter(filter).with_writer(queue).log_internal_errors(false);
     let started = match format {
         LogFormat::Text => logs.with_ansi(false).try_init(),
         LogFormat::Json => logs.json().flatten_event(true).try_init(),
     };
-    started.map_err(io::Error::other)
+    started.map_err(io::Error::other)?;
+    Ok(Logs { dropped, _writer: writer })
 }
 
 /// Errors as [`start`] would.

@@ -13,11 +13,13 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetri
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
+use tokio::sync::watch;
+use tracing_appender::non_blocking::ErrorCounter;
 
-use super::meters::Meters;
 use crate::assembly::Assembly;
 use crate::courier::Courier;
 use crate::home::Home;
+use crate::os::tls::Validity;
 
 /// Writes the metrics of this process.
 pub struct Scrape {
@@ -25,11 +27,17 @@ pub struct Scrape {
 }
 
 impl Scrape {
-    pub fn new(meters: &Meters, assembly: &Assembly) -> Self {
-        let Assembly { gateway, home, replica, courier, volume, token_keys, .. } = assembly.clone();
+    /// `certificate`: of the clients' port, if that has one.
+    pub fn new(
+        assembly: &Assembly,
+        lines_dropped: ErrorCounter,
+        certificate: Option<watch::Receiver<Option<Validity>>>,
+    ) -> Self {
+        let Assembly { gateway, home, replica, courier, volume, token_keys, meters, .. } = assembly.clone();
         let mut registry = Registry::with_prefix("chatcells");
         meters.register(&mut registry);
-        registry.register_collector(Box::new(Live { gateway, home, replica, courier, volume, token_keys }));
+        let live = Live { gateway, home, replica, courier, volume, token_keys, lines_dropped, certificate };
+        registry.register_collector(Box::new(live));
         Self { registry }
     }
 
@@ -49,6 +57,8 @@ struct Live {
     courier: Arc<Courier>,
     volume: Arc<dyn Volume>,
     token_keys: JwtKeys,
+    lines_dropped: ErrorCounter,
+    certificate: Option<watch::Receiver<Option<Validity>>>,
 }
 
 impl fmt::Debug for Live {
@@ -67,6 +77,16 @@ impl Collector for Live {
             "1 while no key is known to verify tokens with: nobody signs in",
             is_keyless,
         )?;
+        if let Some(Validity { start, end }) = self.certificate.as_ref().and_then(|validity| *validity.borrow()) {
+            write.gauge(
+                "certificate_start_time_seconds",
+                "Unix time from which the clients' certificate is valid",
+                start,
+            )?;
+            write.gauge("certificate_end_time_seconds", "Unix time at which it expires", end)?;
+        }
+        let dropped = self.lines_dropped.dropped_lines() as u64;
+        write.counter("log_lines_dropped", "Lines for standard error that its reader was too slow for", dropped)?;
         let home = self.home.stats();
         write.gauge("home_sessions", "Sessions whose home is led by this replica", home.sessions as u64)?;
         write.gauge("home_acks_waiting", "Devices whose acks wait to be written", home.acks_waiting as u64)?;

@@ -15,10 +15,12 @@ use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
+use x509_cert::der::Decode;
 
 /// Whoever renews certificates does so days before the old one ends.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
@@ -33,6 +35,25 @@ pub struct Certificate {
     /// The files' contents, by which a change is seen.
     texts: (Vec<u8>, Vec<u8>),
     current: Arc<Current>,
+    validity: watch::Sender<Option<Validity>>,
+}
+
+/// From when to when a certificate is valid, in seconds since 1970 (RFC 5280, 4.1.2.5).
+#[derive(Debug, Clone, Copy)]
+pub struct Validity {
+    pub start: u64,
+    pub end: u64,
+}
+
+impl Validity {
+    /// Of the first certificate: clients may do without the others. One that cannot be read here may still do for them.
+    fn of(chain: &CertifiedKey) -> Option<Self> {
+        let read = x509_cert::Certificate::from_der(chain.cert.first()?);
+        let read = read.inspect_err(|error| tracing::warn!(%error, "no metric will say when the certificate expires"));
+        let validity = read.ok()?.tbs_certificate.validity;
+        let [start, end] = [validity.not_before, validity.not_after].map(|time| time.to_unix_duration().as_secs());
+        Some(Self { start, end })
+    }
 }
 
 /// Both in PEM; the certificate with its intermediate ones, as in a Kubernetes Secret of type `kubernetes.io/tls`.
@@ -65,8 +86,14 @@ impl Certificate {
     /// When the files are missing, no certificate and key, or do not belong together.
     pub fn open(files: CertificateFiles) -> io::Result<Self> {
         let texts = files.read()?;
-        let current = Arc::new(Current(RwLock::new(Arc::new(files.parse(&texts)?))));
-        Ok(Self { files, texts, current })
+        let first = files.parse(&texts)?;
+        let validity = watch::Sender::new(Validity::of(&first));
+        Ok(Self { files, texts, current: Arc::new(Current(RwLock::new(Arc::new(first)))), validity })
+    }
+
+    /// Of the one that clients get at the moment, if it can be read.
+    pub fn validity(&self) -> watch::Receiver<Option<Validity>> {
+        self.validity.subscribe()
     }
 
     /// Shows the certificate of the moment, in handshakes on so many threads.
@@ -100,6 +127,7 @@ impl Certificate {
             return Ok(false);
         }
         let renewed = Arc::new(self.files.parse(&texts)?);
+        self.validity.send_replace(Validity::of(&renewed));
         *self.current.0.write().unwrap_or_else(PoisonError::into_inner) = renewed;
         self.texts = texts;
         Ok(true)

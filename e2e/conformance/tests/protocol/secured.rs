@@ -20,7 +20,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (certificate, key) = (folder.path().join("tls.crt"), folder.path().join("tls.key"));
-    let first = put_certificate(&certificate, &key)?;
+    let first = put_certificate(&certificate, &key, 2100)?;
     let (one, two) = (SigningKey::new("one")?, SigningKey::new("two")?);
     let provider = Provider::start().await?;
     let [certificate_file, key_file] = [&certificate, &key].map(|file| file.to_string_lossy().into_owned());
@@ -62,15 +62,18 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     .await?;
     welcomed(&first, &one).await?;
 
-    let second = put_certificate(&certificate, &key)?;
+    let expires = async || metrics::value(&replica.metrics, "chatcells_certificate_end_time_seconds").await;
+    assert_eq!(expires().await?, 4_102_444_800);
+    let second = put_certificate(&certificate, &key, 2101)?;
     welcomed(&second, &two).await?;
+    assert_eq!(expires().await?, 4_133_980_800);
     assert!(hello(&replica, &first, &one.token("alice")).await.is_err(), "the first certificate is still there");
     replica.finish();
     Ok(())
 }
 
-fn put_certificate(certificate: &Path, key: &Path) -> anyhow::Result<Certificate> {
-    let made = Certificate::new()?;
+fn put_certificate(certificate: &Path, key: &Path, until_year: i32) -> anyhow::Result<Certificate> {
+    let made = Certificate::until(until_year)?;
     std::fs::write(key, made.secret())?;
     std::fs::write(certificate, made.public())?;
     Ok(made)

@@ -20,3 +20,4 @@ mod range_size;
 mod rolled_back_volume;
 mod scaled;
 mod stopped_leader;
+mod unread_log;

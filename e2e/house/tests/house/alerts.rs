@@ -175,6 +175,16 @@ fn cases() -> Vec<Case> {
             says: "demo-c0-0 has no keys to verify tokens with: nobody can sign in there",
         },
         Case {
+            alert: "ChatcellsCertificateExpires",
+            // Time begins at 0: twelve days of ninety are left.
+            series: vec![
+                (cell("chatcells_certificate_start_time_seconds", ""), "-6700000x200"),
+                (cell("chatcells_certificate_end_time_seconds", ""), "1000000x200"),
+            ],
+            labels: whole(&of_cluster, warning.clone()),
+            says: "the certificate that clients of demo get expires soon, or has expired: renew it",
+        },
+        Case {
             alert: "ChatcellsStateDamaged",
             series: vec![(cell("chatcells_state_damaged", ""), "1x200")],
             labels: whole(&of_pod, critical.clone()),
@@ -243,6 +253,11 @@ fn no_alert_fires_while_all_is_well() {
         (format!(r#"chatcells_pushes_total{{{CELL},provider="webpush",outcome="later"}}"#), "0+0.25x200"),
         // Balancers look whether the port is open.
         (format!(r#"chatcells_connections_shed_total{{{CELL},reason="gone"}}"#), "0+150x200"),
+        // Two days of six are left of one certificate, a month of a year of another.
+        (format!("chatcells_certificate_start_time_seconds{{{CELL}}}"), "-345000x200"),
+        (format!("chatcells_certificate_end_time_seconds{{{CELL}}}"), "173000x200"),
+        (format!("chatcells_certificate_start_time_seconds{{{new}}}"), "-29000000x200"),
+        (format!("chatcells_certificate_end_time_seconds{{{new}}}"), "2600000x200"),
         // An election.
         (format!("chatcells_raft_cut_off{{{CELL}}}"), "0x158 1x1 0x40"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Available"}}"#), "1x200"),
