@@ -48,6 +48,9 @@ const TELL_AGAIN: Duration = Duration::from_secs(1);
 /// Between looks whether the log is still needed behind a snapshot. A move into this cell may wait for that, and then no checkpoint comes.
 const PINNED_LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
+/// A log of so many checkpoints with their tails is kept for a slow follower, however small the state is.
+const SLOW_LOG_MULTIPLE: u64 = 4;
+
 /// When checkpoints are due, and what stays of the log behind them ([`crate::Options`]).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
@@ -60,6 +63,11 @@ pub(crate) struct Limits {
 impl Limits {
     fn is_due(self, changed: (u64, u64)) -> bool {
         self.fullness(changed) >= 1.0
+    }
+
+    /// Long, and more than a snapshot would be.
+    fn is_log_too_long(self, log_bytes: u64, state_bytes: u64) -> bool {
+        log_bytes > state_bytes.max(SLOW_LOG_MULTIPLE * (self.checkpoint_bytes + self.tail_bytes))
     }
 
     /// How much these changes are of what makes a checkpoint due.
@@ -125,6 +133,7 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
             machine.unpin_all();
         }
         machine.unpin_if_outgrown(|bytes_sent| log.purgeable(tail_bytes + bytes_sent));
+        let is_too_long = machine.is_outgrown_by(log.size().0);
         let purgeable = log.purgeable(tail_bytes);
         let replication = raft.metrics().borrow_watched().replication.clone().unwrap_or_default();
         let matched = |node| Some(replication.get(&node)?.as_ref()?.index);
@@ -133,10 +142,13 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         let pinned_at = pinned_at.into_iter().chain(machine.trailing().needed_after(purgeable, matched)).min();
         is_pinned = pinned_at.is_some();
         let kept = pinned_at.map_or(durable.index, |at| at.min(durable.index));
-        if let Some(upto) = purgeable
-            && raft.trigger().purge_log(upto.min(kept)).await.is_err()
-        {
+        let Some(upto) = purgeable.map(|upto| upto.min(kept)) else { continue };
+        if raft.trigger().purge_log(upto).await.is_err() {
             return;
+        }
+        // openraft purges nothing while a stream of appends is behind `upto`. Once that has failed it does, and sends a snapshot.
+        if is_too_long {
+            machine.shared.first_to_send.fetch_max(upto + 1, Ordering::Relaxed);
         }
     }
 }
@@ -164,6 +176,17 @@ async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> boo
 }
 
 impl Machine {
+    /// Whether a log of so many bytes is too long to be kept for a follower.
+    fn is_outgrown_by(&self, log_bytes: u64) -> bool {
+        let state_bytes = self.read(|state| state.ranges().iter().map(|(range, _)| state.bytes(*range)).sum());
+        self.shared.limits.is_log_too_long(log_bytes, state_bytes)
+    }
+
+    /// Whether a follower that lacks this entry is to get a snapshot instead.
+    pub(crate) fn is_given_up(&self, index: u64) -> bool {
+        index < self.shared.first_to_send.load(Ordering::Relaxed)
+    }
+
     async fn until_due(&self) {
         loop {
             let noticed = self.shared.dirty.notified();
@@ -323,6 +346,13 @@ mod tests {
         let limits = Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0, ordinal: 0 };
         let age_max = |mib: u64, rows| limits.age_max((14_000, mib << 20), rows).as_secs();
         assert_eq!([age_max(3, 1), age_max(4, 5_000), age_max(4, 25_000), age_max(32, 99_000)], [30, 2, 30, 0]);
+    }
+
+    #[test]
+    fn a_long_log_is_kept_while_it_is_less_than_a_snapshot() {
+        let limits = Limits { checkpoint_bytes: 32, tail_bytes: 32, ordinal: 0 };
+        let is_too_long = |(log, state)| limits.is_log_too_long(log, state);
+        assert_eq!([(256, 1), (257, 1), (900, 999), (900, 899)].map(is_too_long), [false, true, false, true]);
     }
 
     #[test]

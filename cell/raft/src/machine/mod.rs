@@ -8,7 +8,7 @@ mod snapshot;
 mod throttle;
 mod trailing;
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use cell_core::{Effect, State};
@@ -38,6 +38,8 @@ struct Shared {
     /// The snapshot that a follower is receiving.
     pin: Mutex<Option<pin::Pin>>,
     trailing: Mutex<trailing::Trailing>,
+    /// No entry before this one is sent any more. openraft has been told to purge them all.
+    first_to_send: AtomicU64,
     /// A snapshot could not be read since the leader's upkeep looked.
     is_unreadable: AtomicBool,
     /// One checkpoint at a time.
@@ -85,6 +87,7 @@ impl Machine {
             slot,
             pin: Mutex::new(None),
             trailing: Mutex::default(),
+            first_to_send: AtomicU64::new(0),
             is_unreadable: AtomicBool::new(false),
             writing: tokio::sync::Mutex::new(()),
             dirty: Notify::new(),

@@ -13,6 +13,7 @@ use super::frame::{Frame, decode, encode_append};
 use super::link::Wire;
 use super::message::Appended;
 use super::{APPEND_PROGRESS_TIMEOUT, APPENDS_IN_FLIGHT_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, Error};
+use crate::machine::Machine;
 use crate::types::TypeConfig;
 
 /// Sends requests as they come and answers as they arrive, until either ends.
@@ -22,6 +23,7 @@ pub(super) struct Pipeline<S> {
     answers: mpsc::Receiver<bytes::Bytes>,
     /// The node that must take them.
     to: u64,
+    machine: Machine,
     input: Option<S>,
     /// Sizes of what is not answered yet.
     in_flight: VecDeque<usize>,
@@ -36,11 +38,23 @@ impl<S> Pipeline<S>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
 {
-    pub(super) fn open(wire: Arc<Wire>, to: u64, input: S) -> Result<Self, Error> {
+    pub(super) fn open(wire: Arc<Wire>, to: u64, machine: Machine, input: S) -> Result<Self, Error> {
         let (session, answers) = wire.open_session()?;
         let (input, in_flight, bytes_in_flight) = (Some(input), VecDeque::new(), 0);
         let deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
-        Ok(Self { wire, session, answers, to, input, in_flight, bytes_in_flight, bytes_in_flight_max: 0, deadline })
+        let bytes_in_flight_max = 0;
+        Ok(Self {
+            wire,
+            session,
+            answers,
+            to,
+            machine,
+            input,
+            in_flight,
+            bytes_in_flight,
+            bytes_in_flight_max,
+            deadline,
+        })
     }
 
     /// The next answer; `None` after the answer to the last request.
@@ -75,6 +89,10 @@ where
     }
 
     async fn send(&mut self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Error> {
+        // Heartbeats have no entries, and go on.
+        if request.entries.first().is_some_and(|entry| self.machine.is_given_up(entry.log_id.index)) {
+            return Err(Error::TooFarBehind);
+        }
         let body = encode_append(request);
         if self.in_flight.is_empty() {
             self.deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;

@@ -124,7 +124,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
     {
         Box::pin(async move {
             let wire = self.end.step(self.appends.connected()).await?;
-            let pipeline = Pipeline::open(wire, self.target, input).map_err(rpc_error)?;
+            let pipeline = Pipeline::open(wire, self.target, self.machine.clone(), input).map_err(rpc_error)?;
             let answers = stream::unfold(Some((pipeline, &mut self.end)), |going| async move {
                 let (mut pipeline, end) = going?;
                 let answer = end.step(async { pipeline.next().await.transpose() }).await.transpose()?;
@@ -197,7 +197,9 @@ impl Client {
 /// Whoever cannot be reached is left alone for a moment; a broken connection is made again at once.
 fn rpc_error(error: Error) -> RPCError<TypeConfig> {
     match error {
-        Error::Unreachable(..) | Error::Refused(_) => RPCError::Unreachable(Unreachable::new(&error)),
+        Error::Unreachable(..) | Error::Refused(_) | Error::TooFarBehind => {
+            RPCError::Unreachable(Unreachable::new(&error))
+        }
         Error::Broken | Error::TimedOut | Error::Malformed => RPCError::Network(NetworkError::new(&error)),
     }
 }

@@ -64,4 +64,6 @@ pub(crate) enum Error {
     Refused(Refusal),
     #[error("the answer is not readable")]
     Malformed,
+    #[error("it is too far behind, and will get a snapshot")]
+    TooFarBehind,
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use super::cell::sized_message;
 use super::net::Slowness;
 use super::{World, run};
 
@@ -58,5 +59,28 @@ fn a_follower_on_a_thin_link_catches_up_after_an_append_has_timed_out() {
         world.net.slow_down(name, per_megabyte(1));
         world.agree().await;
         assert_eq!(world.net.bulk_carried(), 0, "it took the log");
+    });
+}
+
+#[test]
+fn a_follower_that_is_slower_than_its_cell_does_not_keep_the_whole_log() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let leader = world.leader().await;
+        let name = world.slots[(leader + 1) % 3].name.clone();
+        // Each append is answered in time.
+        world.net.slow_down(name.clone(), Slowness { per_megabyte: Duration::from_secs(1), ..Slowness::default() });
+        while world.net.bulk_carried() == 0 {
+            // 3.6 MB/s of repeats: the log grows, and the state does not.
+            let repeats = vec![sized_message(1, 60_000); 30];
+            for answer in world.replica(leader).propose_many(repeats).await {
+                answer.unwrap();
+            }
+            sleep(Duration::from_millis(500)).await;
+            let mib = world.status(leader).log_bytes >> 20;
+            assert!(mib < 48, "the leader keeps {mib} MiB, and sends no snapshot");
+        }
+        world.net.slow_down(name, Slowness::default());
+        world.agree().await;
     });
 }
