@@ -1,6 +1,7 @@
 //! Commands of sessions: writes go through the log, reads wait for a read index.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cell_core::record::{
     Amend, AmendKind, Arrange, Block, ChangeMembers, Hide, MakeGroup, MarkRead, Recipient, RegisterPush, SendMessage,
@@ -17,6 +18,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{
     Body, ConversationId, ConversationKind, Cseq, MemberChange, MemberRole, MessageId, PushRegistration, UserId,
 };
+use tokio::time::{Instant, sleep};
 
 use super::convert;
 use super::missed::Word;
@@ -27,6 +29,12 @@ use super::service::Home;
 
 /// Bytes of the messages of one page: the frame around them must stay below the server's largest.
 const PAGE_BYTES_MAX: usize = SERVER_FRAME_LEN_MAX - (128 << 10);
+
+/// For so long the state lets the later parts of a change of members go by what was allowed at its first.
+const PARTS_WITHIN: Duration = Duration::from_secs(60);
+
+/// Until a part goes again that a full queue has refused.
+const PART_PAUSE: Duration = Duration::from_millis(250);
 
 /// Whose command it is.
 #[derive(Debug, Clone, Copy)]
@@ -244,19 +252,31 @@ impl Home {
         (users, role): (Vec<UserId>, Option<MemberRole>),
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
-        self.change_part(ChangeMembers { by, conversation, mid, change, users, part: 0, role }, answer);
+        let first = ChangeMembers { by, conversation, mid, change, users, part: 0, role };
+        self.change_part(first, Instant::now() + PARTS_WITHIN, answer);
     }
 
     /// This part and those after it; answered when all are done.
     fn change_part(
         self: &Arc<Self>,
         change: ChangeMembers,
+        until: Instant,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let home = self.clone();
-        self.write(Command::ChangeMembers(change.clone()), move |outcome| match (outcome, change.next_part()) {
-            (Ok(_), Some(next)) => home.change_part(next, answer),
-            (outcome, _) => answer(outcome),
+        self.write(Command::ChangeMembers(change.clone()), move |outcome| match outcome {
+            Ok(done) => match change.next_part() {
+                Some(next) => home.change_part(next, until, answer),
+                None => answer(Ok(done)),
+            },
+            // It is begun, and its client may be gone. A repeat would have to get every part through the queue again.
+            Err(HomeError { code: ErrorCode::SlowDown, .. }) if change.part > 0 && Instant::now() < until => {
+                spawn(async move {
+                    sleep(PART_PAUSE).await;
+                    home.change_part(change, until, answer);
+                });
+            }
+            refused => answer(refused),
         });
     }
 

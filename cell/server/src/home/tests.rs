@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{Block, FreezeRange, SplitRange, StartMove, TakeBack};
+use cell_core::record::{Block, FreezeRange, MakeGroup, SplitRange, StartMove, TakeBack};
 use cell_core::{Command, Reply};
-use cell_gateway::home::{FromHome, Open, OpenFrom, SessionId, Stay, ToHome};
+use cell_gateway::home::{FromHome, HomeCommand, Open, OpenFrom, RequestId, SessionId, Stay, ToHome, TraceId};
 use cell_raft::seams::{Channel, Connection, Peers};
 use cell_raft::{FoundingRecord, Options, Replica, Seams, Status};
-use cell_types::{Epoch, Incarnation, KeyRange, PlacementKey, ReplicaName, UserId};
+use cell_types::{Epoch, GroupHistory, Incarnation, KeyRange, MessageId, PlacementKey, ReplicaName, UserId};
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
@@ -170,5 +170,30 @@ fn a_frozen_range_shows_nobody_and_its_watchers_ask_again_when_it_stays_in_any_s
             }
         }
         assert!(process.sees_online(SessionId(3), user("bob"), user("mallory")).await);
+    });
+}
+
+#[test]
+fn an_add_that_is_begun_goes_on_after_a_full_queue() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        let (replica, mid) = (process.home.replica.clone(), MessageId::from_u128(1));
+        let make =
+            MakeGroup { maker: user("alice"), mid, name: "g".into(), history: GroupHistory::Join, users: vec![] };
+        let Ok(Reply::Made { conversation }) = replica.propose(Command::MakeGroup(make)).await else { panic!() };
+        // It shares an entry with the first part, and is answered just before: the second finds no room.
+        let crowded = replica.clone();
+        replica.submit(Command::RemoveEnded, move |_| {
+            (0..40_000).for_each(|_| crowded.submit(Command::RemoveEnded, drop));
+        });
+        let users = (0..17).map(|n| user(&format!("u{n}"))).collect();
+        let (session, request) = (SessionId(1), RequestId(1));
+        let (trace, command) = (TraceId(7, request), HomeCommand::AddMembers { conversation, mid, users });
+        let add = ToHome::Command { session, trace, request, user: user("alice"), command };
+        process.home.take(LinkId(1), &process.outlet, add);
+        let told = process.told.recv().await.unwrap();
+        let members = replica.query(|state| state.members(&user("alice"), conversation, None)).unwrap().unwrap();
+        assert_eq!(members.items.len(), 18, "{told:?}");
     });
 }
