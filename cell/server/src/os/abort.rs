@@ -17,7 +17,8 @@ pub fn note_on(volume: &Arc<FolderVolume>) {
             && let Some(volume) = volume.upgrade()
             && let Err(error) = cell_raft::check_at_next_start(&*volume)
         {
-            tracing::error!(%error, "failed to note the abort on the volume");
+            // What is logged would still wait to be written when the process ends.
+            eprintln!("failed to note the abort on the volume: {error}");
         }
     }));
 }
