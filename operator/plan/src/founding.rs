@@ -116,10 +116,14 @@ fn tell(cell: &Cell<'_>, record: &FoundingRecord) -> Vec<Action> {
             "the volume {volume} of founder {replica} is gone, and the founding of {} is not confirmed",
             cell.name
         );
-        let clears = format!(
-            "Put the files of {replica} back; or, if nobody has used this cluster yet, remove all its files and begin anew"
-        );
-        return vec![blocked(replica, why, clears)];
+        let instead = match record.ranges.is_empty() {
+            true => format!(
+                "remove those of all replicas of {}, which has no users yet: another cell takes its place",
+                cell.name
+            ),
+            false => "if nobody has used this cluster yet, remove all its files and begin anew".to_owned(),
+        };
+        return vec![blocked(replica, why, format!("Put the files of {replica} back; or, {instead}"))];
     }
     let is_gone = |replica: &&ReplicaName| cell.is_gone(replica);
     if let Some(gone) = record.founders.keys().find(is_gone) {

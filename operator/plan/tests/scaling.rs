@@ -3,7 +3,7 @@
 
 mod support;
 
-use cell_types::{KeyRange, Lifecycle, MovePhase, MoveStatus};
+use cell_types::{KeyRange, Lifecycle, MovePhase, MoveStatus, VolumeId};
 use operator_plan::{Observed, Policy, Process, Verb, plan};
 use proptest::prelude::*;
 use support::cluster::{Cluster, Moving, name, wish};
@@ -241,6 +241,25 @@ fn a_cell_that_has_ended_does_not_come_back_though_nothing_is_left_of_it_and_the
     observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
     let actions = plan(&cluster.desired, &observed);
     assert!(!actions.iter().any(|action| action.to_string().contains("c1-")), "{actions:?}");
+}
+
+#[test]
+fn a_further_cell_that_loses_a_founder_is_replaced_when_people_do_as_they_are_told() {
+    let mut cluster = Cluster::new(1, 3, Users::none());
+    cluster.settle().scale(2);
+    while cluster.observed().cells.get(&name(1)).is_none_or(|cell| cell.founding.is_none()) {
+        cluster.step();
+    }
+    let mut planned_after_wiping = |count| {
+        let mut observed = cluster.observed();
+        for (volume, slot) in (1_000..).zip(observed.cells.get_mut(&name(1)).unwrap().slots.values_mut()).take(count) {
+            slot.status.as_mut().unwrap().volume = VolumeId::new(volume);
+        }
+        plan(&cluster.desired, &observed).iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+    };
+    let (one, all) = (planned_after_wiping(1), planned_after_wiping(3));
+    assert!(one.contains("remove those of all replicas of c1") && !one.contains("begin anew"), "{one}");
+    assert!(all.contains("remember that c1 has ended") && all.contains("c2-0"), "{all}");
 }
 
 #[test]
