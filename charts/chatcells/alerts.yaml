@@ -23,6 +23,12 @@
   labels: { severity: warning }
   annotations:
     summary: "{{ $labels.cluster }} ({{ $labels.cluster_namespace }}) lacks replicas: another loss may stop a cell"
+- alert: ChatcellsClusterFragile
+  expr: max by (cluster_namespace, cluster) (chatcells_operator_cluster_condition{condition="Fragile"}) > 0
+  for: 30m
+  labels: { severity: warning }
+  annotations:
+    summary: "a cell of {{ $labels.cluster }} ({{ $labels.cluster_namespace }}) would stop with one node or zone: its condition Fragile says which"
 - alert: ChatcellsReplicaNotServing
   expr: sum by (namespace, pod) (chatcells_raft_role{role=~"leader|follower"}) < 1
   for: 10m

@@ -459,7 +459,9 @@ spec:
                 type: integer
               conditions:
                 default: []
-                description: "Ready: all is as wished. Available: everybody is served. Progressing, Degraded, Balanced, Blocked: as they say."
+                description: |-
+                  Ready: all is as wished. Available: everybody is served. Progressing, Degraded, Balanced, Blocked: as they say.
+                  Fragile: a cell would lose its majority with one node or zone.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

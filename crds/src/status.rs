@@ -29,6 +29,10 @@ pub const REASONS: &[&str] = &[
     "AllWell",
     "ReplicasDown",
     "NoNodeTakes",
+    "OneNode",
+    "OneZone",
+    "OverNodes",
+    "OverZones",
     "Even",
     "Uneven",
     "Moving",
@@ -62,6 +66,7 @@ pub struct Status {
     /// Replicas that serve, of those that there are to be, for example `3/3`.
     pub replicas: Option<String>,
     /// Ready: all is as wished. Available: everybody is served. Progressing, Degraded, Balanced, Blocked: as they say.
+    /// Fragile: a cell would lose its majority with one node or zone.
     #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     #[serde(default)]
     pub conditions: Vec<Condition>,

@@ -64,6 +64,11 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
 
     let expires = async || metrics::value(&replica.metrics, "chatcells_certificate_end_time_seconds").await;
     assert_eq!(expires().await?, 4_102_444_800);
+    assert_eq!(
+        metrics::value(&replica.metrics, "chatcells_certificate_start_time_seconds").await?,
+        157_766_400,
+        "1975"
+    );
     let second = put_certificate(&certificate, &key, 2101)?;
     welcomed(&second, &two).await?;
     assert_eq!(expires().await?, 4_133_980_800);

@@ -68,6 +68,12 @@ fn cases() -> Vec<Case> {
             says: "demo (chat) lacks replicas: another loss may stop a cell",
         },
         Case {
+            alert: "ChatcellsClusterFragile",
+            series: vec![(condition("Fragile"), "1x200")],
+            labels: whole(&of_object, warning.clone()),
+            says: "a cell of demo (chat) would stop with one node or zone: its condition Fragile says which",
+        },
+        Case {
             alert: "ChatcellsReplicaNotServing",
             series: vec![(cell("chatcells_raft_role", r#",role="follower""#), "0x200")],
             labels: whole(&of_pod, warning.clone()),
@@ -263,6 +269,7 @@ fn no_alert_fires_while_all_is_well() {
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Available"}}"#), "1x200"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Blocked"}}"#), "0x200"),
         (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Degraded"}}"#), "0x200"),
+        (format!(r#"chatcells_operator_cluster_condition{{{CLUSTER},condition="Fragile"}}"#), "0x200"),
         (r#"chatcells_operator_leads{namespace="chat",pod="a"}"#.to_owned(), "1x200"),
         (r#"chatcells_operator_leads{namespace="chat",pod="b"}"#.to_owned(), "0x200"),
     ];

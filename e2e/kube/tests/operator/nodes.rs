@@ -90,6 +90,7 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
         Ok(volumes().await?.difference(&before).count() == 1 && is_settled(cluster).await?)
     })
     .await?;
+    says(cluster, "Fragile", "OneNode").await?;
     cluster.control("node-restart", &["n3"]).await?;
     cluster.kubectl("uncordon n3").await?;
     wish(cluster, r#"{"replaceAfterS":null}"#).await?;

@@ -25,7 +25,8 @@ pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.helm("lint --strict charts/chatcells").await?;
     let chart = cluster.helm("template chatcells charts/chatcells --set monitoring=true").await?;
     ensure!(chart.contains("kind: PodMonitor") && chart.contains("kind: PrometheusRule"), "{chart}");
-    let mut written = BTreeSet::new();
+    // Only with TLS, which this cluster has not: the protocol's test `secured` reads them.
+    let mut written = metrics("chatcells_certificate_start_time_seconds chatcells_certificate_end_time_seconds");
     for label in ["chatcells", "chatcells-operator"] {
         let pods = cluster.get(&format!("pods -l app.kubernetes.io/name={label}")).await?;
         for pod in pods["items"].as_array().into_iter().flatten() {

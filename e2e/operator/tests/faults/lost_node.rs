@@ -1,4 +1,4 @@
-//! Three nodes, three replicas that may not share one, and a node that goes for good: nobody can take the third replica.
+//! Nodes that go for good, and replicas that must share one or may not.
 
 use e2e_operator::api::says;
 use e2e_operator::text;
@@ -35,5 +35,21 @@ fn a_replica_that_no_node_takes_is_told_of() {
         }
         operator.settle().await.unwrap();
         operator.check().await.unwrap();
+    });
+}
+
+#[test]
+fn a_cell_that_would_stop_with_one_node_is_told_of_and_ready() {
+    in_its_time(async {
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
+        for (last, is_fragile) in [(Some("n1"), "True"), (None, "True"), (Some("n3"), "False"), (None, "False")] {
+            for (ordinal, node) in [Some("n1"), Some("n2"), last].into_iter().enumerate() {
+                let api = &mut operator.server.way().kubernetes.api;
+                api.change("pods", &format!("demo-c0-{ordinal}"), |pod| pod["spec"]["nodeName"] = node.into());
+            }
+            operator.settle().await.unwrap();
+            let api = &operator.server.way().kubernetes.api;
+            assert!(says(api.get("chatclusters", "demo").unwrap(), "Fragile", is_fragile), "{last:?}");
+        }
     });
 }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use crds::range_move::RangeMoveObject;
 use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, PodSpec, Secret, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
@@ -105,8 +105,7 @@ pub(crate) async fn dereference(
         maps.get_opt(&record),
         secrets.get_opt(&keys),
         list::<StatefulSet>(client, namespace, &ours, whole),
-        // What a pod consists of says its set.
-        list::<Pod>(client, namespace, &ours, |pod| pod.spec = None),
+        list::<Pod>(client, namespace, &ours, only_its_node),
         list::<PersistentVolumeClaim>(client, namespace, &ours, whole),
         list::<ServiceAccount>(client, namespace, &ours, whole),
         list::<Service>(client, namespace, &ours, whole),
@@ -120,6 +119,11 @@ pub(crate) async fn dereference(
     let others = [values(&accounts), values(&services), values(&budgets), values(&policies), known].concat();
     let read_at = Time(now);
     Ok(Some((cluster, Found { read_at, record, keys, sets, pods, claims, cells, others, asked })))
+}
+
+/// What a pod consists of says its set.
+fn only_its_node(pod: &mut Pod) {
+    pod.spec = pod.spec.take().map(|spec| PodSpec { node_name: spec.node_name, ..PodSpec::default() });
 }
 
 fn values<K: Serialize>(objects: &[K]) -> Vec<Value> {

@@ -44,7 +44,7 @@ fn event(cluster: &Guarded, condition: &Condition, name: &str, now: Timestamp) -
     let Condition { type_, status, reason, message, .. } = condition;
     let is_bad = match type_.as_str() {
         "Available" => status == "False",
-        "Degraded" | "Blocked" => status == "True",
+        "Degraded" | "Blocked" | "Fragile" => status == "True",
         _ => false,
     };
     let end = message.floor_char_boundary(NOTE_LEN_MAX);

@@ -8,6 +8,7 @@ mod context;
 mod dereference;
 mod drift;
 mod events;
+mod fragile;
 mod growth;
 mod listing;
 mod memory;
@@ -214,7 +215,8 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     let is_observed = is_done && found.sets.iter().all(observe::is_up_to_date);
     let generation = if is_observed { object.metadata.generation } else { before.observed_generation };
     let said = (&wish.desired, &observed);
-    let status = status::status(said, wish.paused, &outcome, &before, (generation, patience.now));
+    let fragile = fragile::judge(&names, &wish, &found.pods, &before);
+    let status = status::status(said, fragile, wish.paused, &outcome, &before, (generation, patience.now));
     let status = crds::Status { rebalance, ..status };
     let written = status::write(at, cluster, &before, &status).await;
     if written.is_ok() {

@@ -25,7 +25,7 @@ const GRACE_S: u32 = 20;
 pub(crate) const CONTAINER: &str = "cell";
 
 const PEER_TOKEN_FLAG: &str = "--peer-token=/keys/peer-token";
-const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
+pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 const NODE_LABEL: &str = "kubernetes.io/hostname";
 
 /// A replica answers no probe before it has opened its volume, and one that is killed meanwhile has to begin again.

@@ -25,6 +25,7 @@ const RESTARTING: (&str, &str) = ("Restarting", "replicas restart, or are about 
 /// What is so, in the form of a `ChatCluster`'s status.
 pub(crate) fn status(
     (desired, observed): (&Desired, &Observed),
+    fragile: Option<Said>,
     paused: Paused,
     outcome: &Outcome,
     before: &Status,
@@ -62,6 +63,7 @@ pub(crate) fn status(
         conditions.retain(|(kind, ..)| *kind != "Progressing");
         conditions.push(("Progressing", holds, reason, message));
     }
+    conditions.extend(fragile);
     Status {
         observed_generation: generation,
         operator_term: before.operator_term,
@@ -113,7 +115,7 @@ fn member((name, seen): (&CellName, &operator_plan::ObservedCell)) -> Member {
     }
 }
 
-type Said = (&'static str, bool, &'static str, String);
+pub(crate) type Said = (&'static str, bool, &'static str, String);
 
 /// The planner's `Ready` says that everybody is served; a `ChatCluster` is ready when it is also as wished.
 fn own(health: &Health, not_as_wished: Option<(&'static str, &str)>) -> Vec<Said> {

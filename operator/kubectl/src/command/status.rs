@@ -62,7 +62,7 @@ fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
     let why = why_not_ready(cluster);
     let ready = why.map_or_else(|| "ready".to_owned(), |why| format!("not ready: {why}"));
     let mut lines = vec![format!("cluster {}: {ready}", cluster.name_any())];
-    for kind in ["Blocked", "Degraded", "Progressing"] {
+    for kind in ["Blocked", "Degraded", "Fragile", "Progressing"] {
         if let Some(message) = holding(cluster, kind).filter(|message| Some(*message) != why) {
             lines.push(format!("{}: {message}", kind.to_lowercase()));
         }

@@ -1,0 +1,133 @@
+//! Whether a cell would lose its majority with one node or one zone. From pods alone: the operator may not read nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cell_types::{CellName, ReplicaCount, ReplicaName};
+use crds::Status;
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+
+use super::names::Names;
+use super::objects::ZONE_LABEL;
+use super::status::Said;
+use super::validate::Wish;
+
+/// The replicas that each cell has on each node, or in each zone.
+type Places<'a> = BTreeMap<(CellName, &'a str), Vec<ReplicaName>>;
+
+/// None for cells of one, and before any pod has a node.
+pub(crate) fn judge(names: &Names, wish: &Wish, pods: &[Pod], before: &Status) -> Option<Said> {
+    let replicas = wish.desired.replicas;
+    let nodes = places(names, replicas, pods, |pod| pod.spec.as_ref()?.node_name.as_deref());
+    // Kubernetes copies it from the node, since 1.35.
+    let zones = places(names, replicas, pods, |pod| pod.labels().get(ZONE_LABEL).map(String::as_str));
+    if replicas == ReplicaCount::One || nodes.is_empty() {
+        return None;
+    }
+    // A pod that is made anew has no node for a while, and mostly comes back to where its volume is.
+    let cells = nodes.keys().map(|(cell, _)| cell).collect::<BTreeSet<_>>().len();
+    let is_any_away = nodes.values().map(Vec::len).sum::<usize>() < cells * replicas.get() as usize;
+    if is_any_away && let Some(still) = held(before) {
+        return Some(still);
+    }
+    let do_zones_count = match wish.pods.zones.len() {
+        0 => zones.keys().map(|(_, zone)| zone).collect::<BTreeSet<_>>().len() > 1,
+        // Of two zones one always has the majority, and somebody wishes so.
+        wished => wished > 2 && !zones.is_empty(),
+    };
+    let (holds, reason, message) = match (majority(&nodes, replicas), majority(&zones, replicas)) {
+        (Some(who), _) => (true, "OneNode", format!("a majority is on one node: {who}")),
+        (None, Some(who)) if do_zones_count => (true, "OneZone", format!("a majority is in one zone: {who}")),
+        _ if do_zones_count => (false, "OverZones", "no node or zone has a majority of a cell".to_owned()),
+        _ => (false, "OverNodes", "no node has a majority of a cell; zones are too few, or not known".to_owned()),
+    };
+    Some(("Fragile", holds, reason, message))
+}
+
+/// The condition as it was, if it held.
+fn held(before: &Status) -> Option<Said> {
+    let was = before.conditions.iter().find(|condition| condition.type_ == "Fragile")?;
+    let reason = ["OneNode", "OneZone"].into_iter().find(|reason| *reason == was.reason)?;
+    Some(("Fragile", true, reason, was.message.clone()))
+}
+
+/// Of the replicas that are to stay.
+fn places<'a>(names: &Names, replicas: ReplicaCount, pods: &'a [Pod], place: fn(&Pod) -> Option<&str>) -> Places<'a> {
+    let mut places = Places::new();
+    for pod in pods {
+        let Some(replica) = pod.metadata.name.as_deref().and_then(|name| names.replica(name)) else { continue };
+        if let Some(key) = replica.cell().zip(place(pod)).filter(|_| replica.ordinal() < Some(replicas.get())) {
+            places.entry(key).or_default().push(replica);
+        }
+    }
+    places
+}
+
+/// Who shares the first place that its cell cannot lose, and how many cells have such a one.
+fn majority(places: &Places<'_>, replicas: ReplicaCount) -> Option<String> {
+    let mut needed = places.iter().filter(|(_, there)| there.len() > replicas.losses_survived() as usize);
+    let ((_, place), there) = needed.next()?;
+    let there: Vec<&str> = there.iter().map(ReplicaName::as_str).collect();
+    Some(format!("{} share {place}; cells like that: {}", there.join(", "), needed.count() + 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::jiff::Timestamp;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::cluster::validate::validate;
+
+    /// For each cell the nodes of its replicas. A node's first letter is its zone, unless that is `_`.
+    fn judged(spec: Value, cells: &[&str]) -> Option<Said> {
+        let cluster = serde_json::from_value(json!({ "metadata": { "name": "chat" }, "spec": spec })).unwrap();
+        let (_, wish) = validate(&cluster, "image", Timestamp::UNIX_EPOCH).unwrap();
+        let mut pods: Vec<Pod> = Vec::new();
+        for (cell, nodes) in cells.iter().enumerate() {
+            for (ordinal, node) in nodes.split(' ').enumerate() {
+                let labels = if node.starts_with('_') { json!({}) } else { json!({ ZONE_LABEL: node[..1] }) };
+                let metadata = json!({ "name": format!("chat-c{cell}-{ordinal}"), "labels": labels });
+                let pod = json!({ "metadata": metadata, "spec": { "nodeName": node, "containers": [] } });
+                pods.push(serde_json::from_value(pod).unwrap());
+            }
+        }
+        judge(&Names("chat".into()), &wish, &pods, &Status::default())
+    }
+
+    fn reason(spec: Value, cells: &[&str]) -> &'static str {
+        judged(spec, cells).map_or("", |(_, _, reason, _)| reason)
+    }
+
+    #[test]
+    fn a_majority_on_one_node_is_named() {
+        let message = "a majority is on one node: c1-0, c1-2 share _1; cells like that: 2".to_owned();
+        let said = judged(json!({}), &["_1 _2 _3", "_1 _2 _1", "_3 _3 _3"]);
+        assert_eq!(said, Some(("Fragile", true, "OneNode", message)));
+        assert_eq!(reason(json!({}), &["_1 _2 _3", "_1 _2 _3"]), "OverNodes");
+    }
+
+    #[test]
+    fn a_majority_in_one_zone_counts_where_another_one_is_known() {
+        let within = |zones: &[&str]| json!({ "placement": { "zones": zones } });
+        assert_eq!(reason(json!({}), &["a1 b1 c1"]), "OverZones");
+        assert_eq!(reason(json!({}), &["a1 a2 b1"]), "OneZone");
+        assert_eq!(reason(json!({}), &["a1 a2 a3"]), "OverNodes");
+        assert_eq!(reason(json!({}), &["a1 a2 a3", "b1 b2 b3"]), "OneZone");
+        assert_eq!(reason(within(&["a", "b", "c"]), &["a1 a2 a3"]), "OneZone");
+        assert_eq!(reason(within(&["a", "b", "c"]), &["_1 _2 _3"]), "OverNodes", "pods do not tell");
+        assert_eq!(reason(within(&["a", "b"]), &["a1 a2 b1"]), "OverNodes", "it is wished so");
+    }
+
+    #[test]
+    fn five_may_share_by_twos_and_who_leaves_does_not_count() {
+        assert_eq!(reason(json!({ "replicas": 5 }), &["a1 a1 b1 b1 c1"]), "OverZones");
+        assert_eq!(reason(json!({ "replicas": 5 }), &["a1 a2 a3 b1 c1"]), "OneZone");
+        assert_eq!(reason(json!({}), &["a1 b1 c1 a1 a1"]), "OverZones");
+    }
+
+    #[test]
+    fn nothing_is_said_of_cells_of_one_or_without_pods() {
+        assert_eq!([reason(json!({ "replicas": 1 }), &["a1"]), reason(json!({}), &[])], ["", ""]);
+    }
+}
