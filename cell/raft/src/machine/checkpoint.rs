@@ -66,8 +66,8 @@ impl Limits {
     }
 
     /// Long, and more than a snapshot would be.
-    fn is_log_too_long(self, log_bytes: u64, state_bytes: u64) -> bool {
-        log_bytes > state_bytes.max(SLOW_LOG_MULTIPLE * (self.checkpoint_bytes + self.tail_bytes))
+    fn is_log_too_long(self, log_bytes: u64, state_bytes: impl FnOnce() -> u64) -> bool {
+        log_bytes > SLOW_LOG_MULTIPLE * (self.checkpoint_bytes + self.tail_bytes) && log_bytes > state_bytes()
     }
 
     /// How much these changes are of what makes a checkpoint due.
@@ -178,7 +178,7 @@ async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> boo
 impl Machine {
     /// Whether a log of so many bytes is too long to be kept for a follower.
     fn is_outgrown_by(&self, log_bytes: u64) -> bool {
-        let state_bytes = self.read(|state| state.ranges().iter().map(|(range, _)| state.bytes(*range)).sum());
+        let state_bytes = || self.read(|state| state.ranges().iter().map(|(range, _)| state.bytes(*range)).sum());
         self.shared.limits.is_log_too_long(log_bytes, state_bytes)
     }
 
@@ -351,7 +351,7 @@ mod tests {
     #[test]
     fn a_long_log_is_kept_while_it_is_less_than_a_snapshot() {
         let limits = Limits { checkpoint_bytes: 32, tail_bytes: 32, ordinal: 0 };
-        let is_too_long = |(log, state)| limits.is_log_too_long(log, state);
+        let is_too_long = |(log, state)| limits.is_log_too_long(log, || state);
         assert_eq!([(256, 1), (257, 1), (900, 999), (900, 899)].map(is_too_long), [false, true, false, true]);
     }
 
