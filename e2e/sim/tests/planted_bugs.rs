@@ -16,7 +16,7 @@ const FIRST_SEEDS: [(Planted, u64); 20] = [
     (Planted::RepeatStoredAgain, 54),
     (Planted::NoEpochFence, 109),
     (Planted::DedupeLeftBehind, 19),
-    (Planted::OutboxDroppedAtFreeze, 182),
+    (Planted::OutboxDroppedAtFreeze, 224),
     (Planted::TwoOwnersAfterAbort, 11),
     (Planted::LateChunkAfterInstall, 7),
     (Planted::ChunkOfEarlierAttempt, 30),
