@@ -50,6 +50,7 @@ mod tell_head;
 mod watermark;
 mod withdrawn;
 
+pub use change_members::ACCEPTED_FOR_MS;
 pub(crate) use change_members::shown as shown_change;
 pub(crate) use delivery::introduced_after;
 pub use fan_out::INLINE_MEMBERS_MAX;

@@ -34,7 +34,7 @@ mod two_cells;
 pub mod view;
 mod work;
 
-pub use command::INLINE_MEMBERS_MAX;
+pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX};
 pub use due::DueKey;
 pub use effect::Effect;
 pub use hidden::HiddenMessages;

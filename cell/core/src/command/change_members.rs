@@ -27,7 +27,7 @@ const STAYS_MAX: usize = 1_000;
 const STAYS_IN_ALL_MAX: usize = 100_000;
 
 /// For so long the later parts of a change go by what was allowed at its first. One that was broken off is judged anew afterwards.
-const ACCEPTED_FOR_MS: u64 = 60_000;
+pub const ACCEPTED_FOR_MS: u64 = 60_000;
 
 /// Kept free for each change that was accepted and has parts to come: none names more users.
 const PLACES_KEPT: usize = 256;

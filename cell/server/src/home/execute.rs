@@ -8,7 +8,7 @@ use cell_core::record::{
     SetTimer, ShowPresence,
 };
 use cell_core::view::HistoryPage;
-use cell_core::{Command, INLINE_MEMBERS_MAX, Reply, State};
+use cell_core::{ACCEPTED_FOR_MS, Command, INLINE_MEMBERS_MAX, Reply, State};
 use cell_gateway::home::{FromHome, HomeCommand, HomeError, HomeTarget, RequestId, SessionId, TraceId};
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{Answer, ErrorCode};
@@ -24,17 +24,11 @@ use super::convert;
 use super::missed::Word;
 use super::outlet::{Outlet, until_there_is_room};
 use super::pacing::{Cost, Growing, SHORT_LEN_MAX};
-use super::refusal::{elsewhere, rejected, revoked, unavailable};
+use super::refusal::{OVERLOADED_RETRY_MS, elsewhere, rejected, revoked, unavailable};
 use super::service::Home;
 
 /// Bytes of the messages of one page: the frame around them must stay below the server's largest.
 const PAGE_BYTES_MAX: usize = SERVER_FRAME_LEN_MAX - (128 << 10);
-
-/// For so long the state lets the later parts of a change of members go by what was allowed at its first.
-const PARTS_WITHIN: Duration = Duration::from_secs(60);
-
-/// Until a part goes again that a full queue has refused.
-const PART_PAUSE: Duration = Duration::from_millis(250);
 
 /// Whose command it is.
 #[derive(Debug, Clone, Copy)]
@@ -253,7 +247,7 @@ impl Home {
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let first = ChangeMembers { by, conversation, mid, change, users, part: 0, role };
-        self.change_part(first, Instant::now() + PARTS_WITHIN, answer);
+        self.change_part(first, Instant::now() + Duration::from_millis(ACCEPTED_FOR_MS), answer);
     }
 
     /// This part and those after it; answered when all are done.
@@ -272,7 +266,7 @@ impl Home {
             // It is begun, and its client may be gone. A repeat would have to get every part through the queue again.
             Err(HomeError { code: ErrorCode::SlowDown, .. }) if change.part > 0 && Instant::now() < until => {
                 spawn(async move {
-                    sleep(PART_PAUSE).await;
+                    sleep(Duration::from_millis(OVERLOADED_RETRY_MS)).await;
                     home.change_part(change, until, answer);
                 });
             }

@@ -9,7 +9,7 @@ use cell_raft::Unavailable;
 const OUT_OF_ORDER_RETRY_MS: u64 = 100;
 
 /// The queue before the log drains within a few commits.
-const OVERLOADED_RETRY_MS: u64 = 250;
+pub(super) const OVERLOADED_RETRY_MS: u64 = 250;
 
 /// Cells that were away take what waited for them within seconds.
 const BACKLOG_RETRY_MS: u64 = 2_000;
