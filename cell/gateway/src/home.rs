@@ -22,6 +22,14 @@ pub struct RequestId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceId(pub u64, pub RequestId);
 
+impl TraceId {
+    /// Names a change that came without a `mid`: alike however often the gateway sends it, and like no other. No client is told the
+    /// random number, so none can take the name first.
+    pub fn as_mid(self) -> MessageId {
+        MessageId::from_u128((u128::from(self.0) << 64) | u128::from(self.1.0))
+    }
+}
+
 impl fmt::Display for TraceId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}{:016x}", self.0, self.1.0)

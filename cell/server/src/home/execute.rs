@@ -112,17 +112,18 @@ impl Home {
             HomeCommand::AddMembers { conversation, mid, users } => {
                 let answer =
                     holding(self.may_grow(&user, conversation).then(|| self.pacing.grows(conversation)), answer);
-                self.change_members((user, conversation, Some(mid)), MemberChange::Add, (users, None), answer);
+                self.change_members((user, conversation, mid), MemberChange::Add, (users, None), answer);
             }
             HomeCommand::RemoveMembers { conversation, mid, users } => {
-                self.change_members((user, conversation, Some(mid)), MemberChange::Remove, (users, None), answer);
+                self.change_members((user, conversation, mid), MemberChange::Remove, (users, None), answer);
             }
             HomeCommand::Leave { conversation } => {
-                let users = vec![user.clone()];
-                self.change_members((user, conversation, None), MemberChange::Leave, (users, None), answer);
+                let (mid, users) = (trace.as_mid(), vec![user.clone()]);
+                self.change_members((user, conversation, mid), MemberChange::Leave, (users, None), answer);
             }
             HomeCommand::ChangeRole { conversation, user: of, role } => {
-                self.change_members((user, conversation, None), MemberChange::Role, (vec![of], Some(role)), answer);
+                let (mid, users) = (trace.as_mid(), vec![of]);
+                self.change_members((user, conversation, mid), MemberChange::Role, (users, Some(role)), answer);
             }
             HomeCommand::Members { conversation, after } => self.read(outlet, answer, move |state| {
                 let page = state.members(&user, conversation, after)?;
@@ -241,12 +242,12 @@ impl Home {
 
     fn change_members(
         self: &Arc<Self>,
-        (by, conversation, mid): (UserId, ConversationId, Option<MessageId>),
+        (by, conversation, mid): (UserId, ConversationId, MessageId),
         change: MemberChange,
         (users, role): (Vec<UserId>, Option<MemberRole>),
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
-        let first = ChangeMembers { by, conversation, mid, change, users, part: 0, role };
+        let first = ChangeMembers { by, conversation, mid: Some(mid), change, users, part: 0, role };
         self.change_part(first, Instant::now() + Duration::from_millis(ACCEPTED_FOR_MS), answer);
     }
 

@@ -20,7 +20,8 @@ const GROUP_BUSY_RETRY_MS: u64 = 500;
 /// A revocation reaches five seconds into the future, for clocks that differ.
 const JUST_REVOKED_RETRY_MS: u64 = 2_000;
 
-/// Every command may be repeated (sends by their `mid`, reads by their maximum), so an unknown outcome is asked again.
+/// Every command may be repeated (sends and changes of members by their `mid`, reads by their maximum), so an unknown outcome is
+/// asked again.
 pub(super) fn unavailable(error: &Unavailable) -> HomeError {
     match error {
         Unavailable::Overloaded => HomeError {

@@ -8,9 +8,13 @@ use std::time::Duration;
 use cell_core::record::{Block, FreezeRange, MakeGroup, SplitRange, StartMove, TakeBack};
 use cell_core::{Command, Reply};
 use cell_gateway::home::{FromHome, HomeCommand, Open, OpenFrom, RequestId, SessionId, Stay, ToHome, TraceId};
+use cell_protocol::Answer;
 use cell_raft::seams::{Channel, Connection, Peers};
 use cell_raft::{FoundingRecord, Options, Replica, Seams, Status};
-use cell_types::{Epoch, GroupHistory, Incarnation, KeyRange, MessageId, PlacementKey, ReplicaName, UserId};
+use cell_types::{
+    ConversationId, Epoch, GroupHistory, Incarnation, KeyRange, MemberRole, MessageId, PlacementKey, ReplicaName,
+    UserId,
+};
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
@@ -118,6 +122,28 @@ impl Process {
             }
         }
     }
+
+    /// Alice's, with bob.
+    async fn makes_group(&self) -> ConversationId {
+        let (mid, users) = (MessageId::from_u128(1), vec![user("bob")]);
+        let make = MakeGroup { maker: user("alice"), mid, name: "g".into(), history: GroupHistory::Join, users };
+        let made = self.home.replica.propose(Command::MakeGroup(make)).await;
+        let Ok(Reply::Made { conversation }) = made else { panic!() };
+        conversation
+    }
+
+    /// A command of the connection with this random number, which is answered `ok`.
+    async fn does(&mut self, by: &str, (nonce, request): (u64, u64), command: HomeCommand) {
+        let (session, request) = (SessionId(nonce), RequestId(request));
+        let asked = ToHome::Command { session, trace: TraceId(nonce, request), request, user: user(by), command };
+        self.home.take(LinkId(1), &self.outlet, asked);
+        assert_eq!(self.told.recv().await.unwrap(), FromHome::Answered { session, request, result: Ok(Answer::Done) });
+    }
+
+    fn role_of(&self, name: &str, group: ConversationId) -> Option<MemberRole> {
+        let members = self.home.replica.query(|state| state.members(&user("alice"), group, None)).unwrap().unwrap();
+        members.items.into_iter().find(|(member, _)| *member == user(name)).map(|(_, role)| role)
+    }
 }
 
 fn user(name: &str) -> UserId {
@@ -195,5 +221,37 @@ fn an_add_that_is_begun_goes_on_after_a_full_queue() {
         let told = process.told.recv().await.unwrap();
         let members = replica.query(|state| state.members(&user("alice"), conversation, None)).unwrap().unwrap();
         assert_eq!(members.items.len(), 18, "{told:?}");
+    });
+}
+
+#[test]
+fn a_leave_that_its_gateway_sends_again_does_not_undo_an_add() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        let conversation = process.makes_group().await;
+        let add = HomeCommand::AddMembers { conversation, mid: MessageId::from_u128(2), users: vec![user("bob")] };
+        process.does("bob", (7, 1), HomeCommand::Leave { conversation }).await;
+        process.does("alice", (8, 1), add).await;
+        process.does("bob", (7, 1), HomeCommand::Leave { conversation }).await;
+        assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Member));
+        process.does("bob", (7, 2), HomeCommand::Leave { conversation }).await;
+        assert_eq!(process.role_of("bob", conversation), None, "the connection's next one is no repeat");
+    });
+}
+
+#[test]
+fn a_role_that_its_gateway_sends_again_does_not_undo_a_later_one() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        let conversation = process.makes_group().await;
+        let give = |role| HomeCommand::ChangeRole { conversation, user: user("bob"), role };
+        process.does("alice", (7, 1), give(MemberRole::Admin)).await;
+        process.does("alice", (8, 1), give(MemberRole::Member)).await;
+        process.does("alice", (7, 1), give(MemberRole::Admin)).await;
+        assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Member));
+        process.does("alice", (9, 1), give(MemberRole::Admin)).await;
+        assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Admin), "another connection's is no repeat");
     });
 }

@@ -145,6 +145,22 @@ fn a_change_of_a_group_keeps_its_place_among_the_sends_to_it() {
 }
 
 #[test]
+fn a_leave_keeps_its_name_however_often_it_is_sent_and_the_next_has_another() {
+    let mut rig = Rig::live_at(0);
+    rig.text(&leave(1));
+    rig.home(failed(1, ErrorCode::Unavailable, true));
+    rig.pass(100);
+    rig.reset(&[group().home()]);
+    rig.home(done(1));
+    rig.text(&leave(1));
+    let names = rig.home_messages().into_iter().filter_map(|(_, message)| match message {
+        ToHome::Command { trace, .. } => Some(trace.as_mid()),
+        _ => None,
+    });
+    assert_eq!(names.collect::<Vec<_>>(), [1, 1, 1, 2].map(|request| mid((7 << 64) | request)));
+}
+
+#[test]
 fn a_change_is_never_on_the_way_together_with_sends_or_another_change() {
     let mut rig = Rig::live_at(0);
     rig.text(&[send_to_group(1), send_to_group(2), leave(3), leave(4), send_to_group(5), send_to_group(6)].join("\n"));
