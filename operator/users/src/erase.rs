@@ -8,12 +8,19 @@ use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use operator_show::amount::counted;
 use operator_show::output::say;
 use operator_show::progress::Progress;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::cli::EraseArgs;
 use crate::homes::{Cells, Homes};
 
-/// What the user's last sessions had on its way has arrived by then.
+/// What the user has sent is written or given up by then: a gateway tries for 10 s, also for a request that has no session to end,
+/// and a cell lets it wait for 5 more. The rest is for the way (ADR 0055).
+const SHUT_OUT_FOR: Duration = Duration::from_secs(20);
+
+/// Well within the 5 s for which a revocation refuses new tokens, too.
+const REVOKED_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// Before each round: what was being delivered has arrived by then.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
 /// Somebody who keeps writing to the user makes new conversations as fast as they are erased.
@@ -49,7 +56,7 @@ impl<C: Cells> Erasure<'_, C> {
     /// Whether nothing is left.
     async fn run(&mut self, progress: &mut Progress<std::io::Stdout>) -> anyhow::Result<bool> {
         let user = self.user;
-        self.homes.ask(user.placement(), async |home| home.revoke_tokens(user, None).await).await?;
+        self.shut_out(progress).await?;
         for _ in 0..ROUNDS_MAX {
             sleep(SETTLED_AFTER).await;
             // First: what is delivered in between is known at home then. What the home knows goes even if a cell is down.
@@ -75,6 +82,26 @@ impl<C: Cells> Erasure<'_, C> {
             }
         }
         Ok(false)
+    }
+
+    /// Until nothing of the user's is under way any more. Nothing is erased before: a later round may not find what came late.
+    async fn shut_out(&mut self, progress: &mut Progress<std::io::Stdout>) -> anyhow::Result<()> {
+        self.revoke().await?;
+        let until = Instant::now() + SHUT_OUT_FOR;
+        let (user, seconds) = (self.user, SHUT_OUT_FOR.as_secs());
+        progress.say("revoked", &format!("revoked: waiting {seconds} s for what {user} may still have under way"))?;
+        while Instant::now() < until {
+            sleep(REVOKED_AGAIN_AFTER).await;
+            // Else a client would come back with a new token, and write on.
+            self.revoke().await?;
+        }
+        Ok(())
+    }
+
+    async fn revoke(&mut self) -> anyhow::Result<()> {
+        let user = self.user;
+        self.homes.ask(user.placement(), async |home| home.revoke_tokens(user, None).await).await?;
+        Ok(())
     }
 
     /// The conversations that the user's home may not have heard of.

@@ -13,12 +13,19 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::process::Command;
+use tokio::time::Instant;
 
 /// Enough that each cell is home to some of their conversations with alice.
 const PEERS: usize = 8;
 
 /// Issuers' clocks may be 5 s ahead, and so long nobody can say what was issued before.
 const WELCOME_AGAIN_WITHIN: Duration = Duration::from_secs(15);
+
+/// So long after it was sent a message may be written: a gateway tries for 10 s, and a cell lets it wait for 5 more.
+const UNDER_WAY_MAX: Duration = Duration::from_secs(15);
+
+/// Three times what an erasure waits.
+const ERASED_WITHIN: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_is_shut_out_exported_and_erased() -> anyhow::Result<()> {
@@ -66,7 +73,11 @@ async fn a_user_is_shut_out_exported_and_erased() -> anyhow::Result<()> {
     std::fs::write(&file, &written[..written.len() / 2])?;
     assert!(!chatctl(&["users", "verify", &path]).await?.status.success(), "half a file");
 
-    let report = run(&data, &["users", "erase", "alice", "--yes"]).await?;
+    let witness = world.open("peer1", "laptop", 1).await?;
+    let erasure = run(&data, &["users", "erase", "alice", "--yes"]);
+    let (report, (kept_for, meanwhile)) = tokio::try_join!(erasure, watch_erasure(&world, witness))?;
+    assert!(kept_for > UNDER_WAY_MAX, "erased after {kept_for:?}, when a message could still come");
+    assert_eq!(world.verdict(&meanwhile, "phone").await?.1, Some(4403), "no token from the wait lets alice in");
     assert!(report.contains(&format!("{} conversations, {} messages", PEERS + 2, PEERS + 2)), "{report}");
     assert_eq!(world.verdict(&second, "phone").await?.1, Some(4403), "what was issued since is refused, too");
     std::fs::remove_file(&file)?;
@@ -119,6 +130,21 @@ async fn talk(world: &World, alice: &mut Session) -> anyhow::Result<String> {
     alice.event_of("member").await?;
     tokio::time::sleep(Duration::from_secs(1)).await;
     Ok(groups.remove(0))
+}
+
+/// For how long a peer still sees alice's message, and a token of hers from late in that time.
+async fn watch_erasure(world: &World, mut peer: Session) -> anyhow::Result<(Duration, String)> {
+    let (began, conversation) = (Instant::now(), with_alice(&peer)?);
+    let mut token = String::new();
+    await_condition("alice's message is deleted", ERASED_WITHIN, async || {
+        if began.elapsed() < UNDER_WAY_MAX {
+            token = dated_token(world, "alice").map_err(|error| error.to_string())?;
+        }
+        let page = peer.ask(json!({"t": "hist", "conv": conversation})).await.map_err(|error| error.to_string())?;
+        if page["msgs"][1]["deleted"] == true { Ok(()) } else { Err(page.to_string()) }
+    })
+    .await?;
+    Ok((began.elapsed(), token))
 }
 
 /// The conversation that a peer's snapshot begins with, or has somewhere.
