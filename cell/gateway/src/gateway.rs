@@ -218,6 +218,14 @@ impl Gateway {
         }
     }
 
+    /// A range has stayed with its owner: commands that were turned away go again now. Quiet sessions have none, and are not woken.
+    pub fn ask_again(&self) {
+        let now_ms = self.shared.wheel.now_ms();
+        for mailbox in self.shared.mailboxes().into_iter().filter(|mailbox| !mailbox.is_quiet(now_ms)) {
+            mailbox.push(Signal::AskAgain);
+        }
+    }
+
     /// Refuses new connections, and tells each client to come back elsewhere: it is closed (4001) at a random moment
     /// within `within`.
     pub fn drain(&self, within: Duration) {

@@ -25,6 +25,8 @@ pub(crate) enum Signal {
     Reset(Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>),
     /// The cell that is home to these keys has no subscription of this session.
     SentAway(Box<dyn Fn(PlacementKey) -> bool + Send>),
+    /// A home may take now what it has turned away.
+    AskAgain,
     Drain {
         within: Duration,
         why: &'static str,

@@ -61,7 +61,8 @@ fn one_move(rate_kib: u64, fault: Option<(Step, What)>) -> Vec<String> {
     let mut plan = Plan::calm(1, sizes);
     let upon = |step| Some(Upon { step, after_us: 0 });
     plan.faults.extend(fault.map(|(step, what)| Fault { at_ms: 0, upon: upon(step), for_ms: 2_000, cell: 0, what }));
-    let outcome = world::run(&plan, &Telling::Told { logs: "cell_server::mover=info".into() });
+    let logs = "cell_server::mover=info,cell_gateway::session::commands=debug".into();
+    let outcome = world::run(&plan, &Telling::Told { logs });
     assert_eq!(outcome.findings, [], "{plan:?}");
     outcome.story
 }
@@ -70,11 +71,16 @@ fn lines_with<'a>(story: &'a [String], words: &str) -> Vec<&'a String> {
     story.iter().filter(|line| line.contains(words)).collect()
 }
 
+#[cfg(test)]
+fn seconds_of(line: &str) -> f64 {
+    line.split_whitespace().next().unwrap().parse().unwrap()
+}
+
 #[test]
 fn a_copy_is_as_slow_as_its_rate_says() {
     let seconds = |rate_kib| {
         let story = one_move(rate_kib, None);
-        let at = |words| lines_with(&story, words)[0].split_whitespace().next().unwrap().parse::<f64>().unwrap();
+        let at = |words| seconds_of(lines_with(&story, words)[0]);
         at("a range has moved") - at("a range begins to move")
     };
     // Some 200 messages of 1 KB have been written by then.
@@ -97,4 +103,15 @@ fn a_range_whose_hand_over_takes_too_long_stays_and_then_moves_in_parts() {
     for words in ["a range has stayed", "so it goes in two parts", "a range has moved"] {
         assert!(!lines_with(&story, words).is_empty(), "nobody says `{words}`: {:#?}", lines_with(&story, "range"));
     }
+}
+
+#[test]
+fn what_was_held_for_a_range_that_stays_goes_again_at_once() {
+    let story = one_move(20_000, Some((Step::RangeFrozen, What::CutCell(Direction::Both))));
+    let stayed = seconds_of(lines_with(&story, "a range has stayed")[0]);
+    let trace = |line: &str| line.split_whitespace().find(|word| word.starts_with("trace=")).unwrap().to_owned();
+    let sent = lines_with(&story, "command sent to its home");
+    let (before, after): (Vec<&String>, Vec<_>) = sent.into_iter().partition(|line| seconds_of(line) < stayed);
+    let again = after.iter().find(|line| before.iter().any(|earlier| trace(earlier) == trace(line))).unwrap();
+    assert!(seconds_of(again) - stayed < 0.002, "it stayed at {stayed}: {again}");
 }

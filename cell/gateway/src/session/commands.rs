@@ -124,6 +124,12 @@ impl Session {
         self.dispatch(turn);
     }
 
+    /// A range that was frozen may be served again, by the same home: that has lost nothing, so only what it refused goes again.
+    pub fn ask_again(&mut self, turn: &mut Turn<'_>) {
+        self.pending.end_pauses();
+        self.dispatch(turn);
+    }
+
     /// Tells the client of commands that were not answered in time.
     pub(super) fn give_up(&mut self, turn: &mut Turn<'_>) {
         while let Some(pending) = self.pending.expired(turn.ms()) {

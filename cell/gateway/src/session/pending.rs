@@ -118,9 +118,10 @@ impl Pending {
     }
 
     /// Whether this send may go while that one has no answer. It can name only one; and where one after the other is refused, all
-    /// behind would go again each time.
+    /// behind would go again each time. Not those whose client has named it: they are refused with it, and must not take a round trip
+    /// each for that.
     fn may_follow(&self, before: MessageId) -> bool {
-        self.after().is_none_or(|after| after == before) && self.times_early < 2
+        self.after().map_or(self.times_early < 2, |after| after == before)
     }
 
     fn is_send_to(&self, conversation: ConversationId) -> bool {
@@ -278,6 +279,13 @@ impl PendingCommands {
         let Some(at) = self.position(request) else { return };
         self.homeless.note_turned_away(self.commands[at].home(), now_ms);
         self.refuse(request, now_ms + HOME_RETRY_MS);
+    }
+
+    /// Those that were refused need not wait for their time.
+    pub(super) fn end_pauses(&mut self) {
+        for pending in self.commands.iter_mut().filter(|pending| matches!(pending.state, State::Refused { .. })) {
+            pending.state = State::Waiting;
+        }
     }
 
     /// It was asked at its home, whatever that says.

@@ -115,6 +115,7 @@ impl Talk {
                 Signal::Home(message) => session.from_home(turn, message),
                 Signal::Reset(affected) => session.reset(turn, &*affected),
                 Signal::SentAway(is_there) => session.sent_away(turn, &*is_there),
+                Signal::AskAgain => session.ask_again(turn),
                 Signal::Drain { within, why } => session.drain(turn, within, why),
                 Signal::Close(code) => session.close(turn, code),
             }

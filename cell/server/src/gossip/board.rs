@@ -18,6 +18,7 @@ pub struct Board {
     listeners: Mutex<Vec<Listener>>,
     changes: watch::Sender<u64>,
     moves: watch::Sender<u64>,
+    stays: watch::Sender<u64>,
     expected: watch::Sender<Option<CellName>>,
 }
 
@@ -25,6 +26,13 @@ pub struct Board {
 struct Known {
     cards: BTreeMap<CellName, Card>,
     directory: Directory,
+}
+
+impl Known {
+    /// Whether a range has the same owner at a later epoch by this claim.
+    fn stays_by(&self, claim: &Claim) -> bool {
+        self.directory.owner(claim.range.start()).is_some_and(|(cell, at)| *cell == claim.cell && at < claim.epoch)
+    }
 }
 
 /// A replica that somebody takes for the leader of its cell.
@@ -198,7 +206,7 @@ impl Board {
                 if known.cards.get(&card.cell).is_some_and(|before| before.version >= card.version) {
                     continue;
                 }
-                moved.extend(card.claims.iter().flat_map(|claim| known.directory.merge(claim)));
+                moved.extend(card.claims.iter().flat_map(|claim| self.merge(&mut known, claim)));
                 known.cards.insert(card.cell.clone(), card.clone());
                 news.push(card);
             }
@@ -213,7 +221,7 @@ impl Board {
     pub fn take_claims(&self, claims: &[Claim]) -> bool {
         let moved: Vec<_> = {
             let mut known = self.known.write().expect("no panic happens under this lock");
-            claims.iter().flat_map(|claim| known.directory.merge(claim)).collect()
+            claims.iter().flat_map(|claim| self.merge(&mut known, claim)).collect()
         };
         if !moved.is_empty() {
             self.tell(&moved);
@@ -233,6 +241,19 @@ impl Board {
     /// Counts up whenever a range has another owner.
     pub fn moves(&self) -> watch::Receiver<u64> {
         self.moves.subscribe()
+    }
+
+    /// Counts up whenever a range has the same owner at a later epoch: it was taken back, or merged.
+    pub fn stays(&self) -> watch::Receiver<u64> {
+        self.stays.subscribe()
+    }
+
+    /// Returns what has another owner by this claim.
+    fn merge(&self, known: &mut Known, claim: &Claim) -> Vec<KeyRange> {
+        if known.stays_by(claim) {
+            self.stays.send_modify(|stays| *stays += 1);
+        }
+        known.directory.merge(claim)
     }
 
     fn tell(&self, moved: &[KeyRange]) {
@@ -295,6 +316,18 @@ mod tests {
         assert_eq!(board.successors(&old), ["c1".parse().unwrap()].into());
         board.take_claims(&[claim("0-10", "c0", 3)]);
         assert!(board.contests(&old) && !board.contests(&claim("0-10", "c0", 1)), "whichever part comes first");
+    }
+
+    #[test]
+    fn that_a_range_has_stayed_is_news_once_by_claim_or_by_card() {
+        let board = Board::default();
+        let stays = board.stays();
+        for (cell, epoch, times) in [("c0", 1, 0), ("c0", 2, 1), ("c0", 2, 1), ("c0", 1, 1), ("c1", 3, 1)] {
+            board.take_claims(&[claim("0-64", cell, epoch)]);
+            assert_eq!(*stays.borrow(), times, "{cell} at {epoch}");
+        }
+        board.take_cards(vec![card("c1", Version(1, 1), vec![claim("0-64", "c1", 4)])]);
+        assert_eq!(*stays.borrow(), 2);
     }
 
     #[test]

@@ -116,6 +116,7 @@ impl Uplink {
         vital::spawn(async move { uplink.keep_own(served).await });
         vital::spawn(self.clone().open_wanted(gateway.clone()));
         vital::spawn(self.clone().prepare_for_moves());
+        vital::spawn(self.clone().go_on_after_freezes(gateway.clone()));
     }
 
     /// These ranges have another owner. Their sessions ask there next.
@@ -146,6 +147,14 @@ impl Uplink {
             let Some(cell) = expected.borrow_and_update().clone() else { continue };
             self.server.tell_expected(&cell);
             self.want(cell);
+        }
+    }
+
+    /// A freeze that is called off changes no owner, so no session is reset: what they hold would wait for its timer.
+    async fn go_on_after_freezes(self: Arc<Self>, gateway: Arc<Gateway>) {
+        let mut stays = self.board.stays();
+        while stays.changed().await.is_ok() {
+            gateway.ask_again();
         }
     }
 

@@ -57,6 +57,18 @@ fn sends_that_came_before_a_refused_one_was_taken_go_again_behind_it() {
 }
 
 #[test]
+fn what_a_frozen_range_has_turned_away_goes_again_as_soon_as_it_has_stayed() {
+    let mut rig = Rig::live_at(0);
+    rig.text(&[send(1, "bob"), send(2, "bob"), send(3, "carol")].join("\n"));
+    rig.home_messages();
+    [1, 2].into_iter().for_each(|request| rig.home(failed(request, ErrorCode::Unavailable, true)));
+    rig.act(Session::ask_again);
+    assert_eq!(sends(&mut rig), [(1, None), (2, Some(1))]);
+    rig.pass(100);
+    assert_eq!(sends(&mut rig), []);
+}
+
+#[test]
 fn a_send_that_took_a_new_way_before_the_session_heard_of_it_goes_again_with_the_others() {
     let mut rig = Rig::live_at(0);
     rig.text(&[send(1, "bob"), send(2, "bob")].join("\n"));
@@ -130,6 +142,21 @@ fn no_send_goes_more_than_three_times_though_one_after_the_other_is_refused() {
         assert_eq!(rig.frames(), [format!("err {id} slow_down")]);
     }
     assert_eq!(times, 10 + 9 + 8);
+}
+
+#[test]
+fn sends_that_their_client_has_chained_are_refused_together_however_often_they_were_early() {
+    let mut rig = Rig::live_at(0);
+    rig.text(&[send(1, "bob"), send_after(2, 1), send_after(3, 2)].join("\n"));
+    let first_time = sends(&mut rig);
+    for _ in 0..2 {
+        [failed(1, ErrorCode::Unavailable, true), early(2), early(3)].into_iter().for_each(|answer| rig.home(answer));
+        rig.pass(100);
+        assert_eq!(sends(&mut rig), first_time);
+    }
+    [failed(1, ErrorCode::SlowDown, false), early(2), early(3)].into_iter().for_each(|answer| rig.home(answer));
+    assert_eq!(rig.frames(), ["err 1 slow_down", "err 2 out_of_order", "err 3 out_of_order"]);
+    assert_eq!(sends(&mut rig), []);
 }
 
 #[test]
