@@ -1,6 +1,6 @@
 //! The courier at work: one queue and a few carriers for each cell that something is due for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -43,7 +43,19 @@ pub(crate) struct Courier {
     noted: Mutex<Vec<DueKey>>,
     has_noted: Notify,
     targets: Mutex<BTreeMap<CellName, Arc<Target>>>,
+    /// Names for users whose cell is not known, and since when there are any: this process has started while that cell was down.
+    ownerless: Mutex<Option<(Instant, BTreeSet<DueKey>)>>,
     pub(super) heads: Heads,
+}
+
+/// What waits for one cell.
+pub(crate) struct Backlog {
+    /// None: for users whose cell is not known.
+    pub(crate) cell: Option<CellName>,
+    /// Names that wait or are on their way.
+    pub(crate) waiting: usize,
+    /// For how long it has taken nothing.
+    pub(crate) stalled: Duration,
 }
 
 /// What a cell took of one command.
@@ -83,7 +95,8 @@ impl Courier {
     /// `changes` tells of the cell's ranges, among other things.
     pub(crate) fn start(caller: Caller, changes: watch::Receiver<u64>) -> Arc<Self> {
         let (noted, has_noted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
-        let courier = Arc::new(Self { caller, noted, has_noted, targets, heads: Heads::default() });
+        let (ownerless, heads) = (Mutex::default(), Heads::default());
+        let courier = Arc::new(Self { caller, noted, has_noted, targets, ownerless, heads });
         vital::spawn(courier.clone().sort());
         vital::spawn(courier.clone().tell_heads());
         vital::spawn(courier.clone().look_again(changes));
@@ -98,15 +111,17 @@ impl Courier {
         }
     }
 
-    /// Names that wait or are on their way, by target cell.
-    pub(crate) fn backlog(&self) -> Vec<(CellName, usize)> {
-        self.targets().iter().map(|(cell, target)| (cell.clone(), target.queue().len())).collect()
-    }
-
-    /// For how long each of those cells has taken nothing.
-    pub(crate) fn stalled(&self) -> Vec<(CellName, Duration)> {
-        let time = |target: &Target| target.queue().stalled_since().map_or(Duration::ZERO, |since| since.elapsed());
-        self.targets().iter().map(|(cell, target)| (cell.clone(), time(target))).collect()
+    pub(crate) fn backlogs(&self) -> Vec<Backlog> {
+        let backlog = |(cell, target): (&CellName, &Arc<Target>)| {
+            let queue = target.queue();
+            let stalled = queue.stalled_since().map_or(Duration::ZERO, |since| since.elapsed());
+            Backlog { cell: Some(cell.clone()), waiting: queue.len(), stalled }
+        };
+        let mut backlogs: Vec<_> = self.targets().iter().map(backlog).collect();
+        if let Some((since, keys)) = &*self.ownerless() {
+            backlogs.push(Backlog { cell: None, waiting: keys.len(), stalled: since.elapsed() });
+        }
+        backlogs
     }
 
     pub(super) fn leads(&self) -> bool {
@@ -119,6 +134,10 @@ impl Courier {
 
     fn targets(&self) -> MutexGuard<'_, BTreeMap<CellName, Arc<Target>>> {
         self.targets.lock().expect("no panic happens under this lock")
+    }
+
+    fn ownerless(&self) -> MutexGuard<'_, Option<(Instant, BTreeSet<DueKey>)>> {
+        self.ownerless.lock().expect("no panic happens under this lock")
     }
 
     /// Looks at everything that is due when this replica begins to lead, and when ranges have moved, or have stayed after
@@ -134,7 +153,9 @@ impl Courier {
                 self.targets().values().for_each(|target| target.queue().clear());
             }
             if seen != looked {
+                self.ownerless().iter_mut().for_each(|(_, keys)| keys.clear());
                 self.look_at_all().await;
+                self.ownerless().take_if(|(_, keys)| keys.is_empty());
                 self.drop_what_has_left().await;
                 looked = seen;
             }
@@ -199,8 +220,7 @@ impl Courier {
     }
 
     fn queue(self: &Arc<Self>, key: DueKey, home: PlacementKey) {
-        // Nobody's: it is looked at again when somebody owns it.
-        let Some(cell) = self.caller.board.owner(home) else { return };
+        let Some(cell) = self.caller.board.owner(home) else { return self.note_ownerless(key, home) };
         let mut targets = self.targets();
         let target = targets.entry(cell.clone()).or_insert_with(|| {
             let target = Arc::new(Target::default());
@@ -211,6 +231,14 @@ impl Courier {
             target
         });
         target.push(key);
+    }
+
+    /// It is looked at again when somebody owns it; under the lock, since that look may just have begun.
+    fn note_ownerless(&self, key: DueKey, home: PlacementKey) {
+        let mut ownerless = self.ownerless();
+        if self.leads() && self.caller.board.owner(home).is_none() {
+            ownerless.get_or_insert_with(|| (Instant::now(), BTreeSet::new())).1.insert(key);
+        }
     }
 
     async fn carry(self: Arc<Self>, cell: CellName, target: Arc<Target>) {

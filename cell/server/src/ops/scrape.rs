@@ -7,6 +7,7 @@ use cell_gateway::token::JwtKeys;
 use cell_gateway::{CountersSnapshot, Gateway};
 use cell_raft::seams::Volume;
 use cell_raft::{Replica, Role, Status};
+use cell_types::CellName;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric};
@@ -111,15 +112,16 @@ impl Collector for Live {
             write.gauge("volume_size_bytes", "Size of the file system with this replica's files", space.size_bytes)?;
             write.gauge("volume_used_bytes", "What is not free of it", space.used_bytes)?;
         }
-        let waiting =
-            self.courier.backlog().into_iter().map(|(cell, waiting)| ([("cell", cell.to_string())], waiting as u64));
+        let backlogs = self.courier.backlogs();
+        let label =
+            |cell: Option<&CellName>| [("cell", cell.map_or_else(|| "unknown".to_owned(), CellName::to_string))];
+        let waiting = backlogs.iter().map(|backlog| (label(backlog.cell.as_ref()), backlog.waiting as u64));
         write.gauges(
             "courier_waiting",
             "Users and conversations that another cell has something to take for",
             waiting,
         )?;
-        let stalled =
-            self.courier.stalled().into_iter().map(|(cell, time)| ([("cell", cell.to_string())], time.as_secs()));
+        let stalled = backlogs.iter().map(|backlog| (label(backlog.cell.as_ref()), backlog.stalled.as_secs()));
         write.gauges("courier_stalled_seconds", "For how long another cell has taken nothing of that", stalled)?;
         // Also of a replica that waits for a majority.
         if let Some(holdings) = self.replica.holdings() {

@@ -86,20 +86,43 @@ async fn deliveries_to_a_cell_that_is_down_are_counted_and_hold_up_none_to_a_thi
         anyhow::Ok(())
     };
     timeout(OTHERS_LIMIT, others).await.context("they wait for the cell that is down")??;
-    backlog(home, goes, "the backlog shows", |value| value > 0).await?;
+    backlog(home, &goes.name, "the backlog shows", |value| value > 0).await?;
 
     sleeper.resume()?;
     for number in 0..20 {
         let next = timeout(HEAL_LIMIT, next_number(&mut far_events)).await;
         assert_eq!(next.context("the cell is back, in vain")??, number);
     }
-    backlog(home, goes, "the backlog is gone", |value| value == 0).await?;
+    backlog(home, &goes.name, "the backlog is gone", |value| value == 0).await?;
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backlog_is_counted_also_by_a_cell_that_has_started_since() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
+    cluster.scale(2).await?;
+    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    let [goes, home] = &status.cells[..] else { anyhow::bail!("not two cells: {status}") };
+    let bot = users().find(|user| home.owns(user.placement())).context("the second cell has no users")?;
+    let is_guest = |user: &UserId| goes.owns(user.placement()) && home.owns(ConversationId::direct(&bot, user).home());
+    let far = users().find(is_guest).context("nobody lives so")?;
+    let (client, _events) = cluster.connect(&bot, &home.replicas[0]).await?;
+
+    let sleeper = cluster.pid(&goes.replicas[0].name).await?;
+    let restarted = cluster.pid(&home.replicas[0].name).await?;
+    sleeper.stop().await?;
+    client.send(far, "are you there?").await?.await?;
+    restarted.kill().await?;
+    backlog(home, "unknown", "the backlog shows", |value| value > 0).await?;
+
+    sleeper.resume()?;
+    backlog(home, "unknown", "the backlog is gone", |value| value == 0).await?;
     cluster.finish().await
 }
 
 /// Waits until all metrics of what one cell has for another are so.
-async fn backlog(from: &Cell, to: &Cell, what: &str, is_so: impl Fn(u64) -> bool) -> anyhow::Result<()> {
-    let label = format!("{{cell=\"{}\"}}", to.name);
+async fn backlog(from: &Cell, to: &str, what: &str, is_so: impl Fn(u64) -> bool) -> anyhow::Result<()> {
+    let label = format!("{{cell=\"{to}\"}}");
     for name in [format!("waiting{label}"), format!("stalled_seconds{label}"), "due".to_owned()] {
         let name = format!("chatcells_courier_{name}");
         await_condition(what, HEAL_LIMIT, async || {
