@@ -119,7 +119,15 @@ fn status() -> Status {
 }
 
 fn load(range: KeyRange, middle: Option<PlacementKey>) -> RangeLoad {
-    RangeLoad { range, epoch: Epoch::new(2), millimessages_per_s: 1_500, bytes: 1 << 40, sessions: 12, middle }
+    RangeLoad {
+        range,
+        epoch: Epoch::new(2),
+        millimessages_per_s: 1_500,
+        peak_millimessages_per_s: 2_700,
+        bytes: 1 << 40,
+        sessions: 12,
+        middle,
+    }
 }
 
 fn found() -> Found {

@@ -85,6 +85,8 @@ pub struct RangeLoad {
     pub epoch: Epoch,
     /// Messages that were stored or delivered here, per second over the last minute or so, times a thousand.
     pub millimessages_per_s: u64,
+    /// The same when its cell was busiest, in the last 30 to 60 minutes under this leader. 0 from an older program.
+    pub peak_millimessages_per_s: u64,
     /// On disk, roughly.
     pub bytes: u64,
     /// Devices that are connected, wherever their gateways are.

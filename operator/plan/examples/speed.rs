@@ -109,6 +109,7 @@ fn load(range: KeyRange, cell: u32) -> RangeLoad {
         range,
         epoch: Epoch::new(1),
         millimessages_per_s: messages_per_s * 1_000,
+        peak_millimessages_per_s: messages_per_s * 1_000,
         bytes: messages_per_s * 1_000_000,
         sessions: 100,
         middle: None,

@@ -3,7 +3,9 @@
 //! A range moves only if the difference is real: the giver carries more than the taker even if all that was measured is off by
 //! the doubt of [`crate::weight`], and what it gives is less than that difference. So each move surely makes the load more
 //! even, and moves end while the load swings within that doubt. The one exception is a cell that is surely heavier than the mean of
-//! all. Larger swings are followed, but by no range that has next to no load itself (ADR 0050).
+//! all. No range moves for a load that it hardly adds to (ADR 0050).
+//!
+//! A larger swing is followed once: a cell that has been relieved is not filled again in a lull (ADR 0056).
 
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
@@ -44,21 +46,35 @@ struct Due {
     most: f64,
 }
 
+impl Due {
+    /// So little that the taker at its peak, which is lighter by `room`, stays lighter than the giver was at its own: else it would give
+    /// the range back. None if that is less than `least`.
+    fn within(self, room: f64, least: f64) -> Option<Self> {
+        let wish = if self.wish <= room { self.wish } else { room / 2.0 };
+        (wish >= least).then_some(Self { wish, most: self.most.min(room) })
+    }
+}
+
 pub(crate) fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> {
     let is_filled = |taker: &usize| balance == Policy::Automatic || ledger.carriers[*taker].is_empty();
-    let takers: Vec<usize> = ledger.takers().into_iter().filter(is_filled).collect();
-    let mut takers = takers.into_iter().peekable();
+    let mut takers: Vec<usize> = ledger.takers().into_iter().filter(is_filled).collect();
     let mut heaviest = ledger.heaviest();
     let mut actions = Vec::new();
     for from in ledger.givers(|purpose| purpose == Purpose::Serves) {
-        let Some(to) = takers.peek().copied().filter(|_| ledger.moves_left > 0) else { break };
+        let mut dues = takers.iter().map_while(|to| Some((*to, due(ledger, from, *to, heaviest)?))).peekable();
         // Later givers are lighter, and so is what they could give.
-        let Some(due) = due(ledger, from, to, heaviest) else { break };
+        if ledger.moves_left == 0 || dues.peek().is_none() {
+            break;
+        }
+        let weight = |carrier| ledger.weight_beside(from, carrier);
+        let dues =
+            dues.filter_map(|(to, due)| Some((to, due.within(weight(from) - weight(to), WORTH * ledger.share)?)));
+        let Some((to, due)) = dues.min_by(|(a, _), (b, _)| weight(*a).total_cmp(&weight(*b))) else { continue };
         if let Some(action) =
             wait(&ledger.carriers[from], &ledger.carriers[to]).or_else(|| send(ledger, from, to, &due))
         {
             actions.push(action);
-            takers.next();
+            takers.retain(|taker| *taker != to);
         } else if ledger.weight(from) > HEAVY * ledger.share {
             // Measured by a mean that it raises, nobody else would have anything to spare for a new cell.
             ledger.set_apart(from);
@@ -86,8 +102,13 @@ pub(crate) fn measuring(carrier: &Carrier<'_>) -> Option<Action> {
 pub(crate) fn would_come_back(ledger: &Ledger<'_>, (from, to): (usize, usize), range: Weight) -> bool {
     let is_known = [from, to].iter().all(|carrier| !ledger.carriers[*carrier].status.measuring);
     let (source, target) = (ledger.weight(from), ledger.weight(to));
-    let is_lopsided = source < LIGHT * ledger.mean && target > HEAVY * ledger.mean;
-    is_known && is_lopsided && target - source - range.total() > WORTH * ledger.mean
+    // One user elsewhere may raise the mean of all far above these two.
+    let mean = ledger.mean.min(f64::midpoint(source, target));
+    let is_lopsided = source < LIGHT * mean && target > HEAVY * mean;
+    let [source_peak, target_peak] = [from, to].map(|carrier| ledger.carriers[carrier].weight.at_peak());
+    // Or the source is only in a lull, and its next peak would begin the copy anew.
+    let is_so_at_peaks = target_peak > source_peak + range.at_peak();
+    is_known && is_lopsided && is_so_at_peaks && target - source - range.total() > WORTH * mean
 }
 
 /// None if it is not worth a move.

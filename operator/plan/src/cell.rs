@@ -70,6 +70,11 @@ impl<'a> Cell<'a> {
         self.seen.serving_leader()
     }
 
+    /// It is to serve, and nobody knows what it carries.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.purpose == Purpose::Serves && self.serving_leader().is_none()
+    }
+
     pub(crate) fn runs(&self, replica: &ReplicaName) -> bool {
         self.status(replica).is_some_and(|status| status.lifecycle == Lifecycle::Running)
     }

@@ -26,6 +26,8 @@ pub struct Desired {
     pub offline: BTreeSet<CellName>,
     /// Moving ranges to even out the load. Those that fill new cells, or empty cells that are to go, always move.
     pub balance: Policy,
+    /// A person has asked for an even load: that of this minute counts, whatever cells have carried before.
+    is_rebalancing: bool,
     /// Restarting replicas that run with older settings, or from another image. Those that do not run, or that others wait for,
     /// always restart.
     pub updates: Policy,
@@ -100,7 +102,20 @@ impl Desired {
         let (offline, origins) = (BTreeSet::new(), BTreeSet::new());
         let (balance, updates) = (Policy::Automatic, Policy::Automatic);
         let (push_file, retention) = (None, Retention::default());
-        Ok(Self { cluster, cells, offline, balance, updates, replicas, tokens, limits, origins, push_file, retention })
+        Ok(Self {
+            cluster,
+            cells,
+            offline,
+            balance,
+            is_rebalancing: false,
+            updates,
+            replicas,
+            tokens,
+            limits,
+            origins,
+            push_file,
+            retention,
+        })
     }
 
     /// What is wanted of a cluster when nothing is said: one cell that survives the loss of any one replica.
@@ -126,6 +141,15 @@ impl Desired {
             ("origins", (!origins.is_empty()).then(|| origins.join(","))),
         ];
         flags.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+
+    /// For as long as [`crate::rebalance`] has steps left: the plan takes them.
+    pub fn begin_rebalancing(&mut self) {
+        (self.balance, self.is_rebalancing) = (Policy::Automatic, true);
+    }
+
+    pub(crate) fn is_rebalancing(&self) -> bool {
+        self.is_rebalancing
     }
 
     /// How many cells there are to be. Which ones: [`crate::cells`].

@@ -197,6 +197,13 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
             "Unknown",
             format!("{} has no leader that serves, so nobody knows what it carries", cell.name),
         ),
+        None if is_in_a_lull(cells) => condition(
+            true,
+            "Even",
+            format!(
+                "{carries}, but the lighter cells were as busy within the last hour; `rebalance` fills them all the same"
+            ),
+        ),
         None => condition(true, "Even", format!("no move would make the load more even: {carries}")),
         Some(action) if matches!(action.verb, Verb::Wait { .. }) => condition(false, "Unknown", action.to_string()),
         Some(_) if drains.is_empty() && balance == Policy::Manual => {
@@ -204,6 +211,13 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
         }
         Some(action) => condition(false, "Uneven", action.to_string()),
     }
+}
+
+/// Whether ranges would move by the load of this minute alone.
+fn is_in_a_lull(cells: &Cells<'_>) -> bool {
+    let mut ledger = Ledger::of(cells);
+    ledger.heeds_peaks = false;
+    !balance::even_out(&mut ledger, Policy::Automatic).is_empty()
 }
 
 fn degraded(cells: &[Cell<'_>], actions: &[Action]) -> Condition {

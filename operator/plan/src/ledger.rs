@@ -47,6 +47,8 @@ pub(crate) struct Ledger<'a> {
     sharing: usize,
     /// How many more moves may begin.
     pub(crate) moves_left: usize,
+    /// A cell that is light only in a lull has no room to spare (ADR 0056).
+    pub(crate) heeds_peaks: bool,
 }
 
 impl<'a> Ledger<'a> {
@@ -59,7 +61,9 @@ impl<'a> Ledger<'a> {
         let living = cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
         let carriers: Vec<Carrier<'a>> = living.clone().filter_map(|cell| Carrier::of(cell, serving)).collect();
         let moves_left = living.count().div_ceil(CELLS_PER_MOVE);
-        let mut ledger = Self { cells, carriers, mean: 0.0, share: 0.0, sharing: serving, moves_left };
+        // A `rebalance` does not end while a cell is silent, and would follow every swing for so long.
+        let heeds_peaks = cells.all.iter().any(|cell| cell.is_silent() || !cell.desired.is_rebalancing());
+        let mut ledger = Self { cells, carriers, mean: 0.0, share: 0.0, sharing: serving, moves_left, heeds_peaks };
         ledger.settle_moves();
         let all: f64 = ledger.carriers.iter().map(|carrier| carrier.weight.total()).sum();
         // Something is divided by it, also before anybody owns anything.
@@ -130,6 +134,16 @@ impl<'a> Ledger<'a> {
 
     pub(crate) fn weight(&self, carrier: usize) -> f64 {
         self.carriers[carrier].weight.total()
+    }
+
+    /// What a cell counts for when a giver looks for room: its peak, unless the giver cannot wait.
+    pub(crate) fn weight_beside(&self, giver: usize, carrier: usize) -> f64 {
+        let weight = self.carriers[carrier].weight;
+        if self.heeds_peaks && !self.carriers[giver].weight.may_be_saturated() {
+            weight.at_peak()
+        } else {
+            weight.total()
+        }
     }
 
     /// How many times the mean a cell carries, for people.

@@ -59,17 +59,18 @@ fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<
     moves::prepared(actions, observed)
 }
 
-/// The next steps towards an even load, as if [`Policy::Automatic`] was wanted: for a person who asks. Moves under way are
+/// The next steps towards an even load, as after [`Desired::begin_rebalancing`]: for a person who asks. Moves under way are
 /// waited for, so an empty plan means here too that there is no more to do.
 pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
-    let cells = Cells::of(desired, observed);
+    let mut desired = desired.clone();
+    desired.begin_rebalancing();
+    let cells = Cells::of(&desired, observed);
     let mut ledger = Ledger::of(&cells);
-    let is_silent = |cell: &&Cell<'_>| cell.purpose == Purpose::Serves && cell.serving_leader().is_none();
     let wait = |cell: &Cell<'_>| Action {
         verb: Verb::Wait { object: Object::Cell(cell.name.clone()) },
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
-    let mut actions: Vec<Action> = cells.all.iter().filter(is_silent).map(wait).collect();
+    let mut actions: Vec<Action> = cells.all.iter().filter(|cell| cell.is_silent()).map(wait).collect();
     actions.extend(moves::follow(&ledger, Policy::Automatic));
     // How even the load is shows only when cells that are to be empty are.
     let draining = drain::give_away(&mut ledger).into_iter();

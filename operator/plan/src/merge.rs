@@ -1,11 +1,10 @@
 //! Making one range of two neighbours, where there are more than are of use.
 
-use cell_types::PlacementKey;
+use cell_types::{KeyRange, PlacementKey};
 
 use crate::balance::WORTH;
 use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
-use crate::pieces::Piece;
 use crate::{Action, Policy, Verb};
 
 /// With this many ranges, a cell can give away any part of its load to within an eighth.
@@ -21,7 +20,7 @@ pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let merge = |carrier: &Carrier<'_>| {
         // What is not worth a move together will not be cut again.
         let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL, WORTH * ledger.share) };
-        let at = lightest_pair(&carrier.pieces, limit).filter(|_| carrier.pieces.len() > useful)?;
+        let at = lightest_pair(carrier, limit).filter(|_| carrier.pieces.len() > useful)?;
         let (cell, leader) = (carrier.cell.name.clone(), carrier.leader.clone());
         let why = match alone {
             true => format!("{cell} is the only cell, so it needs no more than one range"),
@@ -32,10 +31,11 @@ pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     ledger.carriers.iter().filter(rests).filter_map(merge).collect()
 }
 
-/// Where the two neighbours meet that are lightest together.
-fn lightest_pair(pieces: &[Piece], limit: f64) -> Option<PlacementKey> {
-    let pairs = pieces.windows(2).filter(|pair| pair[0].range.join(pair[1].range).is_some());
-    let weighed = pairs.map(|pair| ((pair[0].weight + pair[1].weight).total(), pair[1].range.start()));
+/// Where the two neighbours meet that are lightest together. Not two that would be cut again: at their next peak, or for a hand-over.
+fn lightest_pair(carrier: &Carrier<'_>, limit: f64) -> Option<PlacementKey> {
+    let may_be_one = |both: KeyRange| limit.is_infinite() || !carrier.status.took_too_long.contains(&both);
+    let pairs = carrier.pieces.windows(2).filter(|pair| pair[0].range.join(pair[1].range).is_some_and(may_be_one));
+    let weighed = pairs.map(|pair| ((pair[0].weight + pair[1].weight).at_peak(), pair[1].range.start()));
     let lightest = weighed.min_by(|(a, _), (b, _)| a.total_cmp(b));
     lightest.filter(|(weight, _)| *weight <= limit).map(|(_, at)| at)
 }

@@ -91,7 +91,15 @@ mod tests {
     /// With 1,000 messages a second as the unit.
     fn piece(range: KeyRange, weight: f64, middle: Option<u64>) -> Piece {
         let millimessages_per_s = (weight * 1e6) as u64;
-        let load = RangeLoad { range, epoch: Epoch::new(1), millimessages_per_s, bytes: 0, sessions: 0, middle: None };
+        let load = RangeLoad {
+            range,
+            epoch: Epoch::new(1),
+            millimessages_per_s,
+            peak_millimessages_per_s: 0,
+            bytes: 0,
+            sessions: 0,
+            middle: None,
+        };
         Piece { range, weight: Weight::of_load(&load, range), middle: middle.map(PlacementKey::new) }
     }
 

@@ -24,6 +24,9 @@ const KEYS: f64 = 0.01;
 /// A measurement of messages or sessions may be off by this part of what is true: a minute is short, and days have their tides.
 const DOUBT: f64 = 0.2;
 
+/// From here on a cell may be doing all that it can, and its load may be more than is measured.
+const SATURATED: f64 = 2.0;
+
 /// Fewer messages and sessions than this are not felt in a cell: 50 messages a second, or 500 sessions.
 const FELT: f64 = 0.005;
 
@@ -33,29 +36,42 @@ pub(crate) struct Weight {
     certain: f64,
     /// Messages and sessions.
     measured: f64,
+    /// The same when its cell was busiest lately.
+    peak: f64,
 }
 
 impl Weight {
     /// Of the keys alone, in a cluster of this many cells.
     pub(crate) fn of_keys(range: KeyRange, cells: usize) -> Self {
-        Self { certain: KEYS * cells as f64 * share(range, KeyRange::ALL), measured: 0.0 }
+        Self { certain: KEYS * cells as f64 * share(range, KeyRange::ALL), ..Self::default() }
     }
 
     /// Of the part of a measured range that lies in `range`.
     pub(crate) fn of_load(load: &RangeLoad, range: KeyRange) -> Self {
         let part = load.range.intersection(range).map_or(0.0, |both| share(both, load.range));
-        let messages = load.millimessages_per_s as f64 / 1_000.0 / MESSAGES_PER_S_FULL;
         let sessions = f64::from(load.sessions) / SESSIONS_FULL;
-        Self { certain: part * load.bytes as f64 / BYTES_FULL, measured: part * (messages + sessions) }
+        let with = |millimessages: u64| part * (millimessages as f64 / 1_000.0 / MESSAGES_PER_S_FULL + sessions);
+        let (measured, peak) = (with(load.millimessages_per_s), with(load.peak_millimessages_per_s));
+        Self { certain: part * load.bytes as f64 / BYTES_FULL, measured, peak }
     }
 
     /// Of bytes alone.
     pub(crate) fn of_bytes(bytes: u64) -> Self {
-        Self { certain: bytes as f64 / BYTES_FULL, measured: 0.0 }
+        Self { certain: bytes as f64 / BYTES_FULL, ..Self::default() }
     }
 
     pub(crate) fn total(self) -> f64 {
         self.certain + self.measured
+    }
+
+    /// The total when it was heaviest lately, which may be now.
+    pub(crate) fn at_peak(self) -> f64 {
+        self.certain + self.peak.max(self.measured)
+    }
+
+    /// Of a cell: then it cannot show that it is busier than others have been.
+    pub(crate) fn may_be_saturated(self) -> bool {
+        self.measured >= SATURATED
     }
 
     /// If everything measured was an overstatement.
@@ -94,7 +110,11 @@ impl Add for Weight {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
-        Self { certain: self.certain + other.certain, measured: self.measured + other.measured }
+        Self {
+            certain: self.certain + other.certain,
+            measured: self.measured + other.measured,
+            peak: self.peak + other.peak,
+        }
     }
 }
 
@@ -109,6 +129,7 @@ impl SubAssign for Weight {
         // Never below nothing, whatever is lost in the last digits.
         self.certain = (self.certain - other.certain).max(0.0);
         self.measured = (self.measured - other.measured).max(0.0);
+        self.peak = (self.peak - other.peak).max(0.0);
     }
 }
 
@@ -127,7 +148,15 @@ mod tests {
     fn load(messages_per_s: u64, bytes: u64, sessions: u32) -> RangeLoad {
         let range = KeyRange::ALL;
         let millimessages_per_s = messages_per_s * 1_000;
-        RangeLoad { range, epoch: Epoch::new(1), millimessages_per_s, bytes, sessions, middle: None }
+        RangeLoad {
+            range,
+            epoch: Epoch::new(1),
+            millimessages_per_s,
+            peak_millimessages_per_s: 0,
+            bytes,
+            sessions,
+            middle: None,
+        }
     }
 
     fn weight(load: &RangeLoad) -> f64 {

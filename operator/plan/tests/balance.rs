@@ -3,9 +3,10 @@
 
 mod support;
 
-use cell_types::{Epoch, KeyRange, PlacementKey};
-use operator_plan::{Action, ConditionKind, Policy, Verb, plan, rebalance};
-use support::cluster::{Cluster, Noise, name};
+use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad};
+use operator_plan::{Action, ConditionKind, Policy, ReplicaStatus, Verb, plan, rebalance};
+use support::cluster::{Cluster, ModelCell, Noise, name, wish};
+use support::example;
 use support::users::{Dice, Users};
 
 /// The first hundredth of the users writes a hundred times as much as the others.
@@ -53,6 +54,173 @@ fn a_load_that_swings_by_a_fifth_moves_next_to_nothing() {
         let (first, later) = (moves(&mut cluster), moves(&mut cluster));
         assert!(first <= 2 * cells as usize && later <= 3 + cells as usize / 10, "{cells}: {first}, then {later}");
     }
+}
+
+/// A thousand users write 8,000 messages a second, and two more write so many.
+fn beside_two_who_write(seed: u64, rates: [f64; 2]) -> Users {
+    Users::of(seed, 1_002, 8_000.0 + rates[0] + rates[1], |number| rates.get(number).copied().unwrap_or(8.0))
+}
+
+/// Moves in each of thirty periods, in which the two write now so much, now so much, for so many steps.
+fn moves_by_period(seed: u64, cells: u32, phases: [[f64; 2]; 2], steps: usize, heeds_peaks: bool) -> Vec<usize> {
+    let mut cluster = Cluster::settled(cells, beside_two_who_write(seed, [0.0; 2]));
+    if !heeds_peaks {
+        cluster.desired.begin_rebalancing();
+    }
+    let period = |_| {
+        let before = cluster.moves_begun;
+        for rates in phases {
+            cluster.users = beside_two_who_write(seed, rates);
+            if cluster.lately.len() < phases.len() {
+                cluster.lately.push(beside_two_who_write(seed, rates));
+            }
+            cluster.steps(steps);
+        }
+        cluster.moves_begun - before
+    };
+    (0..30).map(period).collect()
+}
+
+#[test]
+fn a_load_that_comes_and_goes_is_made_room_for_once() {
+    let alone = |rate| [[rate, 0.0], [0.0; 2]];
+    let in_turn = |rate| [[rate, 0.0], [0.0, rate]];
+    let mut forgetful = 0;
+    for (seed, cells, steps) in [(1, 2, 60), (2, 3, 2), (3, 4, 60), (4, 4, 5), (5, 8, 20)] {
+        for phases in [1_500.0, 3_000.0, 6_000.0].into_iter().flat_map(|rate| [alone(rate), in_turn(rate)]) {
+            let [with, without] = [true, false].map(|heeds| moves_by_period(seed, cells, phases, steps, heeds));
+            assert_eq!(with[15..], [0; 15], "{cells} cells, {phases:?}: {with:?}");
+            forgetful += without[15..].iter().sum::<usize>();
+        }
+    }
+    assert!(forgetful > 100, "these loads show nothing: {forgetful} moves where peaks do not count");
+}
+
+/// The messages of each cell, by the mean of them; the lightest first.
+fn shares(cluster: &Cluster) -> Vec<f64> {
+    let mean = cluster.users.messages_per_s(KeyRange::ALL) / cluster.cells.len() as f64;
+    let carried = |cell: &ModelCell| cell.ranges.keys().map(|range| cluster.users.messages_per_s(*range)).sum();
+    let mut shares: Vec<_> = cluster.cells.values().map(carried).map(|carried: f64| carried / mean).collect();
+    shares.sort_by(f64::total_cmp);
+    shares
+}
+
+/// Four cells, one of which has made room for a user who is silent now.
+fn in_a_lull() -> Cluster {
+    let mut cluster = Cluster::settled(4, beside_two_who_write(3, [4_000.0, 0.0]));
+    cluster.lately = vec![beside_two_who_write(3, [4_000.0, 0.0])];
+    cluster.users = beside_two_who_write(3, [0.0; 2]);
+    assert!(shares(cluster.settle())[0] < 0.25, "{:?}", shares(&cluster));
+    cluster
+}
+
+#[test]
+fn a_cell_in_a_lull_is_filled_when_its_peak_is_forgotten_or_a_person_asks() {
+    let mut forgotten = in_a_lull();
+    forgotten.lately.clear();
+    assert!(shares(forgotten.settle())[0] > 0.5, "{:?}", shares(&forgotten));
+    let mut asked = in_a_lull();
+    let observed = asked.observed();
+    let steps = rebalance(&asked.desired, &observed);
+    let said = asked.health().conditions.into_iter().find(|one| one.kind == ConditionKind::Balanced).unwrap().message;
+    assert!(said.ends_with("`rebalance` fills them all the same"), "{said}");
+    asked.desired.begin_rebalancing();
+    assert!(!steps.is_empty() && steps == asked.plan(), "{steps:?}");
+    assert!(shares(asked.settle())[0] > 0.5, "{:?}", shares(&asked));
+}
+
+#[test]
+fn a_rebalance_that_waits_for_a_silent_cell_follows_no_swings_meanwhile() {
+    let mut cluster = in_a_lull();
+    let messages = |cell: &ModelCell| cell.ranges.keys().map(|range| cluster.users.messages_per_s(*range)).sum::<f64>();
+    cluster.silent = cluster.cells.iter().find(|(_, cell)| messages(cell) > 2_000.0).map(|(name, _)| name.clone());
+    cluster.desired.begin_rebalancing();
+    let before = cluster.moves_begun;
+    assert_eq!(cluster.steps(20).moves_begun, before);
+}
+
+#[test]
+fn a_cell_in_a_lull_does_not_keep_a_new_one_from_being_filled() {
+    let shares = shares(in_a_lull().scale(5).settle());
+    assert!(shares[0] < 0.25 && shares[1] > 0.6, "{shares:?}");
+}
+
+/// What is planned for cells that have had so many messages a second at their peaks, and now have so many.
+fn after_peaks(cells: &[(u64, u64)]) -> Vec<Action> {
+    let mut cluster = Cluster::settled(cells.len().try_into().unwrap(), a_few_heavy_users(5, 8_000.0));
+    let mut observed = cluster.observed();
+    for (cell, &(peak, now)) in observed.cells.values_mut().zip(cells) {
+        for status in cell.slots.values_mut().filter_map(|slot| slot.status.as_mut()) {
+            let all: u64 = status.loads.iter().map(|load| load.millimessages_per_s).sum();
+            for load in &mut status.loads {
+                let part = |of: u64| of * 1_000 * load.millimessages_per_s / all;
+                (load.millimessages_per_s, load.peak_millimessages_per_s) = (part(now), part(peak));
+            }
+        }
+    }
+    plan(&cluster.desired, &observed)
+}
+
+#[test]
+fn a_cell_is_relieved_at_once_if_it_is_busier_than_others_have_been_or_may_be_saturated() {
+    let is_relieved = |peak, now| !after_peaks(&[(peak, now), (peak, 1_000)]).is_empty();
+    assert_eq!(
+        [(10_000, 9_000), (10_000, 13_000), (30_000, 29_000)].map(|(peak, now)| is_relieved(peak, now)),
+        [false, true, true]
+    );
+}
+
+#[test]
+fn a_cell_with_a_low_peak_and_no_room_does_not_keep_another_from_taking() {
+    assert_ne!(after_peaks(&[(8_000, 8_000), (4_400, 4_400), (4_600, 800), (4_600, 2_800)]), []);
+}
+
+#[test]
+fn a_scale_down_that_is_called_off_is_taken_back_beside_a_user_who_is_heavier_than_a_cell() {
+    let mut tried = 0;
+    for seed in 0..8 {
+        let mut cluster = Cluster::settled(4, beside_two_who_write(seed, [24_000.0, 0.0]));
+        let before = cluster.moves_begun;
+        let last = cluster.cells[&name(3)].ranges.keys().map(|range| cluster.users.messages_per_s(*range));
+        if last.sum::<f64>() > 24_000.0 {
+            continue;
+        }
+        cluster.scale(3);
+        while cluster.moves_begun == before {
+            cluster.steps(1);
+        }
+        let plan = cluster.scale(4).plan();
+        tried += 1;
+        assert!(plan.iter().any(|action| matches!(action.verb, Verb::TakeBack { .. })), "{seed}: {plan:?}");
+    }
+    assert!(tried > 0);
+}
+
+/// Whether `c0` merges any of its nine ranges, of which only the first two are light, after this change to what it says.
+fn merges(change: impl Fn(&mut ReplicaStatus)) -> bool {
+    let ends = ["0", "10", "20"].map(String::from).into_iter().chain((2..=8).map(|n| format!("{n}000000000000000")));
+    let ranges: Vec<_> = ends.collect::<Vec<_>>().windows(2).map(|ends| ends.join("-")).collect();
+    let ranges: Vec<_> = ranges.iter().map(String::as_str).collect();
+    let mut seen = example::observed(&[("c0", &ranges), ("c1", &["8000000000000000-10000000000000000"])]);
+    change(example::status(&mut seen, "c0"));
+    plan(&wish(2, 1), &seen).iter().any(|action| matches!(action.verb, Verb::Merge { .. }))
+}
+
+#[test]
+fn two_light_ranges_are_not_merged_if_they_would_be_cut_again() {
+    let both: KeyRange = "0-20".parse().unwrap();
+    let silent = RangeLoad {
+        range: both,
+        epoch: Epoch::new(1),
+        millimessages_per_s: 0,
+        peak_millimessages_per_s: 5_000_000,
+        bytes: 0,
+        sessions: 0,
+        middle: None,
+    };
+    assert!(merges(|_| ()));
+    assert!(!merges(|status| status.loads = vec![silent]), "they are in a lull");
+    assert!(!merges(|status| status.took_too_long = vec![both]), "they are to go one by one");
 }
 
 /// What is planned when the leader of `c0` says so many percent of what it carries.

@@ -47,6 +47,9 @@ pub struct RangeLoad {
     /// The key where to split; absent while too little was seen.
     #[prost(uint64, optional, tag = "6")]
     pub middle: ::core::option::Option<u64>,
+    /// The rate of messages when the cell was busiest, in the last 30 to 60 minutes under this leader; 0 from an older program.
+    #[prost(uint64, tag = "7")]
+    pub peak_millimessages_per_s: u64,
 }
 /// A range on its way to another cell.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

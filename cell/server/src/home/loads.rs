@@ -11,6 +11,8 @@ use cell_core::view::OwnedRange;
 use cell_types::{KeyRange, PlacementKey, RangeLoad};
 use tokio::time::Instant;
 
+use super::peaks::{Peaks, Weights};
+
 /// After this time an entry counts for 1/e: short enough to follow people, long enough to be calm.
 const FADING: Duration = Duration::from_secs(30);
 
@@ -50,6 +52,7 @@ pub(super) struct Loads(Mutex<Known>);
 #[derive(Default)]
 struct Known {
     entries: Sample,
+    peaks: Peaks,
     /// When this leader took over from another one, and the ranges that the cell had then. Of all others it knows the whole past: they
     /// began empty, or came with their load.
     taken_over: Option<(Instant, Vec<KeyRange>)>,
@@ -105,13 +108,11 @@ impl Sample {
     }
 
     /// By key, with how much each counts now; of those that were seen here, none before `since`.
-    fn weights(&self, since: Option<Instant>) -> Vec<(PlacementKey, f64)> {
+    fn weights(&self, since: Option<Instant>) -> Weights {
         let now = Instant::now();
         let fades = |kept: &Kept| kept.stands_for * (-(now - kept.at).div_duration_f64(FADING)).exp();
         let counts = |kept: &&Kept| kept.is_past || since.is_none_or(|since| kept.at >= since);
-        let mut weights: Vec<_> = self.kept.iter().filter(counts).map(|kept| (kept.key, fades(kept))).collect();
-        weights.sort_unstable_by_key(|(key, _)| *key);
-        weights
+        self.kept.iter().filter(counts).map(|kept| (kept.key, fades(kept))).collect()
     }
 }
 
@@ -125,11 +126,11 @@ impl Loads {
     /// another leader.
     pub(super) fn take_over(&self, ranges: Vec<KeyRange>) {
         let taken_over = (!ranges.is_empty()).then(|| (Instant::now(), ranges));
-        *self.lock() = Known { entries: Sample::default(), taken_over };
+        *self.lock() = Known { taken_over, ..Known::default() };
     }
 
     pub(super) fn is_measuring(&self) -> bool {
-        self.lock().taken_over.as_ref().is_some_and(|(at, _)| at.elapsed() < MEASURING)
+        self.lock().is_measuring()
     }
 
     /// A range comes from another cell, where it got so many thousandths of an entry per second: it will go on like this.
@@ -140,11 +141,16 @@ impl Loads {
         let at = Instant::now();
         let step = range.len() / EXPECTED;
         let stands_for = load as f64 / 1_000.0 * FADING.as_secs_f64() / EXPECTED as f64;
-        for n in 0..EXPECTED {
-            let place = u128::from(range.start().get()) + step * n + step / 2;
-            let key = PlacementKey::new(u64::try_from(place).unwrap_or(u64::MAX));
-            known.entries.kept.push_back(Kept { at, key, stands_for, bytes: ENTRY_BYTES_MIN, is_past: true });
-        }
+        let places = (0..EXPECTED).map(|n| u128::from(range.start().get()) + step * n + step / 2);
+        let keys = places.map(|place| PlacementKey::new(u64::try_from(place).unwrap_or(u64::MAX)));
+        known.entries.kept.extend(keys.clone().map(|key| Kept {
+            at,
+            key,
+            stands_for,
+            bytes: ENTRY_BYTES_MIN,
+            is_past: true,
+        }));
+        known.peaks.replace(range, &keys.map(|key| (key, stands_for)).collect());
         // Measured for as long as it takes: what it weighs now is what it weighs.
         if let Some((_, ranges)) = &mut known.taken_over {
             ranges.retain(|taken| !taken.overlaps(range));
@@ -159,18 +165,28 @@ impl Loads {
         (inside.map(|kept| kept.stands_for * kept.bytes as f64).sum::<f64>() / LATELY.as_secs_f64()) as u64
     }
 
-    /// `sessions` are the keys of those that are connected. Bytes are left at 0: the state knows them.
-    pub(super) fn of(&self, ranges: &[OwnedRange], sessions: impl Iterator<Item = PlacementKey>) -> Vec<RangeLoad> {
+    /// Thousandths of an entry per second, as [`Self::of`] has them.
+    pub(super) fn rate(&self, range: KeyRange) -> u64 {
         let known = self.lock();
+        known.rate(range, known.entries.weights(known.counts_since()).of(range))
+    }
+
+    /// Of all ranges that the cell owns, whose peaks are looked for at these calls. `sessions` are the keys of those that are connected.
+    /// Bytes are left at 0: the state knows them.
+    pub(super) fn of(&self, ranges: &[OwnedRange], sessions: impl Iterator<Item = PlacementKey>) -> Vec<RangeLoad> {
+        let mut known = self.lock();
         let weights = known.entries.weights(known.counts_since());
+        if !known.is_measuring() {
+            known.peaks.note(&weights, ranges);
+        }
+        let peak = known.peaks.highest(ranges);
         let load = |&(range, epoch): &OwnedRange| {
-            let begin = weights.partition_point(|(key, _)| *key < range.start());
-            let len = weights[begin..].partition_point(|(key, _)| range.contains(*key));
-            let inside = &weights[begin..begin + len];
+            let inside = weights.inside(range);
             RangeLoad {
                 range,
                 epoch,
-                millimessages_per_s: known.rate(range, inside.iter().map(|(_, weight)| weight).sum()),
+                millimessages_per_s: known.rate(range, weights.of(range)),
+                peak_millimessages_per_s: (1_000.0 * peak.of(range) / FADING.as_secs_f64()) as u64,
                 bytes: 0,
                 sessions: 0,
                 middle: middle(inside).filter(|middle| *middle > range.start()),
@@ -206,6 +222,10 @@ fn middle(weights: &[(PlacementKey, f64)]) -> Option<PlacementKey> {
 }
 
 impl Known {
+    fn is_measuring(&self) -> bool {
+        self.taken_over.as_ref().is_some_and(|(at, _)| at.elapsed() < MEASURING)
+    }
+
     /// Thousandths of an entry per second. An even load of one per second weighs [`FADING`] in the end, and less at first.
     fn rate(&self, range: KeyRange, weight: f64) -> u64 {
         let full = self.measured_since(range).map_or(1.0, |since| {
@@ -261,6 +281,25 @@ mod tests {
         assert!((2_900..3_100).contains(&rates[0]) && (950..1_050).contains(&rates[1]), "{rates:?}");
         let found = loads.of(&[range("0-80")], [3, 4, 0x90].map(PlacementKey::new).into_iter());
         assert_eq!((found[0].sessions, found[0].middle.map(PlacementKey::get)), (2, Some(0x20)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_peak_is_that_of_the_ranges_that_are_left_and_is_forgotten_within_an_hour() {
+        let loads = Loads::default();
+        let peaks = |ranges: &[&str]| -> Vec<u64> {
+            let found = loads.of(&ranges.iter().map(|text| range(text)).collect::<Vec<_>>(), std::iter::empty());
+            found.iter().map(|load| (load.peak_millimessages_per_s + 50_000) / 100_000 * 100).collect()
+        };
+        serve(&loads, &[(0x10, 1_000), (0x90, 100)], 180).await;
+        assert_eq!(peaks(&["0-80", "80-100"]), [1_000, 100]);
+        serve(&loads, &[(0x90, 300)], 180).await;
+        assert_eq!(peaks(&["0-80", "80-100"]), [1_000, 100], "a lull");
+        loads.expect(range("100-200").0, 200_000);
+        advance(Duration::from_mins(26)).await;
+        assert_eq!(peaks(&["0-80", "80-100", "100-200"]), [1_000, 100, 200], "what came would have been there");
+        assert_eq!(peaks(&["80-100"]), [100], "the busy range has left");
+        advance(Duration::from_mins(31)).await;
+        assert_eq!(peaks(&["0-80", "80-100"]), [0, 0]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -324,6 +363,7 @@ mod tests {
             serve(&loads, &[(0x10, 1_000)], 1).await;
         }
         assert!((950..1_050).contains(&rates(&loads, &["0-100"])[0]));
+        assert!(loads.of(&[range("0-100")], std::iter::empty())[0].peak_millimessages_per_s < 1_050_000);
         loads.take_over(Vec::new());
         assert!(!loads.is_measuring(), "nothing weighs nothing");
     }

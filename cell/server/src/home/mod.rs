@@ -11,6 +11,7 @@ mod missed;
 mod opening;
 mod outlet;
 mod pacing;
+mod peaks;
 mod presence;
 mod refusal;
 mod retention;

@@ -136,14 +136,14 @@ impl Home {
         self.pushes.get()
     }
 
-    /// How heavy these ranges are for this home. Bytes are left at 0: the state knows them.
+    /// How heavy the ranges of its cell are for this home. Bytes are left at 0: the state knows them.
     pub fn loads(&self, ranges: &[OwnedRange]) -> Vec<RangeLoad> {
         self.loads.of(ranges, self.lock().table.iter().map(|subscription| subscription.key.placement))
     }
 
     /// Thousandths of a mailbox entry per second.
-    pub fn rate(&self, range: OwnedRange) -> u64 {
-        self.loads.of(&[range], std::iter::empty()).iter().map(|load| load.millimessages_per_s).sum()
+    pub fn rate(&self, range: KeyRange) -> u64 {
+        self.loads.rate(range)
     }
 
     /// Bytes per second that a range has grown by in the last few seconds; [`Self::loads`] follows a change only within a minute.

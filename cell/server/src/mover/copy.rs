@@ -107,7 +107,7 @@ impl<'a> Copy<'a> {
         self.tools.caller.board.expect(&self.outgoing.to);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
         // Last, since those rounds may take seconds: a load that rises meanwhile would make the target seem light.
-        let load = self.tools.home.rate((self.outgoing.range, self.outgoing.epoch));
+        let load = self.tools.home.rate(self.outgoing.range);
         Ok(Ready { progress: self.progress.clone(), digest, load })
     }
 

@@ -137,6 +137,7 @@ mod tests {
                 range: range(text),
                 epoch: Epoch::new(1),
                 millimessages_per_s,
+                peak_millimessages_per_s: 0,
                 bytes: 1_500_000,
                 sessions: 7,
                 middle: None,

@@ -9,7 +9,7 @@ use cell_types::ReplicaName;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use operator_adapter::Call;
-use operator_plan::{Action, Observed, Policy, Process, Verb, assess_every_cell, plan, rebalance};
+use operator_plan::{Action, Observed, Process, Verb, assess_every_cell, plan, rebalance};
 use tokio::time::timeout;
 
 use super::control::{Answer, Request};
@@ -95,7 +95,7 @@ impl Reconciler {
         let Executor { desired, cluster, .. } = &self.executor;
         let mut planned = desired.clone();
         if cluster.rebalancing {
-            planned.balance = Policy::Automatic;
+            planned.begin_rebalancing();
         }
         let mut moves = cluster.moves.clone();
         for wanted in cluster.moves.wanted() {

@@ -32,7 +32,7 @@ use k8s_openapi::api::core::v1::{Pod, Secret};
 use k8s_openapi::jiff::SignedDuration;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
-use operator_plan::{Desired, Policy, Verb, plan};
+use operator_plan::{Desired, Verb, plan};
 use tokio::time::Instant;
 
 pub use context::Context;
@@ -195,7 +195,7 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
     let annotations = object.metadata.annotations.clone().unwrap_or_default();
     let rebalance = rebalance::follow(&annotations, before.rebalance.as_ref(), (&wish.desired, &observed));
     if rebalance.as_ref().is_some_and(|rebalance| !rebalance.done) {
-        wish.desired.balance = Policy::Automatic;
+        wish.desired.begin_rebalancing();
     }
     let planned = plan(&wish.desired, &observed);
     let (actions, asked) = asked::join((&wish.desired, &observed), &found.asked, planned, patience.now);

@@ -12,7 +12,7 @@ use operator_plan::{
 };
 
 use super::count;
-use super::users::{Dice, Users};
+use super::users::{Dice, Users, remember};
 
 /// Rounds that a move takes.
 const MOVE_ROUNDS: u32 = 4;
@@ -50,6 +50,8 @@ pub(crate) struct Cluster {
     pub(crate) desired: Desired,
     pub(crate) cells: BTreeMap<CellName, ModelCell>,
     pub(crate) users: Users,
+    /// What they did at other times that cells remember; they have stored as much as by the first.
+    pub(crate) lately: Vec<Users>,
     pub(crate) noise: Noise,
     /// A cell that nobody can ask.
     pub(crate) silent: Option<CellName>,
@@ -78,6 +80,7 @@ impl Cluster {
             desired: wish(cells, replicas),
             cells: BTreeMap::new(),
             users,
+            lately: Vec::new(),
             noise: Noise::None,
             silent: None,
             one_fails_of: 0,
@@ -178,7 +181,7 @@ impl Cluster {
 
     pub(crate) fn observed(&mut self) -> Observed {
         let noise: BTreeMap<CellName, f64> = self.cells.keys().map(|name| (name.clone(), self.wave(name))).collect();
-        let Self { cells, users, dice, noise: kind, .. } = self;
+        let Self { cells, users, lately, dice, noise: kind, .. } = self;
         let mut factor = |cell: &CellName, dice: &mut Dice| match kind {
             Noise::Ranges(swing) => 1.0 + *swing * (2.0 * dice.part() - 1.0),
             Noise::None | Noise::Waves(_) => noise[cell],
@@ -189,6 +192,7 @@ impl Cluster {
             let loads = cell.ranges.iter().map(|(range, epoch)| users.load(*range, *epoch, &owned, factor(name, dice)));
             let mut status = cell.status();
             status.loads = loads.collect();
+            remember(&mut status.loads, lately, &owned);
             let receives = cells.values().flat_map(|from| &from.moves).filter(|moving| moving.is_received_by(name));
             status.receives = receives.map(|moving| moving.range).collect();
             observed.cells.insert(name.clone(), cell.observed(&status));

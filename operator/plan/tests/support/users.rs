@@ -77,6 +77,7 @@ impl Users {
             range,
             epoch,
             millimessages_per_s: (messages * factor * 1_000.0) as u64,
+            peak_millimessages_per_s: 0,
             bytes: self.counted(range, owned) as u64,
             sessions: ((end - first) as f64 * factor) as u32,
             middle: (middle < end).then(|| PlacementKey::new(self.keys[middle])),
@@ -107,5 +108,15 @@ impl Users {
 
     fn up_to(&self, index: usize) -> f64 {
         if index == 0 { 0.0 } else { self.sums[index - 1] }
+    }
+}
+
+/// Gives the loads of a cell the peaks of the busiest of these times, and the bytes of the first.
+pub(crate) fn remember(loads: &mut [RangeLoad], lately: &[Users], owned: &[KeyRange]) {
+    let all = |users: &Users| owned.iter().map(|range| users.messages_per_s(*range)).sum::<f64>();
+    let Some(busiest) = lately.iter().max_by(|a, b| all(a).total_cmp(&all(b))) else { return };
+    for load in loads {
+        load.peak_millimessages_per_s = (busiest.messages_per_s(load.range) * 1_000.0) as u64;
+        load.bytes = lately[0].counted(load.range, owned) as u64;
     }
 }
