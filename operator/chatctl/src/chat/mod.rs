@@ -68,7 +68,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
         if finish.is_some() && shell.asked.is_empty() && lines.is_empty() {
             break Ok(());
         }
-        let deadline = finish.or(shell.change.as_ref().map(|(until, _)| *until).filter(|_| !is_person));
+        let deadline = finish.or(shell.change.as_ref().map(|change| change.until).filter(|_| !is_person));
         // A terminal's Ctrl-C comes as input.
         let reads_on = lines.is_empty() || (shell.holds_lines && is_person);
         let wants = tokio::select! {
@@ -109,7 +109,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
         bail!("the chat has ended: {why}");
     }
     // A person has read them; a script has only this.
-    let is_broken_off = !lines.is_empty() || shell.change.is_some() || !shell.talk.is_all_sent();
+    let is_broken_off = !lines.is_empty() || shell.change.is_some() || !shell.talk.is_all_sent(None);
     if (shell.has_failed || is_broken_off) && !is_person {
         bail!("not all was done that was asked for: the chat was broken off, or lines that begin with `!` say what");
     }
@@ -130,11 +130,19 @@ struct Shell {
     reads: Reads,
     /// Piped or pasted, the next lines come before a group is made, found or changed, and are meant for afterwards.
     holds_lines: bool,
-    /// A change that is asked for when the messages before it are answered; in a script they have until then.
-    change: Option<(Instant, Asked)>,
+    change: Option<Change>,
     /// No more input is taken, and answers are waited for until then.
     finish: Option<Instant>,
     has_failed: bool,
+}
+
+/// It is asked for when the messages before it are answered.
+struct Change {
+    asked: Asked,
+    /// Only those to this conversation: a person does not wait for a cell that is down elsewhere.
+    after: Option<ConversationId>,
+    /// In a script they have until then.
+    until: Instant,
 }
 
 /// What the person has seen and the cluster was not told yet: one request at a time, each for the latest.
@@ -191,19 +199,26 @@ impl Shell {
                     self.holds_lines = true;
                     self.ask(|client| asks::make(client, name, users));
                 }
-                Do::AddMembers { group, users } => self.change(|client| asks::add(client, group, users)),
-                Do::RemoveMembers { group, users } => self.change(|client| asks::remove(client, group, users)),
-                Do::LeaveGroup { group } => self.change(|client| asks::leave(client, group)),
+                Do::AddMembers { group, users } => self.change(Some(group), |client| asks::add(client, group, users)),
+                Do::RemoveMembers { group, users } => {
+                    self.change(Some(group), |client| asks::remove(client, group, users))
+                }
+                Do::LeaveGroup { group } => self.change(Some(group), |client| asks::leave(client, group)),
                 Do::ShowMembers { group } => self.show(|client| asks::members(client, group)),
-                Do::Block { user, on } => self.change(|client| asks::block(client, user, on)),
-                Do::Hide { conversation, cseq } => self.change(|client| asks::hide(client, conversation, cseq)),
+                Do::Block { user, on } => {
+                    let with = self.talk.conversation_with(&user.clone().into());
+                    self.change(Some(with), |client| asks::block(client, user, on));
+                }
+                Do::Hide { conversation, cseq } => {
+                    self.change(Some(conversation), |client| asks::hide(client, conversation, cseq));
+                }
                 Do::Quit if screen.is_terminal() => return Next::Leave,
                 Do::Quit | Do::Finish => self.finish = Some(Instant::now() + FINISH_MAX),
                 Do::Leave => return Next::Leave,
                 Do::Stop(why) => return Next::Stopped(why),
             }
         }
-        self.asked.extend(self.change.take_if(|_| self.talk.is_all_sent()).map(|(_, change)| change));
+        self.asked.extend(self.change.take_if(|change| self.talk.is_all_sent(change.after)).map(|change| change.asked));
         Next::GoOn
     }
 
@@ -212,22 +227,28 @@ impl Shell {
     }
 
     /// Takes its place among the lines: after the messages before it, and before those after it.
-    fn change<Asking: Future<Output = Answered> + 'static>(&mut self, ask: impl FnOnce(Client) -> Asking) {
+    fn change<Asking: Future<Output = Answered> + 'static>(
+        &mut self,
+        of: Option<ConversationId>,
+        ask: impl FnOnce(Client) -> Asking,
+    ) {
         self.holds_lines = true;
-        self.change = Some((Instant::now() + FINISH_MAX, Box::pin(ask(self.client.clone()))));
+        let (asked, after) = (Box::pin(ask(self.client.clone())), of.filter(|_| self.is_person));
+        self.change = Some(Change { asked, after, until: Instant::now() + FINISH_MAX });
     }
 
     /// A script sees things as they are at this line. A person goes on typing meanwhile.
     fn show<Asking: Future<Output = Answered> + 'static>(&mut self, ask: impl FnOnce(Client) -> Asking) {
-        if self.is_person { self.ask(ask) } else { self.change(ask) }
+        if self.is_person { self.ask(ask) } else { self.change(None, ask) }
     }
 
     /// Puts it into the outbox, or says why not.
     async fn send(&mut self, to: SendTarget, text: String) -> Option<Do> {
+        let conversation = self.talk.conversation_with(&to);
         match self.client.send(to, text.as_str()).await {
             Ok(handle) => {
                 let mid = handle.mid();
-                self.talk.in_outbox(mid, text);
+                self.talk.in_outbox(mid, conversation, text);
                 self.asked.push(Box::pin(async move { Answered::Sent(mid, handle.await) }));
                 None
             }

@@ -59,7 +59,7 @@ pub(super) struct Talk {
     peer: Option<SendTarget>,
     groups: Groups,
     /// In the outbox, not answered.
-    waiting: BTreeMap<MessageId, String>,
+    waiting: BTreeMap<MessageId, (ConversationId, String)>,
     /// Those of them that were refused: the client tells of each once more.
     refused: BTreeSet<MessageId>,
     /// Answered; the newest last.
@@ -122,10 +122,14 @@ impl Talk {
 
     /// The conversation that the person looks at.
     fn here(&self) -> Option<ConversationId> {
-        Some(match self.peer.as_ref()? {
+        self.peer.as_ref().map(|peer| self.conversation_with(peer))
+    }
+
+    pub(super) fn conversation_with(&self, peer: &SendTarget) -> ConversationId {
+        match peer {
             SendTarget::User(user) => ConversationId::direct(&self.me, user),
             SendTarget::Conversation(group) => *group,
-        })
+        }
     }
 
     /// From now on plain lines go there, and what was shown of it counts as read.
@@ -142,18 +146,18 @@ impl Talk {
     }
 
     /// The message is durable here; its handle will tell more.
-    pub(super) fn in_outbox(&mut self, mid: MessageId, text: String) {
-        self.waiting.insert(mid, text);
+    pub(super) fn in_outbox(&mut self, mid: MessageId, to: ConversationId, text: String) {
+        self.waiting.insert(mid, (to, text));
     }
 
-    /// No message that was typed here waits for its answer.
-    pub(super) fn is_all_sent(&self) -> bool {
-        self.waiting.is_empty()
+    /// No message that was typed here waits for its answer: none to this conversation, or none at all.
+    pub(super) fn is_all_sent(&self, to: Option<ConversationId>) -> bool {
+        self.waiting.values().all(|(waits_for, _)| to.is_some_and(|to| to != *waits_for))
     }
 
     /// The cluster has it.
     pub(super) fn sent(&mut self, mid: MessageId, sent: Sent) -> Vec<Do> {
-        let Some(text) = self.waiting.remove(&mid) else { return Vec::new() };
+        let Some((_, text)) = self.waiting.remove(&mid) else { return Vec::new() };
         if self.followed.len() == FOLLOWED_MAX {
             self.followed.pop_front();
         }
@@ -166,7 +170,7 @@ impl Talk {
     pub(super) fn not_sent(&mut self, mid: MessageId, why: &str) -> Vec<Do> {
         self.refused.insert(mid);
         let text = self.waiting.remove(&mid);
-        text.map(|text| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
+        text.map(|(_, text)| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
     }
 
     /// Something that the client heard.
@@ -243,6 +247,9 @@ impl Talk {
         }
         self.counted.clear();
         self.groups.are_some_unheard = snapshot.next.is_some();
+        if snapshot.next.is_none() {
+            self.groups.keep_only(&snapshot.conversations);
+        }
         let mut wants = Vec::from_iter(self.groups.are_some_unheard.then_some(Do::LearnNames));
         for conversation in &snapshot.conversations {
             self.groups.note(conversation);

@@ -2,9 +2,10 @@
 
 use std::process::ExitCode;
 
-use operator_plan::Action;
+use cell_types::CellName;
+use operator_plan::{Action, Observed, Verb};
 
-use super::waiting::{State, converged, wait};
+use super::waiting::{State, converged, in_words, wait_despite};
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::DrainArgs;
 use crate::local::control::Request;
@@ -23,7 +24,21 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return goes_on();
     }
-    wait(&args.data, |view, actions| judge(args, view, actions)).await
+    let is_elsewhere = |view: &View, action: &Action| !args.undo && is_elsewhere(action, &args.cell, &view.observed);
+    wait_despite(&args.data, is_elsewhere, |view, actions| judge(args, view, actions)).await
+}
+
+/// Whether it is a block at another cell, in spite of which this one gives its ranges away or has done so.
+fn is_elsewhere(action: &Action, cell: &CellName, observed: &Observed) -> bool {
+    let Verb::Blocked { object, .. } = &action.verb else { return false };
+    let Some(other) = object.cell().filter(|other| other != cell) else { return false };
+    let leader = observed.cells.get(cell).and_then(|seen| seen.leader());
+    is_empty(cell, observed) || leader.is_some_and(|(_, status)| status.moves.iter().any(|one| one.to != other))
+}
+
+fn is_empty(cell: &CellName, observed: &Observed) -> bool {
+    let leader = observed.cells.get(cell).and_then(|seen| seen.leader()).filter(|_| observed.serves(cell));
+    leader.is_some_and(|(_, status)| status.ranges.is_empty() && status.moves.is_empty() && status.receives.is_empty())
 }
 
 fn judge(args: &DrainArgs, view: &View, actions: &[Action]) -> State {
@@ -40,15 +55,30 @@ fn judge(args: &DrainArgs, view: &View, actions: &[Action]) -> State {
             State::GivenUp(format!("somebody has asked for something else of {} meanwhile", args.cell))
         }
         State::Done(cells) if !args.undo => State::Done(format!("{} is offline and may stay so; {cells}", args.cell)),
+        // The planner would wait for that for as long as it takes.
+        State::GoesOn { .. }
+            if !args.undo && is_empty(&args.cell, &view.observed) && is_any_in_trouble(view, actions) =>
+        {
+            let done = format!("{} is offline and may stay so; {}", args.cell, in_words(view));
+            State::Done(format!("{done}. Not all is well: look at `chatctl status`"))
+        }
         state => state,
     }
 }
 
+fn is_any_in_trouble(view: &View, actions: &[Action]) -> bool {
+    view.observed.cells.keys().any(|cell| !view.observed.serves(cell))
+        || actions.iter().any(|action| matches!(action.verb, Verb::Blocked { .. }))
+}
+
 #[cfg(test)]
 mod tests {
+    use operator_plan::Object;
+    use operator_plan::action::Gate;
+
     use super::*;
     use crate::cli::Data;
-    use crate::local::example::cell;
+    use crate::local::example::{cell, observed, status};
 
     fn judged(name: &str, undo: bool, view: &View) -> State {
         judge(&DrainArgs { cell: cell(name), undo, no_wait: false, data: Data { data: "".into() } }, view, &[])
@@ -59,6 +89,23 @@ mod tests {
         let ended = "c1 was one too many, and has ended for good";
         assert_eq!(judged("c1", false, &View::example()), State::Done(format!("{ended}; 1 cell: c0 owns 1 range")));
         assert!(matches!(judged("c1", true, &View::example()), State::GivenUp(why) if why.starts_with(ended)));
+    }
+
+    #[test]
+    fn a_cell_is_drained_though_another_is_down_unless_that_is_why_nothing_moves() {
+        let ends = |owner: &str| {
+            let owns = |name| -> &[&str] { if name == owner { &["0-10"] } else { &[] } };
+            let mut view = View::example();
+            view.observed = observed(&["c0", "c1", "c2"].map(|name| (name, owns(name))));
+            view.desired.offline.insert(cell("c1"));
+            status(&mut view.observed, "c2").serving = false;
+            let (object, clears) = (Object::Cell(cell("c2")), String::new());
+            let blocked = Action { verb: Verb::Blocked { gate: Gate::QuorumLost, object, clears }, why: String::new() };
+            let args = DrainArgs { cell: cell("c1"), undo: false, no_wait: false, data: Data { data: "".into() } };
+            (is_elsewhere(&blocked, &args.cell, &view.observed), judge(&args, &view, &[blocked]))
+        };
+        assert!(matches!(ends("c0"), (true, State::Done(said)) if said.contains("Not all is well")));
+        assert!(matches!(ends("c1"), (false, State::GoesOn { .. })));
     }
 
     #[test]

@@ -46,7 +46,7 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
         state => state,
     };
     let is_elsewhere =
-        |action: &Action| before.as_ref().is_some_and(|view| is_elsewhere(action, &wanted, &view.observed));
+        |_: &View, action: &Action| before.as_ref().is_some_and(|view| is_elsewhere(action, &wanted, &view.observed));
     wait_despite(&args.data, is_elsewhere, |view, _| judge(view)).await
 }
 

@@ -37,5 +37,5 @@ async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
             _ => converged(view, actions),
         }
     };
-    wait_despite(&args.data, is_of_another, judge).await
+    wait_despite(&args.data, |_, action| is_of_another(action), judge).await
 }

@@ -45,13 +45,13 @@ pub(super) enum State {
 
 /// Waits until `judge` says that it is done. Meanwhile it says what the planner does, and what `up` fails to do.
 pub(super) async fn wait(data: &Data, judge: impl Fn(&View, &[Action]) -> State) -> anyhow::Result<ExitCode> {
-    wait_despite(data, |_| false, judge).await
+    wait_despite(data, |_, _| false, judge).await
 }
 
 /// The same, and what is blocked does not end the waiting if it `is_beside_the_point`.
 pub(super) async fn wait_despite(
     data: &Data,
-    is_beside_the_point: impl Fn(&Action) -> bool,
+    is_beside_the_point: impl Fn(&View, &Action) -> bool,
     judge: impl Fn(&View, &[Action]) -> State,
 ) -> anyhow::Result<ExitCode> {
     let mut progress = Progress::to_stdout();
@@ -76,7 +76,7 @@ pub(super) async fn wait_despite(
 /// None if the cluster was stopped.
 async fn follow(
     data: &Data,
-    is_beside_the_point: impl Fn(&Action) -> bool,
+    is_beside_the_point: impl Fn(&View, &Action) -> bool,
     judge: impl Fn(&View, &[Action]) -> State,
     progress: &mut Progress<std::io::Stdout>,
 ) -> anyhow::Result<Option<String>> {
@@ -91,8 +91,9 @@ async fn follow(
         for action in performed.iter().filter(|action| is_step(&action.verb)) {
             progress.say(&action.verb.to_string(), &action.to_string())?;
         }
-        let blocked =
-            actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. }) && !is_beside_the_point(action));
+        let blocked = actions
+            .iter()
+            .find(|action| matches!(action.verb, Verb::Blocked { .. }) && !is_beside_the_point(&view, action));
         match blocked {
             None => blocked_since = None,
             Some(action) => {
@@ -157,10 +158,10 @@ fn is_of_one_replica(verb: &Verb, observed: &Observed) -> bool {
 }
 
 /// `2 cells: c0 owns 1 range, c1 owns 3 ranges`
-fn in_words(view: &View) -> String {
-    let owns = |(cell, seen): (&CellName, &ObservedCell)| {
-        let ranges = seen.leader().map_or(0, |(_, status)| status.ranges.len());
-        format!("{cell} owns {}", counted(ranges, "range"))
+pub(super) fn in_words(view: &View) -> String {
+    let owns = |(cell, seen): (&CellName, &ObservedCell)| match seen.leader() {
+        Some((_, status)) => format!("{cell} owns {}", counted(status.ranges.len(), "range")),
+        None => format!("{cell} has no leader"),
     };
     let cells: Vec<String> = view.observed.cells.iter().map(owns).collect();
     format!("{}: {}", counted(cells.len(), "cell"), cells.join(", "))

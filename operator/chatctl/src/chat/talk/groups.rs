@@ -41,6 +41,11 @@ impl Groups {
         self.are_some_unheard = false;
     }
 
+    /// One has gone from all others, unheard.
+    pub(super) fn keep_only(&mut self, all: &[ConversationView]) {
+        self.former.extend(self.names.extract_if(.., |group, _| all.iter().all(|view| view.id != *group)));
+    }
+
     pub(super) fn name(&self, group: ConversationId) -> &str {
         self.names.get(&group).or_else(|| self.former.get(&group)).map_or(UNNAMED, String::as_str)
     }

@@ -37,7 +37,7 @@ fn message(from: &str, cseq: u64, text: &str) -> MessageView {
 
 fn sent(talk: &mut Talk, number: u64, text: &str) -> Vec<Do> {
     let mid = MessageId::from_u128(u128::from(number));
-    talk.in_outbox(mid, text.to_owned());
+    talk.in_outbox(mid, conversation(), text.to_owned());
     let (cseq, ts) = (Cseq::new(number), Timestamp::from_millis(0));
     talk.sent(mid, Sent { mid, conversation: conversation(), cseq, ts })
 }
@@ -113,7 +113,7 @@ fn what_was_typed_here_is_not_shown_again_and_what_another_device_sent_is() {
     let mut talk = alice_with_bob();
     sent(&mut talk, 1, "hi");
     assert!(talk.heard(ClientEvent::Message(message("alice", 1, "hi"))).is_empty());
-    talk.in_outbox(MessageId::from_u128(2), "before its answer".into());
+    talk.in_outbox(MessageId::from_u128(2), conversation(), "before its answer".into());
     assert!(talk.heard(ClientEvent::Message(message("alice", 2, "before its answer"))).is_empty());
     assert_eq!(printed(talk.heard(ClientEvent::Message(message("alice", 3, "phone")))), ["alice: phone"]);
 }
@@ -246,6 +246,23 @@ fn changed(who: &str, change: MemberChange, by: &str) -> ClientEvent {
 }
 
 #[test]
+fn a_message_without_an_answer_holds_up_only_its_own_conversation() {
+    let mut talk = alice_in_team();
+    talk.in_outbox(MessageId::from_u128(1), conversation(), "hi".into());
+    assert_eq!([Some(team()), Some(conversation()), None].map(|to| talk.is_all_sent(to)), [true, false, false]);
+}
+
+#[test]
+fn a_group_that_a_whole_snapshot_lacks_gives_up_its_name() {
+    let mut talk = alice_in_team();
+    let other = view(ConversationId::group(&user("bob"), MessageId::from_u128(2)), "team", 0);
+    let (id, conversations) = (other.id, vec![other]);
+    let snapshot = Snapshot { at: Default::default(), conversations, next: None, shown_to: Default::default() };
+    talk.heard(ClientEvent::Reset { why: WhyFresh::Trimmed, snapshot });
+    assert_eq!(talk.find_group("team"), Ok(id));
+}
+
+#[test]
 fn a_group_is_made_and_plain_lines_go_there() {
     let mut talk = Talk::new(user("alice"), None);
     let users = vec![user("bob"), user("carol")];
@@ -375,7 +392,7 @@ fn the_last_messages_of_a_big_group_name_it_after_one_has_gone() {
 fn a_message_that_is_refused_is_told_of_once() {
     let (mut talk, mid) = (alice_in_team(), MessageId::from_u128(1));
     let failed = || ClientEvent::SendFailed { mid, to: team().into(), why: cell_client::SendFailure::TooLarge };
-    talk.in_outbox(mid, "hi".into());
+    talk.in_outbox(mid, conversation(), "hi".into());
     assert_eq!(talk.not_sent(mid, "no").len(), 1);
     assert!(talk.heard(failed()).is_empty());
     assert_eq!(alice_in_team().heard(failed()).len(), 1, "one of an earlier run has no other way");
