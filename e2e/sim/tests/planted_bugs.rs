@@ -9,14 +9,13 @@ const WORLDS_MAX: u64 = 200;
 
 /// Where the hunt for a bug that shows rarely begins: at the world that found it last, so that this test takes minutes. The table
 /// in docs/simulation.md counts from seed 1 on.
-const FIRST_SEEDS: [(Planted, u64); 20] = [
+const FIRST_SEEDS: [(Planted, u64); 19] = [
     (Planted::DeposedLeaderReads, 52),
     (Planted::WipedReplicaKeepsId, 15),
     (Planted::AfterIgnored, 82),
     (Planted::RepeatStoredAgain, 54),
     (Planted::NoEpochFence, 109),
     (Planted::DedupeLeftBehind, 19),
-    (Planted::OutboxDroppedAtFreeze, 224),
     (Planted::TwoOwnersAfterAbort, 11),
     (Planted::LateChunkAfterInstall, 7),
     (Planted::ChunkOfEarlierAttempt, 30),

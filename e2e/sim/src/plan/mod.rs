@@ -192,8 +192,28 @@ impl Plan {
             // Long enough on their way to be met there.
             self.sizes.weather.latency_us = (10_000, 20_000);
         }
+        if bug == Planted::OutboxDroppedAtFreeze {
+            self = self.with_deliveries_that_wait();
+        }
         self.bug = Some(bug.name().to_owned());
         self
+    }
+
+    /// Ranges move between two cells while a third is down, so that something is due in them which is not on its way yet. People are
+    /// many: a further message in a conversation would bring what was lost before it.
+    fn with_deliveries_that_wait(self) -> Self {
+        let moves = Some(Moves { wishes_ms: 200, rate_kib: Some(20_000) });
+        let sizes =
+            Sizes { cells: 3, replicas: 1, moves, users: 40, sends_ms: 1_000, chaos_ms: 12_000, ..Sizes::usual() };
+        let kill = |second: u32| Fault {
+            at_ms: u64::from(second) * 1_000,
+            upon: None,
+            for_ms: 700,
+            cell: second % sizes.cells,
+            what: What::Kill(Aim::Leader),
+        };
+        let faults = (2..12).map(kill).collect();
+        Self { sizes, faults, ..self }
     }
 
     /// The planted bug, if this version knows it.
