@@ -5,7 +5,7 @@ mod support;
 
 use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad};
 use operator_plan::{Action, ConditionKind, Policy, ReplicaStatus, Verb, plan, rebalance};
-use support::cluster::{Cluster, ModelCell, Noise, name, wish};
+use support::cluster::{Cluster, Noise, name, wish};
 use support::example;
 use support::users::{Dice, Users};
 
@@ -99,8 +99,7 @@ fn a_load_that_comes_and_goes_is_made_room_for_once() {
 /// The messages of each cell, by the mean of them; the lightest first.
 fn shares(cluster: &Cluster) -> Vec<f64> {
     let mean = cluster.users.messages_per_s(KeyRange::ALL) / cluster.cells.len() as f64;
-    let carried = |cell: &ModelCell| cell.ranges.keys().map(|range| cluster.users.messages_per_s(*range)).sum();
-    let mut shares: Vec<_> = cluster.cells.values().map(carried).map(|carried: f64| carried / mean).collect();
+    let mut shares: Vec<_> = cluster.cells.values().map(|cell| cluster.messages_per_s(cell) / mean).collect();
     shares.sort_by(f64::total_cmp);
     shares
 }
@@ -132,8 +131,8 @@ fn a_cell_in_a_lull_is_filled_when_its_peak_is_forgotten_or_a_person_asks() {
 #[test]
 fn a_rebalance_that_waits_for_a_silent_cell_follows_no_swings_meanwhile() {
     let mut cluster = in_a_lull();
-    let messages = |cell: &ModelCell| cell.ranges.keys().map(|range| cluster.users.messages_per_s(*range)).sum::<f64>();
-    cluster.silent = cluster.cells.iter().find(|(_, cell)| messages(cell) > 2_000.0).map(|(name, _)| name.clone());
+    cluster.silent =
+        cluster.cells.iter().find(|(_, cell)| cluster.messages_per_s(cell) > 2_000.0).map(|(name, _)| name.clone());
     cluster.desired.begin_rebalancing();
     let before = cluster.moves_begun;
     assert_eq!(cluster.steps(20).moves_begun, before);
@@ -181,8 +180,7 @@ fn a_scale_down_that_is_called_off_is_taken_back_beside_a_user_who_is_heavier_th
     for seed in 0..8 {
         let mut cluster = Cluster::settled(4, beside_two_who_write(seed, [24_000.0, 0.0]));
         let before = cluster.moves_begun;
-        let last = cluster.cells[&name(3)].ranges.keys().map(|range| cluster.users.messages_per_s(*range));
-        if last.sum::<f64>() > 24_000.0 {
+        if cluster.messages_per_s(&cluster.cells[&name(3)]) > 24_000.0 {
             continue;
         }
         cluster.scale(3);

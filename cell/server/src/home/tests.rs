@@ -123,9 +123,9 @@ impl Process {
         }
     }
 
-    /// Alice's, with bob.
-    async fn makes_group(&self) -> ConversationId {
-        let (mid, users) = (MessageId::from_u128(1), vec![user("bob")]);
+    /// Alice's.
+    async fn makes_group(&self, users: Vec<UserId>) -> ConversationId {
+        let mid = MessageId::from_u128(1);
         let make = MakeGroup { maker: user("alice"), mid, name: "g".into(), history: GroupHistory::Join, users };
         let made = self.home.replica.propose(Command::MakeGroup(make)).await;
         let Ok(Reply::Made { conversation }) = made else { panic!() };
@@ -205,9 +205,7 @@ fn an_add_that_is_begun_goes_on_after_a_full_queue() {
     Process::lives(folder.path(), async |process| {
         process.found().await;
         let (replica, mid) = (process.home.replica.clone(), MessageId::from_u128(1));
-        let make =
-            MakeGroup { maker: user("alice"), mid, name: "g".into(), history: GroupHistory::Join, users: vec![] };
-        let Ok(Reply::Made { conversation }) = replica.propose(Command::MakeGroup(make)).await else { panic!() };
+        let conversation = process.makes_group(Vec::new()).await;
         // It shares an entry with the first part, and is answered just before: the second finds no room.
         let crowded = replica.clone();
         replica.submit(Command::RemoveEnded, move |_| {
@@ -229,7 +227,7 @@ fn a_leave_that_its_gateway_sends_again_does_not_undo_an_add() {
     let folder = tempfile::tempdir().unwrap();
     Process::lives(folder.path(), async |process| {
         process.found().await;
-        let conversation = process.makes_group().await;
+        let conversation = process.makes_group(vec![user("bob")]).await;
         let add = HomeCommand::AddMembers { conversation, mid: MessageId::from_u128(2), users: vec![user("bob")] };
         process.does("bob", (7, 1), HomeCommand::Leave { conversation }).await;
         process.does("alice", (8, 1), add).await;
@@ -245,7 +243,7 @@ fn a_role_that_its_gateway_sends_again_does_not_undo_a_later_one() {
     let folder = tempfile::tempdir().unwrap();
     Process::lives(folder.path(), async |process| {
         process.found().await;
-        let conversation = process.makes_group().await;
+        let conversation = process.makes_group(vec![user("bob")]).await;
         let give = |role| HomeCommand::ChangeRole { conversation, user: user("bob"), role };
         process.does("alice", (7, 1), give(MemberRole::Admin)).await;
         process.does("alice", (8, 1), give(MemberRole::Member)).await;

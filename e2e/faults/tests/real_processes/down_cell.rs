@@ -65,11 +65,9 @@ async fn deliveries_to_a_cell_that_is_down_are_counted_and_hold_up_none_to_a_thi
     let status = cluster.wait_whole(HEAL_LIMIT).await?;
     let [home, stays, goes] = &status.cells[..] else { anyhow::bail!("not three cells: {status}") };
     let mut bots = users().filter(|user| home.owns(user.placement()));
-    let guest = |bot: &UserId, of: &Cell| {
-        users().find(|user| of.owns(user.placement()) && home.owns(ConversationId::direct(bot, user).home()))
-    };
-    let (near, far, bot) =
-        bots.find_map(|bot| Some((guest(&bot, stays)?, guest(&bot, goes)?, bot))).context("nobody lives so")?;
+    let (near, far, bot) = bots
+        .find_map(|bot| Some((guest(&bot, stays, home)?, guest(&bot, goes, home)?, bot)))
+        .context("nobody lives so")?;
     let (client, mut events) = cluster.connect(&bot, &home.replicas[0]).await?;
     tokio::spawn(async move { while events.next().await.is_some() {} });
     let (_near, mut near_events) = cluster.connect(&near, &stays.replicas[0]).await?;
@@ -104,8 +102,7 @@ async fn a_backlog_is_counted_also_by_a_cell_that_has_started_since() -> anyhow:
     let status = cluster.wait_whole(HEAL_LIMIT).await?;
     let [goes, home] = &status.cells[..] else { anyhow::bail!("not two cells: {status}") };
     let bot = users().find(|user| home.owns(user.placement())).context("the second cell has no users")?;
-    let is_guest = |user: &UserId| goes.owns(user.placement()) && home.owns(ConversationId::direct(&bot, user).home());
-    let far = users().find(is_guest).context("nobody lives so")?;
+    let far = guest(&bot, goes, home).context("nobody lives so")?;
     let (client, _events) = cluster.connect(&bot, &home.replicas[0]).await?;
 
     let sleeper = cluster.pid(&goes.replicas[0].name).await?;
@@ -144,6 +141,11 @@ async fn next_number(events: &mut Events) -> anyhow::Result<u64> {
 
 fn users() -> impl Iterator<Item = UserId> {
     (0..1_000).map(|number| format!("user{number}").parse().expect("that is a user id"))
+}
+
+/// A user of one cell whose conversation with `bot` is at home in another.
+fn guest(bot: &UserId, of: &Cell, home: &Cell) -> Option<UserId> {
+    users().find(|user| of.owns(user.placement()) && home.owns(ConversationId::direct(bot, user).home()))
 }
 
 /// Somebody whose conversation with `bot` is at home in this cell.

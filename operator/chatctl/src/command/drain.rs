@@ -37,7 +37,7 @@ fn is_elsewhere(action: &Action, cell: &CellName, observed: &Observed) -> bool {
 }
 
 fn is_empty(cell: &CellName, observed: &Observed) -> bool {
-    let leader = observed.cells.get(cell).and_then(|seen| seen.leader()).filter(|_| observed.serves(cell));
+    let leader = observed.cells.get(cell).and_then(|seen| seen.serving_leader());
     leader.is_some_and(|(_, status)| status.ranges.is_empty() && status.moves.is_empty() && status.receives.is_empty())
 }
 

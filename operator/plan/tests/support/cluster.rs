@@ -173,10 +173,12 @@ impl Cluster {
 
     /// Messages of the heaviest cell by those of a mean one, in truth.
     pub(crate) fn heaviest_by_mean(&self) -> f64 {
-        let messages =
-            |cell: &ModelCell| cell.ranges.keys().map(|range| self.users.messages_per_s(*range)).sum::<f64>();
-        let cells: Vec<f64> = self.cells.values().map(messages).collect();
+        let cells: Vec<f64> = self.cells.values().map(|cell| self.messages_per_s(cell)).collect();
         cells.iter().copied().fold(0.0, f64::max) / (cells.iter().sum::<f64>() / cells.len() as f64)
+    }
+
+    pub(crate) fn messages_per_s(&self, cell: &ModelCell) -> f64 {
+        cell.ranges.keys().map(|range| self.users.messages_per_s(*range)).sum()
     }
 
     pub(crate) fn observed(&mut self) -> Observed {
