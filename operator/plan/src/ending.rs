@@ -5,7 +5,7 @@ use cell_types::ReplicaName;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Object, Process, Slot, Verb};
+use crate::{Action, Object, Process, Restart, Slot, Verb};
 
 /// Cells that are too many and own nothing, send nothing and receive nothing.
 pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
@@ -72,6 +72,10 @@ fn ask(replica: &ReplicaName, slot: &Slot) -> Action {
     let why = format!("{replica} is not wanted any more, and its volume is asked first what it holds");
     let verb = match slot.process {
         Process::Absent => Verb::StartReplica { replica: replica.clone() },
+        // Nothing else renews the replicas of a cell that is over.
+        Process::BackingOff if slot.outdated => {
+            Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now }
+        }
         Process::Running | Process::BackingOff => Verb::Wait { object: Object::Replica(replica.clone()) },
     };
     Action { verb, why }

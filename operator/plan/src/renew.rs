@@ -132,6 +132,9 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
         && !cell.seen.has_last_volume(leader)
         && renewed(cell).next().is_some()
     {
+        if let Some(keyless) = keyless(cell, false).pop().filter(|_| !status.lacks_token_keys) {
+            return Some(wait_for_keys(keyless));
+        }
         let why = format!("{leader} was started alone, and is to have company");
         return Some(restart(leader, Restart::Now, why));
     }

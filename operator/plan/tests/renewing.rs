@@ -112,6 +112,11 @@ fn the_only_voter_goes_on_until_its_company_shows_that_the_newer_settings_start(
     slot(&mut ending, 1).ending = true;
     assert!(!is_disturbed(ending), "nor does that one");
     assert!(is_disturbed(seen(1, &[0]).answering(1, Joining)));
+    let mut keyless = seen(1, &[0]).answering(1, Joining);
+    keyless.status(1).lacks_token_keys = true;
+    assert!(!is_disturbed(keyless.clone()), "nobody could sign in afterwards");
+    keyless.status(0).lacks_token_keys = true;
+    assert!(is_disturbed(keyless), "it has no keys to lose");
 }
 
 #[test]

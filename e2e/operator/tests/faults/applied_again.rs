@@ -1,4 +1,4 @@
-//! A cluster that went with all it had is applied again, while a pod of its second cell is still ending.
+//! A cluster that went with all it had is applied again, while something of its second cell is still there.
 
 use e2e_operator::api::says;
 use serde_json::json;
@@ -27,4 +27,26 @@ fn a_new_cluster_waits_for_the_last_pod_of_the_one_before() {
             operator.check().await.unwrap();
         });
     }
+}
+
+#[test]
+fn a_new_cluster_does_not_begin_beside_a_volume_that_the_one_before_has_retained() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Server::default());
+        let labels = json!({ "chatcells.dev/cluster": "demo", "chatcells.dev/retained": "true" });
+        let claim = json!({ "metadata": { "labels": labels } });
+        operator.server.way().kubernetes.api.put("persistentvolumeclaims", "data-demo-c1-0", claim);
+        operator.wish(r#"{"cells":2}"#);
+        operator.look_often(5).await;
+        {
+            let api = &mut operator.server.way().kubernetes.api;
+            assert_eq!(api.all("statefulsets").len(), 0);
+            let cluster = api.get("chatclusters", "demo").unwrap();
+            assert!(says(cluster, "Blocked", "True"), "{}", cluster["status"]);
+            assert!(cluster["status"].to_string().contains("data-demo-c1-0"), "{}", cluster["status"]);
+            api.remove("persistentvolumeclaims", "data-demo-c1-0");
+        }
+        operator.settle().await.unwrap();
+        operator.check().await.unwrap();
+    });
 }

@@ -3,7 +3,7 @@
 use e2e_operator::api::says;
 use e2e_operator::text;
 
-use crate::fault::Server;
+use crate::fault::{Fault, Mode, Server};
 use crate::life::{Operator, in_its_time};
 use crate::pairs::{Operation, destroy};
 
@@ -52,4 +52,31 @@ fn a_cell_that_would_stop_with_one_node_is_told_of_and_ready() {
             assert!(says(api.get("chatclusters", "demo").unwrap(), "Fragile", is_fragile), "{last:?}");
         }
     });
+}
+
+/// A new pod on the old claim would wait for the lost node for ever, and not count as lost.
+#[test]
+fn a_lost_replica_gets_a_new_volume_whichever_write_fails() {
+    let replace = |fault: Option<usize>| {
+        in_its_time(async {
+            let mut operator = Operator::settled(r#"{"cells":1}"#).await;
+            let server = operator.server.clone();
+            let volume = || {
+                let way = server.way();
+                let claim = way.kubernetes.api.get("persistentvolumeclaims", "data-demo-c0-1");
+                claim.map(|claim| claim["metadata"]["uid"].clone())
+            };
+            let (lost, before) = (volume(), server.way().calls);
+            destroy(&operator, Operation::NodeLoss);
+            server.way().fault = fault.map(|at| Fault { at, mode: Mode::ServerError });
+            operator.look_often(LOOKS).await;
+            assert_ne!(volume(), lost, "call {fault:?} failed");
+            server.way().writes.iter().copied().filter(|call| *call > before).collect::<Vec<_>>()
+        })
+    };
+    let writes = replace(None);
+    assert!(writes.len() >= 2, "the claim and the pod go");
+    for call in writes {
+        replace(Some(call));
+    }
 }

@@ -97,8 +97,10 @@ pub(crate) fn build(
                 steps.deletes.extend(pod(names, found, replica, kind));
             }
             Verb::ReplaceReplica { replica } => {
-                steps.deletes.extend(claim(names, found, replica));
-                steps.deletes.extend(pod(names, found, replica, Kind::LostPod));
+                // The pod only once the claim is going: a new pod on the old claim would wait for the lost node for ever.
+                steps
+                    .deletes
+                    .extend(claim(names, found, replica).or_else(|| pod(names, found, replica, Kind::LostPod)));
             }
             Verb::RecordFounders(founders) => {
                 steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());

@@ -41,6 +41,8 @@ pub(crate) struct Found {
     pub(crate) sets: Vec<StatefulSet>,
     pub(crate) pods: Vec<Pod>,
     pub(crate) claims: Vec<PersistentVolumeClaim>,
+    /// The names of the claims of cells that have ended, which are not among those.
+    pub(crate) retained: Vec<String>,
     /// None: an older installation does not know them.
     pub(crate) cells: Option<Vec<ChatCellObject>>,
     /// These, the account, Services, budgets and policies as they are, to see whether they are still as they should be.
@@ -68,6 +70,11 @@ impl Found {
         let owners =
             sets.chain(kept.into_iter().flatten()).flat_map(|metadata| metadata.owner_references.iter().flatten());
         owners.into_iter().any(|owner| owner.kind == "ChatCluster" && owner.uid != uid)
+    }
+
+    /// A claim that an earlier `ChatCluster` of this name has retained. Cells are numbered anew, and one would mount it by its name.
+    pub(crate) fn retained_by_another(&self) -> Option<&String> {
+        self.retained.first().filter(|_| self.record.is_none() && self.sets.is_empty() && self.claims.is_empty())
     }
 
     /// A pod or claim that is about to go, where there is neither a record nor a set: it has outlived a `ChatCluster` of this name.
@@ -114,11 +121,12 @@ pub(crate) async fn dereference(
         list_known::<ChatCellObject>(client, namespace, &ours),
         asked::list(client, namespace, name),
     )?;
-    claims.retain(|claim| !claim.labels().contains_key(RETAINED_LABEL));
+    let retained = claims.extract_if(.., |claim| claim.labels().contains_key(RETAINED_LABEL));
+    let retained = retained.map(|claim| claim.name_any()).collect();
     let known = cells.as_deref().map(values).unwrap_or_default();
     let others = [values(&accounts), values(&services), values(&budgets), values(&policies), known].concat();
     let read_at = Time(now);
-    Ok(Some((cluster, Found { read_at, record, keys, sets, pods, claims, cells, others, asked })))
+    Ok(Some((cluster, Found { read_at, record, keys, sets, pods, claims, retained, cells, others, asked })))
 }
 
 /// What a pod consists of says its set.

@@ -165,6 +165,11 @@ async fn look(context: &Context, basis: Basis, (cluster, mut found): (&Guarded, 
         }
         return Ok(PACE_WAITING);
     }
+    if let Some(claim) = found.retained_by_another() {
+        let why = format!("an earlier cluster of this name has retained {claim}: delete it, or choose another name");
+        status::refuse(at, cluster, ("NameInUse", why), (context.now)()).await?;
+        return Ok(PACE_WAITING);
+    }
     let (record, token) = match what_was_kept(&names, &found) {
         Ok((record, Some(token))) => (record, token),
         Ok((_, None)) => {
