@@ -61,7 +61,7 @@ impl<'a> Ledger<'a> {
         let living = cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
         let carriers: Vec<Carrier<'a>> = living.clone().filter_map(|cell| Carrier::of(cell, serving)).collect();
         let moves_left = living.count().div_ceil(CELLS_PER_MOVE);
-        // A `rebalance` does not end while a cell is silent, and would follow every swing for so long.
+        // A `rebalance` waits for a cell that is silent, and would follow every swing for so long.
         let heeds_peaks = cells.all.iter().any(|cell| cell.is_silent() || !cell.desired.is_rebalancing());
         let mut ledger = Self { cells, carriers, mean: 0.0, share: 0.0, sharing: serving, moves_left, heeds_peaks };
         ledger.settle_moves();

@@ -5,12 +5,12 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
-use cell_types::ReplicaName;
+use cell_types::{CellName, ReplicaName};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use operator_adapter::Call;
-use operator_plan::{Action, Observed, Process, Verb, assess_every_cell, plan, rebalance};
-use tokio::time::timeout;
+use operator_plan::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
+use tokio::time::{Instant, timeout};
 
 use super::control::{Answer, Request};
 use super::execute::{Executor, Outcome};
@@ -26,6 +26,9 @@ const PACE_BUSY: Duration = Duration::from_millis(200);
 
 /// When there is nothing to do. A process that ends is noticed at once, by its signal.
 const PACE_CALM: Duration = Duration::from_secs(1);
+
+/// A rebalance outlasts a failover or a restart, but not an outage: ranges would move when nobody expects it any more.
+const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -47,6 +50,8 @@ pub(crate) struct Reconciler {
     shown: Option<(Shown, Outlet)>,
     /// Of the last step: it is said once.
     logs_failure: Option<String>,
+    /// Since when a rebalance waits for a cell that does not serve.
+    silent_since: Option<Instant>,
 }
 
 /// What a step found.
@@ -62,11 +67,14 @@ impl Reconciler {
         written.write(&executor.dir)?;
         let shown = executor.log.is_some().then(|| Shown::from_now(&executor.dir, executor.cluster.replicas.keys()));
         let shown = shown.map(|shown| Outlet::to(io::stderr()).map(|outlet| (shown, outlet))).transpose()?;
-        Ok(Self { executor, observed: Observed::default(), written, shown, logs_failure: None })
+        Ok(Self { executor, observed: Observed::default(), written, shown, logs_failure: None, silent_since: None })
     }
 
     /// Call after at least one step.
     pub(crate) fn answer(&mut self, request: Request) -> Answer {
+        if request == Request::Rebalance {
+            self.silent_since = None;
+        }
         requests::answer(&mut self.executor, &self.observed, request)
     }
 
@@ -79,7 +87,7 @@ impl Reconciler {
         let Executor { dir, cluster, .. } = &self.executor;
         self.observed = observe::observe(dir, cluster.next_cell(), &processes, &statuses)?;
         self.executor.mark_earlier(&mut self.observed);
-        let actions = self.plan(report);
+        let actions = self.plan(report, Instant::now());
         let became_ready = report.health(&assess_every_cell(&self.executor.desired, &self.observed), &actions);
         let failed = self.perform(&actions, report).await?;
         self.write_run_file(failed, report);
@@ -91,7 +99,8 @@ impl Reconciler {
     }
 
     /// What is to be done next, for the wish and for what people asked for beside it.
-    fn plan<W: io::Write>(&mut self, report: &mut Report<W>) -> Vec<Action> {
+    fn plan<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> Vec<Action> {
+        let rebalancing = self.executor.cluster.rebalancing && self.rebalance_goes_on(report, now);
         let Executor { desired, cluster, .. } = &self.executor;
         let mut planned = desired.clone();
         if cluster.rebalancing {
@@ -109,13 +118,26 @@ impl Reconciler {
             }
         }
         let actions = moves.over(plan(&planned, &self.observed), desired, &self.observed);
-        let rebalancing = cluster.rebalancing && !rebalance(desired, &self.observed).is_empty();
         if (rebalancing, &moves) != (cluster.rebalancing, &cluster.moves) {
             let written = self.executor.write(|cluster| (cluster.rebalancing, cluster.moves) = (rebalancing, moves));
             // The next step comes to the same conclusion, and tries again.
             written.unwrap_or_else(|error| report.line_once(&error.to_string()));
         }
         actions
+    }
+
+    /// Until it has no steps left, or has waited too long for cells that do not serve.
+    fn rebalance_goes_on<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> bool {
+        let steps = rebalance(&self.executor.desired, &self.observed);
+        let Some(cell) = silent_cell(&steps, &self.observed) else {
+            self.silent_since = None;
+            return !steps.is_empty();
+        };
+        let goes_on = now - *self.silent_since.get_or_insert(now) < SILENCE_MAX;
+        if !goes_on {
+            report.line_once(&format!("the rebalance is given up, for {cell} does not serve; ask again when it does"));
+        }
+        goes_on
     }
 
     /// Returns what failed, in words.
@@ -209,6 +231,14 @@ impl Reconciler {
     }
 }
 
+/// The first cell that these steps wait for, and that does not serve.
+fn silent_cell<'a>(steps: &'a [Action], observed: &Observed) -> Option<&'a CellName> {
+    steps.iter().find_map(|step| match &step.verb {
+        Verb::Wait { object: Object::Cell(cell) } if !observed.serves(cell) => Some(cell),
+        _ => None,
+    })
+}
+
 /// The replica whose process has to end for this.
 fn ends(verb: &Verb) -> Option<&ReplicaName> {
     match verb {
@@ -231,6 +261,55 @@ fn say_outcome<W: io::Write>(action: &Action, outcome: Outcome, report: &mut Rep
             let failed = format!("failed to {}: {error}", action.verb);
             report.line_once(&failed);
             Some(failed)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::local::cluster_file::ClusterFile;
+    use crate::local::data_dir::DataDir;
+    use crate::local::example::{observed, status};
+    use crate::local::prepare::{Ask, prepare};
+
+    /// Of two cells, of which `c1` does not serve.
+    fn asked_to_rebalance() -> (tempfile::TempDir, Reconciler) {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = DataDir::create(temp.path()).unwrap();
+        let flags = crds::chat_cluster::Spec { cells: Some(2), ..Default::default() };
+        let executor = prepare(dir, Ask { flags, ..Ask::default() }, |_| true).unwrap().executor;
+        let mut up = Reconciler::new(executor).unwrap();
+        up.observed = observed(&[("c0", &["0-8000000000000000"]), ("c1", &["8000000000000000-10000000000000000"])]);
+        status(&mut up.observed, "c1").serving = false;
+        assert!(matches!(up.answer(Request::Rebalance), Answer::Accepted { .. }));
+        (temp, up)
+    }
+
+    fn is_rebalancing_at(up: &mut Reconciler, now: Instant) -> bool {
+        up.plan(&mut Report::new(Vec::<u8>::new()), now);
+        ClusterFile::read(&up.executor.dir).unwrap().unwrap().rebalancing
+    }
+
+    #[tokio::test]
+    async fn a_rebalance_is_given_up_when_a_cell_stays_silent_and_can_be_asked_for_again() {
+        let (_temp, mut up) = asked_to_rebalance();
+        let start = Instant::now();
+        assert!(is_rebalancing_at(&mut up, start) && is_rebalancing_at(&mut up, start + SILENCE_MAX / 2));
+        assert!(!is_rebalancing_at(&mut up, start + SILENCE_MAX));
+
+        assert!(matches!(up.answer(Request::Rebalance), Answer::Accepted { .. }));
+        assert!(is_rebalancing_at(&mut up, start + SILENCE_MAX));
+    }
+
+    #[tokio::test]
+    async fn a_rebalance_outlasts_one_failover_after_another() {
+        let (_temp, mut up) = asked_to_rebalance();
+        let start = Instant::now();
+        status(&mut up.observed, "c1").measuring = true;
+        for (turn, serves) in [(0_u32, false), (1, true), (2, true), (3, false)] {
+            status(&mut up.observed, "c1").serving = serves;
+            assert!(is_rebalancing_at(&mut up, start + SILENCE_MAX * turn), "{turn}");
         }
     }
 }

@@ -40,7 +40,7 @@ impl Report<Outlet> {
 }
 
 impl<W: Write> Report<W> {
-    fn new(out: W) -> Self {
+    pub(super) fn new(out: W) -> Self {
         Self { out, started: BTreeSet::new(), said: BTreeSet::new(), ready: Ready::NotYet, unwell_since: None }
     }
 

@@ -20,6 +20,9 @@ pub(super) fn of(view: &View) -> Vec<Vec<String>> {
     for condition in view.health.conditions.iter().filter(|condition| worth_a_line(condition)) {
         lines.push(format!("  {}: {}", condition.kind, condition.message));
     }
+    if view.cluster.rebalancing {
+        lines.push("  a rebalance is under way".to_owned());
+    }
     let heads = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNECTIONS", "COMMITTED", "APPLIED"];
     let mut rows = vec![heads.map(str::to_owned)];
     rows.extend(
@@ -76,6 +79,15 @@ mod tests {
 
     use super::*;
     use crate::local::example::observed;
+
+    #[test]
+    fn a_rebalance_has_a_line_for_as_long_as_it_is_under_way() {
+        let is_shown = |view: &View| of(view)[0].iter().any(|line| line.ends_with("a rebalance is under way"));
+        let mut view = View::example();
+        assert!(!is_shown(&view));
+        view.cluster.rebalancing = true;
+        assert!(is_shown(&view));
+    }
 
     #[test]
     fn every_range_has_a_line_in_the_order_of_the_keys() {
