@@ -72,8 +72,8 @@ fn ask(replica: &ReplicaName, slot: &Slot) -> Action {
     let why = format!("{replica} is not wanted any more, and its volume is asked first what it holds");
     let verb = match slot.process {
         Process::Absent => Verb::StartReplica { replica: replica.clone() },
-        // Nothing else renews the replicas of a cell that is over.
-        Process::BackingOff if slot.outdated => {
+        // Nothing else renews the replicas of a cell that is over. A volume that is being deleted would go with the process.
+        Process::BackingOff if slot.outdated && !slot.volume_ending => {
             Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now }
         }
         Process::Running | Process::BackingOff => Verb::Wait { object: Object::Replica(replica.clone()) },

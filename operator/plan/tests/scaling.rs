@@ -400,14 +400,16 @@ proptest! {
 
 #[test]
 fn a_cell_that_was_added_with_a_bad_image_is_renewed_so_that_it_can_be_taken_back() {
-    let planned = |outdated| {
+    let planned = |outdated, volume_ending| {
         let mut observed = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
         let added = observed.cells.get_mut(&example::cell("c1")).unwrap();
         added.founding_confirmed = false;
-        let broken = Slot { volume_exists: true, process: Process::BackingOff, outdated, ..Slot::default() };
+        let broken =
+            Slot { volume_exists: true, process: Process::BackingOff, outdated, volume_ending, ..Slot::default() };
         added.slots.values_mut().for_each(|slot| *slot = broken.clone());
         plan(&support::desired(1), &observed).iter().map(|action| action.verb.to_string()).collect::<Vec<_>>()
     };
-    assert_eq!(planned(true), ["restart c1-0"]);
-    assert_eq!(planned(false), ["wait for c1-0"], "it would come back as it is");
+    assert_eq!(planned(true, false), ["restart c1-0"]);
+    assert!(!planned(true, true).contains(&"restart c1-0".to_owned()), "nobody knows yet what its volume holds");
+    assert_eq!(planned(false, false), ["wait for c1-0"], "it would come back as it is");
 }

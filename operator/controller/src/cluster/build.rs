@@ -98,9 +98,8 @@ pub(crate) fn build(
             }
             Verb::ReplaceReplica { replica } => {
                 // The pod only once the claim is going: a new pod on the old claim would wait for the lost node for ever.
-                steps
-                    .deletes
-                    .extend(claim(names, found, replica).or_else(|| pod(names, found, replica, Kind::LostPod)));
+                let next = claim(names, found, replica).or_else(|| pod(names, found, replica, Kind::LostPod));
+                steps.deletes.extend(next);
             }
             Verb::RecordFounders(founders) => {
                 steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());
