@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use crate::record::*;
 use crate::test_cell::*;
 use crate::view::*;
-use crate::{Batch, Command, LogPosition, Reply, SnapshotWriter, State};
+use crate::{Batch, Command, LogPosition, Reply, State};
 
 const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
@@ -243,12 +243,7 @@ proptest! {
         checkpoint(&mut whole);
         let reader = whole.snapshot().unwrap();
         apply(&mut whole, &log[cut..]);
-        let memory = Memory::default();
-        let mut writer = SnapshotWriter::create(memory.database(), reader.header().clone()).unwrap();
-        while !writer.is_complete() {
-            writer.write_chunk(&reader.chunk(writer.after(), chunk_bytes).unwrap()).unwrap();
-        }
-        let mut state = State::open(writer.finish().unwrap()).unwrap();
+        let mut state = installed(&reader, &Memory::default(), chunk_bytes);
         apply(&mut state, &log[cut..]);
         prop_assert_eq!(state.digest(), whole.digest());
         prop_assert_eq!(dump(&mut state), dump(&mut whole));

@@ -11,7 +11,7 @@ use redb::{Database, StorageBackend};
 
 use crate::record::*;
 use crate::view::*;
-use crate::{Batch, Command, Effect, Error, LogPosition, Rejection, Reply, SnapshotReader, State};
+use crate::{Batch, Command, Effect, Error, LogPosition, Rejection, Reply, SnapshotReader, SnapshotWriter, State};
 
 /// A disk that outlives the database on it.
 #[derive(Debug, Clone, Default)]
@@ -256,6 +256,14 @@ impl TestCell {
         self.state.end_checkpoint(checkpoint.write().unwrap());
     }
 
+    /// Goes on as a replica that has got everything so far as a snapshot.
+    pub(crate) fn replace_by_snapshot(&mut self) {
+        self.checkpoint();
+        let memory = Memory::default();
+        self.state = installed(&self.state.snapshot().unwrap(), &memory, 400);
+        self.memory = memory;
+    }
+
     /// Loses what is not durable, and replays the log from there.
     pub(crate) fn crash_and_replay(&mut self) {
         // The old database first lets go of the disk.
@@ -448,3 +456,12 @@ into_command!(
     SetTimer,
     ShowPresence
 );
+
+/// What a snapshot becomes that is sent in chunks of this size.
+pub(crate) fn installed(reader: &SnapshotReader, memory: &Memory, chunk_bytes: usize) -> State {
+    let mut writer = SnapshotWriter::create(memory.database(), reader.header().clone()).unwrap();
+    while !writer.is_complete() {
+        writer.write_chunk(&reader.chunk(writer.after(), chunk_bytes).unwrap()).unwrap();
+    }
+    State::open(writer.finish().unwrap()).unwrap()
+}

@@ -1,5 +1,5 @@
 //! Failpoints: each step that a range goes through, and the end of a cell, meets a crash, two partitions and a power loss, in each cell,
-//! just before and just after.
+//! just before and just after. Rows that are staged have only the second, and each step is hit only when it comes first.
 //!
 //! The server has no hooks. A rehearsal notes when each step is first applied; worlds repeat, so a fault can come within the
 //! millisecond before that, while the step's entry is on its way.

@@ -9,7 +9,7 @@ const WORLDS_MAX: u64 = 200;
 
 /// Where the hunt for a bug that shows rarely begins: at the world that found it last, so that this test takes minutes. The table
 /// in docs/simulation.md counts from seed 1 on.
-const FIRST_SEEDS: [(Planted, u64); 19] = [
+const FIRST_SEEDS: [(Planted, u64); 18] = [
     (Planted::DeposedLeaderReads, 52),
     (Planted::WipedReplicaKeepsId, 15),
     (Planted::AfterIgnored, 82),
@@ -18,7 +18,6 @@ const FIRST_SEEDS: [(Planted, u64); 19] = [
     (Planted::DedupeLeftBehind, 19),
     (Planted::TwoOwnersAfterAbort, 11),
     (Planted::LateChunkAfterInstall, 7),
-    (Planted::ChunkOfEarlierAttempt, 30),
     (Planted::DeleteEatsReturnedRange, 31),
     (Planted::DeliveredWhenSent, 13),
     (Planted::DirectoryTakesLowerEpoch, 11),

@@ -80,7 +80,8 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
     };
     let mut incoming = transfers.incoming[place].clone();
     let is_next = stage.term == incoming.term && stage.progress.next == incoming.progress.next + 1;
-    if !is_next && !is_planted(Planted::ChunkOfEarlierAttempt) {
+    let is_mistaken = is_planted(Planted::ChunkOfEarlierAttempt) && stage.attempt != incoming.attempt;
+    if !is_next && !is_mistaken {
         return Ok(Reply::Copied(incoming.progress));
     }
     for (key, sent) in &stage.rows {

@@ -199,3 +199,22 @@ fn rows_that_came_and_went_fill_a_digest_too() {
     let is_full_after = |row| digest.change(&[row]).unwrap().is_empty() && digest.is_full();
     assert_eq!(gone.position(is_full_after), Some(1_799_999));
 }
+
+#[test]
+fn a_snapshot_carries_a_copy_that_is_under_way_and_what_is_left_of_a_range() {
+    let (mut two, [one, other]) = (Two::new(), lower_users());
+    let away = ["alice", "bob", "carol", "dave"].into_iter().find(|id| ![one, other].contains(id)).unwrap();
+    two.send(one, other, "before");
+    two.send(one, away, "due");
+    let moved = two.hand_over(&halves()[0], 0, |two| {
+        two.cells[1].replace_by_snapshot();
+        two.send(one, other, "meanwhile");
+    });
+    assert_eq!(moved, Reply::Installed);
+    two.cells[0].replace_by_snapshot();
+    assert_eq!(two.cells[0].state.transfers().leftovers.len(), 1);
+    two.forget_all(0);
+    two.deliver(0);
+    assert_eq!(two.cells[1].messages(one, other), ["1 before", "2 meanwhile"]);
+    assert_eq!(two.cells[1].mailbox(away).last().unwrap(), "2: message 1 due");
+}

@@ -334,7 +334,7 @@ impl<'a> Copy<'a> {
         });
         changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
             true => self.outrun("too much has changed"),
-            false => Stop::GivenUp("what has changed is not known after a restart"),
+            false => Stop::GivenUp("what has changed is not known after a restart or a snapshot"),
         })
     }
 

@@ -187,10 +187,13 @@ impl Plan {
         if BUGS_OF_CUSTOMS.contains(&bug) {
             self.sizes.customs = Customs::LIVELY;
         }
-        if matches!(bug, Planted::LateChunkAfterInstall | Planted::ChunkOfEarlierAttempt) {
+        if bug == Planted::LateChunkAfterInstall {
             self.faults.iter_mut().for_each(Fault::delay_a_copy);
             // Long enough on their way to be met there.
             self.sizes.weather.latency_us = (10_000, 20_000);
+        }
+        if bug == Planted::ChunkOfEarlierAttempt {
+            self = self.with_pieces_that_outlive_their_attempt();
         }
         if bug == Planted::OutboxDroppedAtFreeze {
             self = self.with_deliveries_that_wait();
@@ -213,6 +216,17 @@ impl Plan {
             what: What::Kill(Aim::Leader),
         };
         let faults = (2..12).map(kill).collect();
+        Self { sizes, faults, ..self }
+    }
+
+    /// One move follows the other between two cells that are far apart, and what is on its way is held up again and again.
+    fn with_pieces_that_outlive_their_attempt(self) -> Self {
+        let moves = Some(Moves { wishes_ms: 200, rate_kib: Some(20_000) });
+        let mut sizes = Sizes { cells: 2, replicas: 1, moves, users: 10, sends_ms: 1_000, ..Sizes::usual() };
+        sizes.weather.latency_us = (40_000, 50_000);
+        let what = What::BreakConnections { of: Aim::Leader, ghosts: true };
+        let hold_up = |at_ms| Fault { at_ms, upon: None, for_ms: 1, cell: 0, what: what.clone() };
+        let faults = (2_000..sizes.chaos_ms).step_by(700).map(hold_up).collect();
         Self { sizes, faults, ..self }
     }
 
