@@ -69,7 +69,7 @@
   expr: sum by (namespace, pod) (increase(chatcells_range_copies_differ_total[1h])) > 0
   labels: { severity: critical }
   annotations:
-    summary: "a range could not move out of {{ $labels.pod }}: its copy was not the same. Nothing is lost; a disk or a bug is to be found"
+    summary: "a range could not move into or out of {{ $labels.pod }}: its copy was not the same. Nothing is lost; a disk or a bug is to be found"
 - alert: ChatcellsCommandsRefused
   expr: sum by (namespace, chatcells_dev_cluster) (rate(chatcells_commands_total{outcome="unavailable"}[2m])) > 0.1
   for: 5m

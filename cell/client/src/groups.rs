@@ -86,8 +86,8 @@ impl Client {
     ///
     /// # Errors
     /// As for [`Self::history`].
-    pub async fn leave(&self, conversation: ConversationId) -> Result<(), Error> {
-        match self.change(Command::Leave { conversation: Ok(conversation) }).await {
+    pub async fn leave(&self, mid: MessageId, conversation: ConversationId) -> Result<(), Error> {
+        match self.change(Command::Leave { mid: Some(mid), conversation: Ok(conversation) }).await {
             // So does the server answer who was removed, or never was a member.
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::NotFound => Ok(()),
             result => result,
@@ -98,8 +98,14 @@ impl Client {
     ///
     /// # Errors
     /// As for [`Self::history`].
-    pub async fn change_role(&self, conversation: ConversationId, user: UserId, role: MemberRole) -> Result<(), Error> {
-        self.change(Command::ChangeRole { conversation: Ok(conversation), user, role }).await
+    pub async fn change_role(
+        &self,
+        mid: MessageId,
+        conversation: ConversationId,
+        user: UserId,
+        role: MemberRole,
+    ) -> Result<(), Error> {
+        self.change(Command::ChangeRole { mid: Some(mid), conversation: Ok(conversation), user, role }).await
     }
 
     /// A page of a group's members.

@@ -134,8 +134,8 @@ async fn a_groups_members_come_and_go() {
     assert_eq!((members, rest.next), (vec![user("alice"), user("carol"), user("dave")], None));
     assert_eq!(client.receipts(group, Cseq::new(4), None).await.unwrap().receipts[2].read, Cseq::new(4));
 
-    client.leave(group).await.unwrap();
-    client.leave(group).await.expect("who has left is not refused");
+    client.leave(mid().await, group).await.unwrap();
+    client.leave(mid().await, group).await.expect("who has left is not refused");
     let refused = client.members(group, None).await.unwrap_err();
     assert!(matches!(&refused, Error::Refused(frame) if frame.code == ErrorCode::NotFound) && !refused.is_temporary());
 }

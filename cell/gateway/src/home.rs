@@ -143,11 +143,14 @@ pub enum HomeCommand {
         mid: MessageId,
         users: Vec<UserId>,
     },
+    /// Without a `mid` it is known by its [`TraceId::as_mid`], as is the next.
     Leave {
         conversation: ConversationId,
+        mid: Option<MessageId>,
     },
     ChangeRole {
         conversation: ConversationId,
+        mid: Option<MessageId>,
         user: UserId,
         role: MemberRole,
     },
@@ -230,7 +233,7 @@ impl HomeCommand {
             | Self::Read { conversation, .. }
             | Self::AddMembers { conversation, .. }
             | Self::RemoveMembers { conversation, .. }
-            | Self::Leave { conversation }
+            | Self::Leave { conversation, .. }
             | Self::ChangeRole { conversation, .. }
             | Self::Members { conversation, .. }
             | Self::Receipts { conversation, .. }

@@ -107,10 +107,14 @@ pub enum Command {
         conversation: ConversationRef,
         users: Vec<UserId>,
     },
+    /// Without a `mid`, one that is sent again undoes an `add` that came in between.
     Leave {
+        mid: Option<MessageId>,
         conversation: ConversationRef,
     },
+    /// Without a `mid`, one that is sent again undoes a `role` that came in between.
     ChangeRole {
+        mid: Option<MessageId>,
         conversation: ConversationRef,
         user: UserId,
         role: MemberRole,

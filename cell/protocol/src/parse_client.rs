@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use cell_types::push::DAY_MINUTES;
-use cell_types::{Cseq, Eseq, GroupHistory, PushRegistration, QuietHours, Timestamp, Ttl, Useq};
+use cell_types::{Cseq, Eseq, GroupHistory, MessageId, PushRegistration, QuietHours, Timestamp, Ttl, Useq};
 
 use crate::body::check_body;
 use crate::client::{
@@ -70,7 +70,7 @@ fn frame(object: &Object<'_>) -> Result<ClientFrame, Fault> {
         "mk" => make_group,
         "add" => add_members,
         "remove" => remove_members,
-        "leave" => |object| Ok(Command::Leave { conversation: named(object)? }),
+        "leave" => |object| Ok(Command::Leave { mid: optional_mid(object)?, conversation: named(object)? }),
         "role" => change_role,
         "members" => members,
         "receipts" => receipts,
@@ -242,8 +242,13 @@ fn remove_members(object: &Object<'_>) -> Result<Command, Fault> {
     })
 }
 
+fn optional_mid(object: &Object<'_>) -> Result<Option<MessageId>, Fault> {
+    object.optional(Field::Mid)?.map(Value::id).transpose()
+}
+
 fn change_role(object: &Object<'_>) -> Result<Command, Fault> {
     Ok(Command::ChangeRole {
+        mid: optional_mid(object)?,
         conversation: named(object)?,
         user: object.required(Field::User)?.id()?,
         role: object.required(Field::Role)?.choice("`member`, `admin` or `owner`")?,

@@ -1,6 +1,6 @@
 //! Writes what a client says.
 
-use cell_types::{Cseq, GroupHistory, PushRegistration, Timestamp, Ttl};
+use cell_types::{Cseq, GroupHistory, MessageId, PushRegistration, Timestamp, Ttl};
 
 use crate::client::{ClientFrame, ClientMessage, Command, ConversationRef, Hello, Page, Target};
 use crate::json::ObjectWriter;
@@ -91,9 +91,7 @@ fn fields(command: &Command, object: &mut ObjectWriter<'_>) {
             target.end();
             object.plain("mid", mid);
             object.raw("body", body.as_bytes());
-            if let Some(after) = after {
-                object.plain("after", after);
-            }
+            optional_mid("after", *after, object);
             optional_number("re", re.map(Cseq::get), object);
         }
         Command::Edit { mid, conversation: id, cseq, body } => {
@@ -145,8 +143,12 @@ fn fields(command: &Command, object: &mut ObjectWriter<'_>) {
             conversation(id, object);
             object.value("users", users);
         }
-        Command::Leave { conversation: id } => conversation(id, object),
-        Command::ChangeRole { conversation: id, user, role } => {
+        Command::Leave { mid, conversation: id } => {
+            optional_mid("mid", *mid, object);
+            conversation(id, object);
+        }
+        Command::ChangeRole { mid, conversation: id, user, role } => {
+            optional_mid("mid", *mid, object);
             conversation(id, object);
             object.text("user", user.as_str());
             object.value("role", role);
@@ -205,6 +207,12 @@ fn conversation(conversation: &ConversationRef, object: &mut ObjectWriter<'_>) {
 fn optional_text(name: &str, text: Option<&str>, object: &mut ObjectWriter<'_>) {
     if let Some(text) = text {
         object.text(name, text);
+    }
+}
+
+fn optional_mid(name: &str, mid: Option<MessageId>, object: &mut ObjectWriter<'_>) {
+    if let Some(mid) = mid {
+        object.plain(name, mid);
     }
 }
 

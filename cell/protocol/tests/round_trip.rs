@@ -123,12 +123,9 @@ fn group_command() -> impl Strategy<Value = Command> {
             conversation,
             users
         }),
-        conversation_ref().prop_map(|conversation| Command::Leave { conversation }),
-        (conversation_ref(), user(), role()).prop_map(|(conversation, user, role)| Command::ChangeRole {
-            conversation,
-            user,
-            role
-        }),
+        (option::of(mid()), conversation_ref()).prop_map(|(mid, conversation)| Command::Leave { mid, conversation }),
+        (option::of(mid()), conversation_ref(), user(), role())
+            .prop_map(|(mid, conversation, user, role)| Command::ChangeRole { mid, conversation, user, role }),
         (conversation_ref(), cursor()).prop_map(|(conversation, cursor)| Command::Members { conversation, cursor }),
         (conversation_ref(), cseq(), cursor()).prop_map(|(conversation, cseq, cursor)| Command::Receipts {
             conversation,

@@ -11,6 +11,8 @@ import type { Audience, Body, Chat, Member } from "./types.ts";
 
 /** A new group is usable without its event; it only does not show yet. */
 const EVENT_TIME_MAX_MS = 5000;
+/** As long as a command waits for its answer. */
+const OUTBOX_TIME_MAX_MS = 30_000;
 
 export type OnlineCalls = Pick<
   Chat,
@@ -71,7 +73,8 @@ export class Online implements OnlineCalls {
 
   async makeGroup(name: string, users: readonly string[]): Promise<string> {
     const { conv } = await this.#ask<"ok">({ t: "mk", mid: this.#state.mid(), name, users });
-    await this.#known(conv!);
+    // The answer to a command may be quicker than its event.
+    await this.#until(() => !!this.#state.archive.get(conv!), EVENT_TIME_MAX_MS);
     return conv!;
   }
 
@@ -84,14 +87,18 @@ export class Online implements OnlineCalls {
   }
 
   async leave(conv: string): Promise<void> {
-    // Asked a second time after a lost answer, the server does not find the member any more.
-    await this.#ask({ t: "leave", conv }).catch((error) => {
+    // What is sent after the leaving is refused.
+    const { outbox, session } = this.#state;
+    const isSent = () => session.isStopped || outbox.all().every(({ to, cseq, error }) => to !== conv || cseq || error);
+    if (!(await this.#until(isSent, OUTBOX_TIME_MAX_MS))) throw new Error("messages to this group are not sent yet");
+    // So does the server answer who was removed.
+    await this.#ask({ t: "leave", mid: this.#state.mid(), conv }).catch((error) => {
       if (error.code !== 404) throw error;
     });
   }
 
   async changeRole(conv: string, user: string, role: Member["role"]): Promise<void> {
-    await this.#ask({ t: "role", conv, user, role });
+    await this.#ask({ t: "role", mid: this.#state.mid(), conv, user, role });
   }
 
   async members(name: string): Promise<readonly Member[]> {
@@ -164,17 +171,17 @@ export class Online implements OnlineCalls {
     await this.#ask({ ...command, conv: this.#state.archive.resolve(conv) });
   }
 
-  /** The answer to a command may be quicker than its event. */
-  #known(conv: string): Promise<void> {
+  /** Whether it came true in time. */
+  #until(isTrue: () => boolean, timeMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const look = () => {
-        if (!this.#state.archive.get(conv)) return;
+      const end = (inTime: boolean) => {
         stop();
         clearTimeout(timer);
-        resolve();
+        resolve(inTime);
       };
+      const look = () => void (isTrue() && end(true));
       const stop = this.#chat.subscribe(look);
-      const timer = setTimeout(() => (stop(), resolve()), EVENT_TIME_MAX_MS);
+      const timer = setTimeout(end, timeMs, false);
       look();
     });
   }

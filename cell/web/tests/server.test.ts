@@ -92,3 +92,14 @@ test("what a closed client left unsent is sent by the next one with its store", 
   const b = await opened(t, bob);
   await until(b, "bob gets it", () => b.messages(`user:${alice}`)[0]?.body === "from the train");
 });
+
+test("leaving a group waits for what was written to it", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [a, b] = await Promise.all([opened(t, alice), opened(t, bob)]);
+  const group = await a.makeGroup("team", [bob]);
+  await until(b, "bob is in it", () => !!b.conversation(group));
+  // More than a connection has under way at once.
+  await Promise.all(Array.from({ length: MESSAGES }, (_, at) => a.send(group, `${at}`)));
+  await a.leave(group);
+  await until(b, "bob gets them all", () => b.messages(group).at(-1)?.cseq === MESSAGES);
+});

@@ -40,7 +40,7 @@ impl Session {
         let State::Open(link) = &mut self.state else { return };
         // What is still to be sent to a group would be refused afterwards.
         let waits = |command: &Command| match command {
-            Command::Leave { conversation: Ok(group) } => self.sends.has_any_for(&(*group).into()),
+            Command::Leave { conversation: Ok(group), .. } => self.sends.has_any_for(&(*group).into()),
             _ => false,
         };
         while link.is_welcome() && link.room() > 0 {

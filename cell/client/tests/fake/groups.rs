@@ -21,7 +21,7 @@ impl Groups {
             Command::MakeGroup { mid, .. } => ConversationId::group(&user("alice"), *mid),
             Command::AddMembers { conversation, .. }
             | Command::RemoveMembers { conversation, .. }
-            | Command::Leave { conversation }
+            | Command::Leave { conversation, .. }
             | Command::Members { conversation, .. }
             | Command::Receipts { conversation, .. } => conversation.map_err(|_| ErrorCode::NotFound)?,
             _ => return Ok(Answer::Pong { now: Timestamp::from_millis(1) }),

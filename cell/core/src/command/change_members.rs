@@ -127,7 +127,9 @@ struct Asked(Sha256);
 impl Asked {
     fn of(change: &ChangeMembers) -> Self {
         let whole = (change.conversation, change.mid, &change.by, change.change, &change.users);
-        Self(Sha256::new_with_prefix(postcard::to_stdvec(&whole).expect("writing to memory cannot fail")))
+        // No role adds no byte: groups remember hashes from before roles were in them.
+        let whole = change.role.map_or_else(|| postcard::to_stdvec(&whole), |role| postcard::to_stdvec(&(whole, role)));
+        Self(Sha256::new_with_prefix(whole.expect("writing to memory cannot fail")))
     }
 
     /// The name under which the time is remembered at which it was accepted, while parts are to come. Nobody finds two changes with one.

@@ -247,9 +247,9 @@ fn for_home(command: Command, device: &DeviceId) -> Result<HomeCommand, (ErrorCo
         Command::RemoveMembers { mid, conversation, users } => {
             Ok(HomeCommand::RemoveMembers { conversation: known(conversation)?, mid, users })
         }
-        Command::Leave { conversation } => Ok(HomeCommand::Leave { conversation: known(conversation)? }),
-        Command::ChangeRole { conversation, user, role } => {
-            Ok(HomeCommand::ChangeRole { conversation: known(conversation)?, user, role })
+        Command::Leave { mid, conversation } => Ok(HomeCommand::Leave { conversation: known(conversation)?, mid }),
+        Command::ChangeRole { mid, conversation, user, role } => {
+            Ok(HomeCommand::ChangeRole { conversation: known(conversation)?, mid, user, role })
         }
         Command::Members { conversation, cursor } => {
             Ok(HomeCommand::Members { conversation: known(conversation)?, after: place(cursor)?.map(Useq::get) })

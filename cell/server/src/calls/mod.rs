@@ -32,10 +32,10 @@ pub(crate) enum Told {
 
 /// One frame to another cell.
 #[derive(Debug, Serialize, Deserialize)]
-struct Call {
-    commands: Vec<Command>,
+pub(crate) struct Call {
+    pub(crate) commands: Vec<Command>,
     /// It is part of a hand-over: people wait for it.
-    is_awaited: bool,
+    pub(crate) is_awaited: bool,
 }
 
 /// The answer to one frame of commands.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cell_core::record::{DeviceAck, Receipt};
-use cell_core::{Command, Reply};
+use cell_core::{Command, Rejection, Reply};
 use cell_raft::seams::Connection;
 use cell_raft::{Replica, Unavailable};
 use cell_types::{Claim, ReplicaName};
@@ -19,6 +19,9 @@ pub(crate) trait Host {
 
     /// Acks of which an entry has settled only a part: they go again with this cell's own.
     fn go_on_with(&self, acks: Vec<DeviceAck>);
+
+    /// A range was refused, because its copy here is not what it should be.
+    fn copy_differs(&self);
 }
 
 /// Serves one connection until it breaks, one frame after the other. Rows that are copied here wait for `room`.
@@ -51,6 +54,11 @@ pub(crate) async fn serve(
             let replies = replica.propose_many(call.commands).await;
             if let Some(acks) = unsettled(&frame, &replies) {
                 host.go_on_with(acks);
+            }
+            // Here too: the source may have stopped waiting for the answer, or have another leader by now.
+            if replies.iter().any(|reply| matches!(reply, Ok(Reply::Rejected(Rejection::RangeDiffers)))) {
+                host.copy_differs();
+                tracing::error!(%from, "the copy of a range that was to come here is not what it should be; the range stays");
             }
             answer(replies)
         } else {

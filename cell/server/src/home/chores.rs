@@ -54,6 +54,10 @@ impl Host for Home {
             self.lock().acks.put_back(acks);
         }
     }
+
+    fn copy_differs(&self) {
+        self.meters.copy_differs();
+    }
 }
 
 impl Home {

@@ -117,12 +117,12 @@ impl Home {
             HomeCommand::RemoveMembers { conversation, mid, users } => {
                 self.change_members((user, conversation, mid), MemberChange::Remove, (users, None), answer);
             }
-            HomeCommand::Leave { conversation } => {
-                let (mid, users) = (trace.as_mid(), vec![user.clone()]);
+            HomeCommand::Leave { conversation, mid } => {
+                let (mid, users) = (mid.unwrap_or(trace.as_mid()), vec![user.clone()]);
                 self.change_members((user, conversation, mid), MemberChange::Leave, (users, None), answer);
             }
-            HomeCommand::ChangeRole { conversation, user: of, role } => {
-                let (mid, users) = (trace.as_mid(), vec![of]);
+            HomeCommand::ChangeRole { conversation, mid, user: of, role } => {
+                let (mid, users) = (mid.unwrap_or(trace.as_mid()), vec![of]);
                 self.change_members((user, conversation, mid), MemberChange::Role, (users, Some(role)), answer);
             }
             HomeCommand::Members { conversation, after } => self.read(outlet, answer, move |state| {

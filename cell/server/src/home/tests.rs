@@ -5,15 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{Block, FreezeRange, MakeGroup, SplitRange, StartMove, TakeBack};
+use cell_core::record::{Block, FreezeRange, InstallRange, MakeGroup, OfferRange, SplitRange, StartMove, TakeBack};
+use cell_core::transfer::RangeDigest;
 use cell_core::{Command, Reply};
 use cell_gateway::home::{FromHome, HomeCommand, Open, OpenFrom, RequestId, SessionId, Stay, ToHome, TraceId};
 use cell_protocol::Answer;
 use cell_raft::seams::{Channel, Connection, Peers};
 use cell_raft::{FoundingRecord, Options, Replica, Seams, Status};
 use cell_types::{
-    ConversationId, Epoch, GroupHistory, Incarnation, KeyRange, MemberRole, MessageId, PlacementKey, ReplicaName,
-    UserId,
+    Attempt, CellName, ConversationId, Epoch, GroupHistory, Incarnation, KeyRange, MemberRole, MessageId, PlacementKey,
+    ReplicaName, UserId,
 };
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
@@ -21,6 +22,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::{Home, HomeSlot, Keys, Limits, LinkId, Outlet};
+use crate::calls::{self, Call, Room};
 use crate::os::clock::SystemClock;
 use crate::os::entropy::SystemEntropy;
 use crate::os::volume::FolderVolume;
@@ -79,9 +81,13 @@ impl Process {
     }
 
     async fn found(&self) {
+        self.found_with(vec![(KeyRange::ALL, Epoch::new(1))]).await;
+    }
+
+    async fn found_with(&self, ranges: Vec<(KeyRange, Epoch)>) {
         let volume = self.until(|status| status.volume.is_some()).await.volume.unwrap();
         let Options { cluster, cell, incarnation, replica, .. } = self.options.clone();
-        let (founders, ranges) = (vec![(replica, volume)], vec![(KeyRange::ALL, Epoch::new(1))]);
+        let founders = vec![(replica, volume)];
         let record = FoundingRecord { cluster, cell, incarnation, founders, voters: 1, ranges };
         self.home.replica.found(record).await.unwrap();
         self.until(|status| status.founded).await;
@@ -229,11 +235,11 @@ fn a_leave_that_its_gateway_sends_again_does_not_undo_an_add() {
         process.found().await;
         let conversation = process.makes_group(vec![user("bob")]).await;
         let add = HomeCommand::AddMembers { conversation, mid: MessageId::from_u128(2), users: vec![user("bob")] };
-        process.does("bob", (7, 1), HomeCommand::Leave { conversation }).await;
+        process.does("bob", (7, 1), HomeCommand::Leave { conversation, mid: None }).await;
         process.does("alice", (8, 1), add).await;
-        process.does("bob", (7, 1), HomeCommand::Leave { conversation }).await;
+        process.does("bob", (7, 1), HomeCommand::Leave { conversation, mid: None }).await;
         assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Member));
-        process.does("bob", (7, 2), HomeCommand::Leave { conversation }).await;
+        process.does("bob", (7, 2), HomeCommand::Leave { conversation, mid: None }).await;
         assert_eq!(process.role_of("bob", conversation), None, "the connection's next one is no repeat");
     });
 }
@@ -244,12 +250,35 @@ fn a_role_that_its_gateway_sends_again_does_not_undo_a_later_one() {
     Process::lives(folder.path(), async |process| {
         process.found().await;
         let conversation = process.makes_group(vec![user("bob")]).await;
-        let give = |role| HomeCommand::ChangeRole { conversation, user: user("bob"), role };
+        let give = |role| HomeCommand::ChangeRole { conversation, mid: None, user: user("bob"), role };
         process.does("alice", (7, 1), give(MemberRole::Admin)).await;
         process.does("alice", (8, 1), give(MemberRole::Member)).await;
         process.does("alice", (7, 1), give(MemberRole::Admin)).await;
         assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Member));
         process.does("alice", (9, 1), give(MemberRole::Admin)).await;
         assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Admin), "another connection's is no repeat");
+    });
+}
+
+#[test]
+fn a_copy_that_differs_is_counted_though_its_source_never_hears_of_it() {
+    let (folder, spare) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    Process::lives(folder.path(), async |process| {
+        process.found_with(Vec::new()).await;
+        let (home, source): (_, CellName) = (&process.home, "c1".parse().unwrap());
+        let (attempt, range, epoch, term) = (Attempt::new(1), KeyRange::ALL, Epoch::new(1), 1);
+        let offer = OfferRange { source: source.clone(), attempt, range, epoch, term };
+        let (digest, log_time) = (RangeDigest { rows: 1, sum: 7 }, home.replica.time());
+        let install = InstallRange { source, attempt, range, epoch, term, digest, log_time, load: 0 };
+        let call =
+            Call { commands: vec![Command::OfferRange(offer), Command::InstallRange(install)], is_awaited: true };
+
+        let ((calling, incoming), (outgoing, answers)) = (mpsc::channel(1), mpsc::channel(1));
+        calling.send(postcard::to_stdvec(&call).unwrap().into()).await.unwrap();
+        drop(answers);
+        let room = Room { volume: Arc::new(FolderVolume::open(spare.path()).unwrap()), log_bytes_max: u64::MAX };
+        let (from, connection) = ("c1-0".parse().unwrap(), Connection { outgoing, incoming });
+        calls::serve(home.replica.clone(), Arc::default(), room, home.clone(), from, connection).await;
+        assert_eq!(home.meters.copies_differed(), 1);
     });
 }

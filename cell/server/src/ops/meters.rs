@@ -61,7 +61,7 @@ impl Meters {
         let delivery = "Time from a message's log time to its hand-over to a session in this process";
         registry.register_with_unit("delivery", delivery, Unit::Seconds, self.delivery.clone());
         registry.register("home_events_sent", "Mailbox entries sent to sessions", self.events.clone());
-        let differ = "Ranges that stayed because their copy in another cell was not the same";
+        let differ = "Ranges that stayed because their copy was not the same; source and target count each";
         registry.register("range_copies_differ", differ, self.copies_differ.clone());
         registry.register(
             "moves_given_up",
@@ -94,7 +94,7 @@ impl Meters {
         self.sweeps.inc();
     }
 
-    /// Another cell refused a range, because what it has of it is not what it should be.
+    /// This cell or another refused a range, because what it has of it is not what it should be.
     pub fn copy_differs(&self) {
         self.copies_differ.inc();
     }

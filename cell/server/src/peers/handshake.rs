@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 /// Version of the messages between processes; a process refuses another one by name.
-const PEER_VERSION: u32 = 12;
+const PEER_VERSION: u32 = 13;
 
 /// Both ends are on one network; what takes longer is dead or not one of ours.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,20 +1,37 @@
-//! The Rust client against a real cell: roles in a group.
+//! The Rust client against a real cell: roles in a group, and leaving it.
 
-use cell_client::{GroupHistory, MemberRole, UserId};
+use cell_client::{Error, ErrorCode, GroupHistory, MemberRole, UserId};
 use e2e_faults::{LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_owner_gives_a_role_and_takes_it_back() -> anyhow::Result<()> {
+async fn a_role_is_given_and_a_group_is_left_once_however_often_it_is_asked() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     let at = cluster.leader().await?;
     let (alice, _events) = cluster.connect(&"alice".parse()?, &at).await?;
     let bob: UserId = "bob".parse()?;
     let group = alice.make_group(alice.new_mid().await?, "team", vec![bob.clone()], GroupHistory::Join).await?;
-    for role in [MemberRole::Admin, MemberRole::Member] {
-        alice.change_role(group, bob.clone(), role).await?;
+    let role_of_bob = async || {
         let members = alice.members(group, None).await?.members;
-        assert!(members.iter().any(|member| (&member.user, member.role) == (&bob, role)), "{members:?}");
+        anyhow::Ok(members.iter().find(|member| member.user == bob).map(|member| member.role))
+    };
+    let (given, taken) = (alice.new_mid().await?, alice.new_mid().await?);
+    for (mid, role) in [(given, MemberRole::Admin), (taken, MemberRole::Member)] {
+        alice.change_role(mid, group, bob.clone(), role).await?;
+        assert_eq!(role_of_bob().await?, Some(role));
     }
+    alice.change_role(given, group, bob.clone(), MemberRole::Admin).await?;
+    assert_eq!(role_of_bob().await?, Some(MemberRole::Member), "a repeat changes nothing");
+    let reused = alice.change_role(taken, group, bob.clone(), MemberRole::Admin).await;
+    assert!(matches!(&reused, Err(Error::Refused(refusal)) if refusal.code == ErrorCode::MidReuse), "{reused:?}");
+
+    let (leaver, _events) = cluster.connect(&bob, &at).await?;
+    let left = leaver.new_mid().await?;
+    leaver.leave(left, group).await?;
+    assert_eq!(role_of_bob().await?, None);
+    alice.add_members(alice.new_mid().await?, group, vec![bob.clone()]).await?;
+    leaver.leave(left, group).await?;
+    assert_eq!(role_of_bob().await?, Some(MemberRole::Member), "a repeat does not undo the add");
+    leaver.close().await;
     alice.close().await;
     cluster.finish().await
 }

@@ -120,7 +120,7 @@ fn cases() -> Vec<Case> {
             alert: "ChatcellsCopyDiffers",
             series: vec![(cell("chatcells_range_copies_differ_total", ""), "0x100 1x100")],
             labels: whole(&of_pod, json!({ "severity": "critical" })),
-            says: "a range could not move out of demo-c0-0: its copy was not the same. Nothing is lost; a disk or a bug is to be found",
+            says: "a range could not move into or out of demo-c0-0: its copy was not the same. Nothing is lost; a disk or a bug is to be found",
         },
         Case {
             alert: "ChatcellsCommandsRefused",

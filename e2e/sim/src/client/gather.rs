@@ -29,10 +29,12 @@ impl Device {
             }
             (Some(id), 0..4) => Command::AddMembers { mid, conversation: Ok(id), users: vec![friend] },
             (Some(id), 4..7) => Command::RemoveMembers { mid, conversation: Ok(id), users: vec![friend] },
-            (Some(id), 7) => Command::ChangeRole { conversation: Ok(id), user: friend, role: MemberRole::Admin },
+            (Some(id), 7) => {
+                Command::ChangeRole { mid: Some(mid), conversation: Ok(id), user: friend, role: MemberRole::Admin }
+            }
             // Whoever made it stays: somebody has to know everything in the end.
             (Some(id), 8) if !self.setup.checks.has_made(&self.setup.user, id) => {
-                Command::Leave { conversation: Ok(id) }
+                Command::Leave { mid: Some(mid), conversation: Ok(id) }
             }
             (Some(id), _) => Command::Members { conversation: Ok(id), cursor: None },
         };

@@ -47,7 +47,7 @@ impl Cell {
                     assembly.replica.read(|state| look_into(replica, state, &users, &checks));
                     // The range stays and is copied again, so no client would ever tell.
                     if assembly.meters.copies_differed() > 0 && !checks.has_findings() {
-                        checks.found("copies are equal", format!("a range that {} copied was refused", replica.host()));
+                        checks.found("copies are equal", format!("a copy to or from {} was refused", replica.host()));
                     }
                 }
             }

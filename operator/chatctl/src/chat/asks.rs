@@ -100,7 +100,11 @@ pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<Use
 }
 
 pub(super) async fn leave(client: Client, group: ConversationId) -> Answered {
-    Answered::Left(group, insist(async || client.leave(group).await).await)
+    let left = async {
+        let mid = client.new_mid().await?;
+        insist(async || client.leave(mid, group).await).await
+    };
+    Answered::Left(group, left.await)
 }
 
 pub(super) async fn block(client: Client, user: UserId, on: bool) -> Answered {

@@ -99,7 +99,7 @@ fn leaving_waits_for_what_was_sent_to_the_group() {
     let (mut rig, group) = (Rig::live(9), ConversationId::group(&user("alice"), MessageId::from_u128(1)));
     rig.close(None);
     rig.input(Input::Send { request: 1, to: group.into(), body: to_body("bye").unwrap(), re: None });
-    rig.input(Input::Query { request: 2, command: Command::Leave { conversation: Ok(group) } });
+    rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(group) } });
     let is_leave =
         |frame: &ClientFrame| matches!(frame.message, ClientMessage::Command { command: Command::Leave { .. }, .. });
     rig.connect();

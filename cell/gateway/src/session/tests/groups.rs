@@ -46,10 +46,18 @@ fn every_command_of_a_group_goes_to_the_groups_home() {
             json!({"t": "remove", "mid": mid(3).to_string(), "conv": conv, "users": ["bob", "carol"]}),
             HomeCommand::RemoveMembers { conversation, mid: mid(3), users },
         ),
-        (json!({"t": "leave", "conv": conv}), HomeCommand::Leave { conversation }),
+        (json!({"t": "leave", "conv": conv}), HomeCommand::Leave { conversation, mid: None }),
+        (
+            json!({"t": "leave", "mid": mid(4).to_string(), "conv": conv}),
+            HomeCommand::Leave { conversation, mid: Some(mid(4)) },
+        ),
         (
             json!({"t": "role", "conv": conv, "user": "bob", "role": "admin"}),
-            HomeCommand::ChangeRole { conversation, user: user("bob"), role: MemberRole::Admin },
+            HomeCommand::ChangeRole { conversation, mid: None, user: user("bob"), role: MemberRole::Admin },
+        ),
+        (
+            json!({"t": "role", "mid": mid(5).to_string(), "conv": conv, "user": "bob", "role": "admin"}),
+            HomeCommand::ChangeRole { conversation, mid: Some(mid(5)), user: user("bob"), role: MemberRole::Admin },
         ),
         (json!({"t": "members", "conv": conv}), HomeCommand::Members { conversation, after: None }),
         (
