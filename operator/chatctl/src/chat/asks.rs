@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cell_client::{
-    CONVERSATIONS_LIMIT_MAX, Client, ConversationId, ConversationView, Cseq, Error, GroupHistory, MemberView, Page,
-    UserId,
+    CONVERSATIONS_LIMIT_MAX, Client, ConversationId, ConversationView, Cseq, Error, GroupHistory, MemberView,
+    MessageId, Page, UserId,
 };
 use tokio::time::sleep;
 
@@ -70,20 +70,12 @@ async fn all_pages<T>(
 }
 
 pub(super) async fn make(client: Client, name: String, users: Vec<UserId>) -> Answered {
-    let made = async {
-        let mid = client.new_mid().await?;
-        insist(async || client.make_group(mid, name.as_str(), users.clone(), GroupHistory::Join).await).await
-    };
-    let made = made.await;
+    let made = once(&client, |mid| client.make_group(mid, name.as_str(), users.clone(), GroupHistory::Join)).await;
     Answered::Made(name, made)
 }
 
 pub(super) async fn add(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
-    let added = async {
-        let mid = client.new_mid().await?;
-        insist(async || client.add_members(mid, group, users.clone()).await).await
-    };
-    Answered::Changed(added.await)
+    Answered::Changed(once(&client, |mid| client.add_members(mid, group, users.clone())).await)
 }
 
 pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
@@ -93,18 +85,13 @@ pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<Use
         if let Some(wrong) = users.iter().find(|user| members.iter().all(|member| member.user != **user)) {
             return Ok(Answered::NoMember(wrong.clone()));
         }
-        let mid = client.new_mid().await?;
-        Ok(Answered::Removed(insist(async || client.remove_members(mid, group, users.clone()).await).await))
+        Ok(Answered::Removed(once(&client, |mid| client.remove_members(mid, group, users.clone())).await))
     };
     removed.await.unwrap_or_else(|error| Answered::Removed(Err(error)))
 }
 
 pub(super) async fn leave(client: Client, group: ConversationId) -> Answered {
-    let left = async {
-        let mid = client.new_mid().await?;
-        insist(async || client.leave(mid, group).await).await
-    };
-    Answered::Left(group, left.await)
+    Answered::Left(group, once(&client, |mid| client.leave(mid, group)).await)
 }
 
 pub(super) async fn block(client: Client, user: UserId, on: bool) -> Answered {
@@ -115,7 +102,16 @@ pub(super) async fn hide(client: Client, conversation: ConversationId, cseq: Cse
     Answered::Changed(insist(async || client.hide(conversation, cseq).await).await)
 }
 
-/// Asks again while it may help. The change has its `mid`, so it is made once.
+/// Insists with one `mid`, so the change is made once.
+async fn once<T, F>(client: &Client, ask: impl Fn(MessageId) -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let mid = client.new_mid().await?;
+    insist(async || ask(mid).await).await
+}
+
+/// Asks again while it may help.
 async fn insist<T>(ask: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     for _ in 1..ATTEMPTS {
         match ask().await {

@@ -72,15 +72,19 @@ impl Found {
         owners.into_iter().any(|owner| owner.kind == "ChatCluster" && owner.uid != uid)
     }
 
+    fn has_begun(&self) -> bool {
+        self.record.is_some() || !self.sets.is_empty()
+    }
+
     /// A claim that an earlier `ChatCluster` of this name has retained. Cells are numbered anew, and one would mount it by its name.
     pub(crate) fn retained_by_another(&self) -> Option<&String> {
-        self.retained.first().filter(|_| self.record.is_none() && self.sets.is_empty() && self.claims.is_empty())
+        self.retained.first().filter(|_| !self.has_begun() && self.claims.is_empty())
     }
 
     /// A pod or claim that is about to go, where there is neither a record nor a set: it has outlived a `ChatCluster` of this name.
     /// Taken for a cell, it would have the new ones numbered from there, and none would be the first.
     pub(crate) fn leftover(&self, names: &Names) -> Option<&ObjectMeta> {
-        if self.record.is_some() || !self.sets.is_empty() {
+        if self.has_begun() {
             return None;
         }
         let pods = self.pods.iter().filter(|pod| names.replica(&pod.name_any()).is_some());
