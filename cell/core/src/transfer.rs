@@ -95,7 +95,8 @@ postcard_row!(Transfers, "transfers");
 impl Transfers {
     pub(crate) const KEY: &'static [u8] = b"transfers";
 
-    pub(crate) fn is_frozen(&self, key: PlacementKey) -> bool {
+    /// Whether the key's range is being handed over.
+    pub fn is_frozen(&self, key: PlacementKey) -> bool {
         self.outgoing.iter().any(|move_| move_.is_frozen && move_.range.contains(key))
             && !is_planted(Planted::WritesWhileFrozen)
     }
@@ -147,17 +148,17 @@ impl Transfers {
 
     /// As [`Self::conclude`], whatever was concluded of that range before.
     pub(crate) fn overrule(&mut self, claim: Claim) {
-        let rest = |known: &Claim| {
-            known.range.without(claim.range).map(|range| Claim { range, ..known.clone() }).collect::<Vec<_>>()
-        };
-        self.concluded = self.concluded.iter().flat_map(rest).collect();
-        self.conclude(claim);
+        self.note(|directory| directory.overwrite(&claim));
     }
 
     pub(crate) fn conclude(&mut self, claim: Claim) {
+        self.note(|directory| directory.merge(&claim));
+    }
+
+    fn note(&mut self, change: impl FnOnce(&mut Directory) -> Vec<KeyRange>) {
         let mut directory = Directory::default();
         self.concluded.iter().for_each(|known| drop(directory.merge(known)));
-        directory.merge(&claim);
+        change(&mut directory);
         self.concluded = directory.claims().collect();
     }
 }

@@ -6,7 +6,6 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::planted::{Planted, is_planted};
 use crate::{CellName, Epoch, Error, KeyRange, PlacementKey};
 
 /// A cell's announcement that it owns a range at an epoch.
@@ -66,10 +65,18 @@ impl Directory {
     /// Takes an announcement in; at points where an equal or higher epoch is known it changes nothing. Returns the ranges
     /// that have another owner by it.
     pub fn merge(&mut self, claim: &Claim) -> Vec<KeyRange> {
+        self.take(claim, |known| known < claim.epoch)
+    }
+
+    /// The same whatever epochs are known: not for what is merely heard.
+    pub fn overwrite(&mut self, claim: &Claim) -> Vec<KeyRange> {
+        self.take(claim, |_| true)
+    }
+
+    fn take(&mut self, claim: &Claim, beats: impl Fn(Epoch) -> bool) -> Vec<KeyRange> {
         let mut moved = Vec::new();
         for (range, known) in self.cut(claim.range) {
-            let newer = known.as_ref().is_none_or(|(_, epoch)| *epoch < claim.epoch)
-                || is_planted(Planted::DirectoryTakesLowerEpoch);
+            let newer = known.as_ref().is_none_or(|(_, epoch)| beats(*epoch));
             if newer && known.as_ref().is_none_or(|(cell, _)| *cell != claim.cell) {
                 moved.push(range);
             }

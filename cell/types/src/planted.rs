@@ -88,13 +88,13 @@ planted! {
     LateChunkAfterInstall = "late-chunk-after-install",
     /// The last word counts in the directory, not the highest epoch.
     DirectoryTakesLowerEpoch = "directory-takes-lower-epoch",
-    /// The source lets go of a range when the target was asked to take it.
+    /// A target says that it has a range before that is durable, and the source lets go.
     ReleaseBeforeInstall = "release-before-install",
     /// A piece of a copy is taken whichever attempt it belongs to.
     ChunkOfEarlierAttempt = "chunk-of-earlier-attempt",
     /// What is left of a range that moved away is removed also when the range has come back.
     DeleteEatsReturnedRange = "delete-eats-returned-range",
-    /// What a mailbox has taken of a conversation is forgotten when the mailbox is trimmed.
+    /// A repeated delivery is taken again once the mailbox has been trimmed of its conversation.
     TakenTwiceAfterTrim = "taken-twice-after-trim",
     /// A delivery to another cell counts as taken when it was sent.
     DeliveredWhenSent = "delivered-when-sent",

@@ -57,7 +57,11 @@ fn look_for(bug: Planted, seeds: Range<u64>) -> Hunt {
     hunt
 }
 
-/// A bug of moves that only stops a replica says nothing of whether its harm to people would be seen.
+/// A bug of moves that only stops a replica, or has a copy refused, says nothing of whether its harm to people would be seen.
 fn shows_harm(bug: Planted, finding: &Finding) -> bool {
-    !(BUGS_OF_MOVES.contains(&bug) && ["replicas go on", "no panics"].contains(&&*finding.check))
+    match &*finding.check {
+        "copies are equal" => bug == Planted::CopyLacksRows,
+        "replicas go on" | "no panics" => !BUGS_OF_MOVES.contains(&bug),
+        _ => true,
+    }
 }

@@ -1,7 +1,7 @@
 //! Failpoints: each step that a range goes through, and the end of a cell, meets a crash, two partitions and a power loss, in each cell,
-//! just before and just after. Rows that are staged have only the second, and each step is hit only when it comes first.
+//! just before and just after. Each step is hit when it comes first, and those that a move repeats also later.
 //!
-//! The server has no hooks. A rehearsal notes when each step is first applied; worlds repeat, so a fault can come within the
+//! The server has no hooks. A rehearsal notes when each step is applied; worlds repeat, so a fault can come within the
 //! millisecond before that, while the step's entry is on its way.
 #![cfg(simulation)]
 
@@ -23,8 +23,14 @@ const BROKEN_OFF_FROM_MS: u64 = 5_000;
 /// The second cell has its share by then.
 const SHRINKS_FROM_MS: u64 = 5_000;
 
-fn upon(step: Step, cell: u32, what: What) -> Fault {
-    Fault { at_ms: FROM_MS, upon: Some(Upon { step, after_us: 0 }), for_ms: FAULT_MS, cell, what }
+/// A step, and which time that it comes.
+type Point = (Step, u32);
+
+/// Besides the first time of each.
+const LATER: [Point; 3] = [(Step::RowsStaged, 2), (Step::RowsStaged, 3), (Step::RowsForgotten, 2)];
+
+fn upon((step, nth): Point, cell: u32, what: What) -> Fault {
+    Fault { at_ms: FROM_MS, upon: Some(Upon { step, nth: Some(nth), after_us: 0 }), for_ms: FAULT_MS, cell, what }
 }
 
 fn two_cells(chaos_ms: u64) -> Sizes {
@@ -35,7 +41,7 @@ fn two_cells(chaos_ms: u64) -> Sizes {
 fn moving(chaos_ms: u64) -> Plan {
     let moves = Some(Moves { wishes_ms: 300, rate_kib: Some(20_000) });
     let mut plan = Plan::calm(1, Sizes { moves, ..two_cells(chaos_ms) });
-    plan.faults.push(Fault { at_ms: BROKEN_OFF_FROM_MS, ..upon(Step::RangeFrozen, 0, What::CutCell(Both)) });
+    plan.faults.push(Fault { at_ms: BROKEN_OFF_FROM_MS, ..upon((Step::RangeFrozen, 1), 0, What::CutCell(Both)) });
     plan
 }
 
@@ -46,7 +52,7 @@ fn shrinking(chaos_ms: u64) -> Plan {
 }
 
 /// The first faults do nothing, and tell when each step came; the one that is tried is the last.
-fn live(mut plan: Plan, steps: &[Step], fault: Option<Fault>) -> (Plan, Outcome) {
+fn live(mut plan: Plan, steps: &[Point], fault: Option<Fault>) -> (Plan, Outcome) {
     plan.faults.splice(..0, steps.iter().map(|step| upon(*step, 0, What::ClockJumps(Aim::Replica(0), 0))));
     plan.faults.extend(fault);
     let outcome = world::run(&plan, &Telling::Silent);
@@ -54,11 +60,12 @@ fn live(mut plan: Plan, steps: &[Step], fault: Option<Fault>) -> (Plan, Outcome)
 }
 
 fn meets_every_step(what: &What) {
-    meets(what, &Step::OF_RANGES, moving);
-    meets(what, &[Step::CellRetired], shrinking);
+    let steps: Vec<_> = Step::OF_RANGES.into_iter().map(|step| (step, 1)).chain(LATER).collect();
+    meets(what, &steps, moving);
+    meets(what, &[(Step::CellRetired, 1)], shrinking);
 }
 
-fn meets(what: &What, steps: &[Step], world: fn(u64) -> Plan) {
+fn meets(what: &What, steps: &[Point], world: fn(u64) -> Plan) {
     let rehearsed = live(world(20_000), steps, None).1.faults_began;
     for (place, &step) in steps.iter().enumerate() {
         let came = rehearsed[place].unwrap_or_else(|| panic!("{step:?} never came: {rehearsed:?}"));
@@ -66,9 +73,7 @@ fn meets(what: &What, steps: &[Step], world: fn(u64) -> Plan) {
         for cell in 0..2 {
             let after = upon(step, cell, what.clone());
             let before = Fault { at_ms: before_ms, upon: None, ..after.clone() };
-            // No replica tells of staged rows, so they are noticed up to 10 ms late: after the offer is before them.
-            let before = (step != Step::RowsStaged).then_some((before, true));
-            for (fault, is_before) in before.into_iter().chain([(after, false)]) {
+            for (fault, is_before) in [(before, true), (after, false)] {
                 let (plan, outcome) = live(world(before_ms + 2 * FAULT_MS), steps, Some(fault));
                 let name = format!("{what:?} in c{cell} {} {step:?}", if is_before { "before" } else { "after" });
                 assert_eq!(outcome.findings, [], "{name}: {plan:?}");

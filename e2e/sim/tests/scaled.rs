@@ -59,7 +59,7 @@ fn one_move(rate_kib: u64, fault: Option<(Step, What)>) -> Vec<String> {
     let scales = scales(&[(0, 1), (20_000, 2)]);
     let sizes = Sizes { cells: 2, scales, moves, body_len_max: 2_000, chaos_ms: 50_000, ..Sizes::usual() };
     let mut plan = Plan::calm(1, sizes);
-    let upon = |step| Some(Upon { step, after_us: 0 });
+    let upon = |step| Some(Upon { step, nth: None, after_us: 0 });
     plan.faults.extend(fault.map(|(step, what)| Fault { at_ms: 0, upon: upon(step), for_ms: 2_000, cell: 0, what }));
     let logs = "cell_server::mover=info,cell_gateway::session::commands=debug".into();
     let outcome = world::run(&plan, &Telling::Told { logs });

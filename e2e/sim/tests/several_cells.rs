@@ -32,7 +32,7 @@ fn ranges_move_between_cells_while_people_chat() {
 #[test]
 fn a_fault_comes_at_the_moment_of_its_step() {
     let fault = |at_ms, upon, what| Fault { at_ms, upon, for_ms: 1_000, cell: 0, what };
-    let upon = |step| Some(Upon { step, after_us: 0 });
+    let upon = |step| Some(Upon { step, nth: None, after_us: 0 });
     let mut plan = Plan::calm(1, Sizes { chaos_ms: 40_000, ..Sizes::usual() });
     plan.faults = vec![
         fault(500, upon(Step::VolumeRegistered), What::Kill(Aim::Leader)),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{Audience, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId};
 
 use super::append::append;
@@ -27,6 +28,9 @@ pub(super) fn deliver(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: 
         *delivery;
     let at = MemberKey { user: key, conversation };
     let with = if let MailboxKind::Conversation { with, .. } = introduction { with } else { id };
+    if is_planted(Planted::TakenTwiceAfterTrim) {
+        forget_taken(tables, at, delivery)?;
+    }
     let mut was_erased = false;
     let (is_new, has_view) = match tables.members.get_mut(&at)? {
         Some(member) if member.incarnation < lineage.incarnation => {
@@ -67,6 +71,18 @@ pub(super) fn deliver(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: 
         withdrawn::follow(tables, at, (*cseq, *revision), amendment)?;
     }
     Ok(Taken::Yes)
+}
+
+/// Makes the planted mistake: a repeat is known as one only while the mailbox has something of its conversation.
+fn forget_taken(tables: &mut Tables, at: MemberKey, delivery: &Delivery<'_>) -> Result<(), Error> {
+    let floor = tables.users.get(&at.user)?.map(|user| user.floor);
+    if let (Some(member), Some(prev)) = (tables.members.get_mut(&at)?, delivery.prev)
+        && member.eseq >= delivery.eseq
+        && member.newest().is_some_and(|newest| Some(newest) <= floor)
+    {
+        member.eseq = prev;
+    }
+    Ok(())
 }
 
 /// Puts the conversation first in its user's list, if something has come that people would call news.

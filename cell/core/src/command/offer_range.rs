@@ -72,9 +72,7 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
     });
     let Some(place) = place else {
         if is_planted(Planted::LateChunkAfterInstall) {
-            for (key, value) in &stage.rows {
-                tables.put_bytes(key, value.as_deref());
-            }
+            write_over_served(tables, stage)?;
         }
         return Ok(Reply::Rejected(Rejection::NoSuchMove));
     };
@@ -129,6 +127,18 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
     let progress = incoming.progress.clone();
     tables.transfers.incoming[place] = incoming;
     Ok(Reply::Copied(progress))
+}
+
+/// Makes the planted mistake.
+fn write_over_served(tables: &mut Tables, stage: &StageRows) -> Result<(), Error> {
+    for (key, sent) in &stage.rows {
+        if tables.cell.ranges.iter().any(|(range, _)| moves_with(*range, key)) {
+            let before = tables.row_bytes(key)?.unwrap_or_default();
+            let value = sent.as_ref().map(|sent| restore(&before, sent).unwrap_or_default());
+            tables.put_bytes(key, value.as_deref());
+        }
+    }
+    Ok(())
 }
 
 /// The point of no return. Repeated, it says again that the range is here.

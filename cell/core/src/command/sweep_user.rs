@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, Eseq, Timestamp, Useq, UserKey};
+use cell_types::{Timestamp, Useq, UserKey};
 
 use super::budget::Budget;
 use super::receipts::settle;
 use super::withdrawn::{end_body, scrub};
-use crate::row::{MailboxBlockKey, MemberKey, User};
+use crate::row::{MailboxBlockKey, User};
 use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
@@ -46,9 +46,6 @@ pub(super) fn sweep_user(
         tables.decisions.push(user.devices.len() as u64);
         if user.floor > before.floor {
             effects.push(Effect::Trimmed { user: key, floor: user.floor });
-            if is_planted(Planted::TakenTwiceAfterTrim) {
-                forget_taken(tables, key, user.floor)?;
-            }
         }
         *expect_row(tables.users.get_mut(&key)?, "user")? = user;
     }
@@ -62,17 +59,6 @@ fn remove_bodies(tables: &mut Tables, at: MailboxBlockKey) -> Result<(), Error> 
             end_body(&mut Arc::make_mut(entry).kind);
         }
     })?;
-    Ok(())
-}
-
-/// Makes the planted mistake: conversations whose messages are all gone from the mailbox begin anew.
-fn forget_taken(tables: &mut Tables, key: UserKey, floor: Useq) -> Result<(), Error> {
-    let at = |conversation| MemberKey { user: key, conversation };
-    let members = tables.members.range(at(ConversationId::FIRST), at(ConversationId::LAST))?;
-    let members = members.collect::<Result<Vec<_>, _>>()?;
-    for (at, _) in members.iter().filter(|(_, member)| member.newest() <= Some(floor)) {
-        expect_row(tables.members.get_mut(at)?, "member")?.eseq = Eseq::ZERO;
-    }
     Ok(())
 }
 

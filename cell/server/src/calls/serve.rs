@@ -5,7 +5,8 @@ use std::sync::Arc;
 use cell_core::record::{DeviceAck, Receipt};
 use cell_core::{Command, Rejection, Reply};
 use cell_raft::seams::Connection;
-use cell_raft::{Replica, Unavailable};
+use cell_raft::{Replica, Role, Unavailable};
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{Claim, ReplicaName};
 
 use super::admit::{Room, keep_own_time};
@@ -50,7 +51,14 @@ pub(crate) async fn serve(
         // Nothing else waits for room: at a hand-over, people do.
         let is_taken =
             !are_rows || if call.is_awaited { !room.is_nearly_full() } else { room.is_there(&replica).await };
-        let answer = if is_taken {
+        let answer = if is_planted(Planted::ReleaseBeforeInstall)
+            && matches!(call.commands.last(), Some(Command::InstallRange(_)))
+            && replica.status().borrow().role == Role::Leader
+        {
+            let told = call.commands.iter().map(|_| Told::Installed).collect();
+            call.commands.into_iter().for_each(|command| replica.submit(command, drop));
+            Answer::Told(told)
+        } else if is_taken {
             let replies = replica.propose_many(call.commands).await;
             if let Some(acks) = unsettled(&frame, &replies) {
                 host.go_on_with(acks);

@@ -48,9 +48,6 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
     if installed.is_err() {
         tools.progress.take_too_long(outgoing.range);
     }
-    if is_planted(Planted::ReleaseBeforeInstall) {
-        return release(tools, outgoing, since).await;
-    }
     match installed.map(|told| told.map(|mut told| told.pop())) {
         Ok(Ok(Some(Told::Installed))) if is_still_open(tools, outgoing).await => release(tools, outgoing, since).await,
         other => {

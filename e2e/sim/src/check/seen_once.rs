@@ -1,4 +1,5 @@
-//! A device sees each mailbox entry once, over any chain of reconnects, and at the end has what the mailbox holds.
+//! A device sees each mailbox entry once, over any chain of reconnects, and at the end has what the mailbox holds. No message is in
+//! two entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,6 +55,8 @@ pub(super) struct SeenOnce {
     /// Of the connections that are open.
     places: BTreeMap<u64, Place>,
     entries: BTreeMap<(UserId, Useq), What>,
+    /// Which entry each message came in. The mailbox itself does not show a second one when the first is trimmed.
+    messages: BTreeMap<(UserId, ConversationId, Cseq), Useq>,
     /// The cursor of each connection's `hello`.
     resumes: BTreeMap<u64, Useq>,
     /// Entries that an event has covered, and some device was not shown.
@@ -77,6 +80,12 @@ impl SeenOnce {
         let first = self.entries.entry((who.user.clone(), useq)).or_insert_with(|| what.clone());
         if !first.is(&what) {
             return Err(format!("{user}'s entry {useq} was {first:?} and is {what:?}"));
+        }
+        if let What::Message(conversation, cseq) = what
+            && let Some(other) = self.messages.insert((who.user.clone(), conversation, cseq), useq)
+            && other != useq
+        {
+            return Err(format!("{user}'s entries {other} and {useq} are both {what:?}"));
         }
         Ok(())
     }

@@ -33,8 +33,8 @@ impl Cluster {
     /// Lets a fault happen from its beginning to its end, and says when it began. None if it could not be: what it waits for did not
     /// come before `ends`, nobody was there, or it would have taken what no cell survives.
     pub async fn suffer(&self, fault: &Fault, devices: u32, ends: Instant) -> Option<Instant> {
-        if let Some(Upon { step, after_us }) = fault.upon {
-            timeout_at(ends, self.takes(step)).await.ok()?;
+        if let Some(Upon { step, nth, after_us }) = fault.upon {
+            timeout_at(ends, self.takes(step, nth)).await.ok()?;
             story::tell(|| format!("a cell has taken the step {step:?}"));
             if after_us > 0 {
                 sleep(Duration::from_micros(after_us)).await;

@@ -71,7 +71,7 @@ impl Cluster {
     /// Has a range come back as soon as its former cell has let go, while what is left of it there is being removed.
     async fn regret(&self, range: KeyRange, to: &CellName, from: &Cell) {
         let Some(owner) = self.cells.iter().find(|cell| cell_name(cell.number) == *to) else { return };
-        if timeout(REGRET_WITHIN, self.takes(Step::RangeReleased)).await.is_ok()
+        if timeout(REGRET_WITHIN, self.takes(Step::RangeReleased, None)).await.is_ok()
             && let Some(assembly) = owner.leader().and_then(|leader| leader.assembly())
         {
             story::tell(|| format!("{to} is to give {range} back"));

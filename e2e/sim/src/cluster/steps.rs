@@ -10,6 +10,7 @@ use futures_util::future::{FutureExt, select_all};
 use tokio::time::timeout;
 
 use super::{Cell, Cluster};
+use crate::machine::next_turn;
 use crate::plan::Step;
 
 /// Processes start meanwhile, and the new ones are to be watched soon.
@@ -96,18 +97,29 @@ impl Cell {
 }
 
 impl Cluster {
-    /// Waits until the first replica of any cell has applied an entry that does this.
-    pub(super) async fn takes(&self, step: Step) {
+    /// Waits until the first replica of any cell has applied an entry that does this, for the `nth` time from now on.
+    pub(super) async fn takes(&self, step: Step, nth: Option<u32>) {
+        // No replica tells of rows that come or go: who counts them must look after every turn.
+        let is_untold = nth.is_some() && matches!(step, Step::RowsStaged | Step::RowsForgotten);
+        let mut left = nth.unwrap_or(1);
         let mut made: Vec<_> = self.cells.iter().map(Cell::made).collect();
         loop {
-            self.changes().await;
+            if is_untold {
+                next_turn().await;
+            } else {
+                self.changes().await;
+            }
             for (cell, before) in self.cells.iter().zip(&mut made) {
                 let Some(now) = cell.made() else { continue };
                 match before {
                     Some(before) if before.index >= now.index => continue,
-                    Some(before) if now.has_taken(step, before) => return,
-                    _ => *before = Some(now),
+                    Some(before) if now.has_taken(step, before) => match left {
+                        0 | 1 => return,
+                        _ => left -= 1,
+                    },
+                    _ => {}
                 }
+                *before = Some(now);
             }
         }
     }

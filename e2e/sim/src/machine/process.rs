@@ -19,6 +19,13 @@ use super::seed::Seed;
 
 thread_local! {
     static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
+    static TURNS: Arc<Notify> = Arc::default();
+}
+
+/// Waits until a task of any process has had its next turn, and goes on before whatever that task has woken.
+pub async fn next_turn() {
+    let turns = TURNS.with(Arc::clone);
+    turns.notified().await;
 }
 
 /// How a process' machine behaves while it runs.
@@ -233,6 +240,8 @@ impl Future for Scoped {
         }
         // Taken out while it runs: a task may kill its own process.
         let Some(mut work) = lock(&self.task.work).take() else { return Poll::Ready(()) };
+        // Before the turn: tasks run in the order in which they were woken.
+        TURNS.with(|turns| turns.notify_waiters());
         let polled = self.process.enter(|| catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(cx))));
         match polled {
             Ok(Poll::Pending) if !self.process.is_dead() => {

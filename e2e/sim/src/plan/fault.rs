@@ -23,19 +23,13 @@ fn is_first(cell: &u32) -> bool {
     *cell == 0
 }
 
-impl Fault {
-    /// Makes it one by which pieces of a range arrive after what is said next.
-    pub(super) fn delay_a_copy(&mut self) {
-        self.what = What::BreakConnections { of: Aim::Leader, ghosts: true };
-        // The answer goes back first, and a checkpoint is read: then the first piece is on its way.
-        self.upon = Some(Upon { step: Step::RangeOffered, after_us: 20_000 + self.for_ms * 4 });
-    }
-}
-
 /// A moment that no clock tells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Upon {
     pub step: Step,
+    /// Which time that it comes, from 1, in any cell. Without it the first, and rows that come or go are noticed up to 10 ms late.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nth: Option<u32>,
     /// So many microseconds after the first replica of any cell applied it; 0 is before anybody can be told.
     pub after_us: u64,
 }

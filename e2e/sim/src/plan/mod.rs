@@ -1,5 +1,6 @@
 //! A world's plan: everything that makes it what it is, as data that can be kept, read and cut down.
 
+mod bugs;
 mod customs;
 mod errand;
 mod fault;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::machine::Seed;
 use crate::network::Direction;
+pub use bugs::BUGS_OF_MOVES;
 pub use customs::{Customs, STAY_MS_MIN};
 pub use errand::{Errand, Task};
 pub use fault::{Aim, Fault, Step, Upon, What};
@@ -34,39 +36,6 @@ const KINDS_MAX: usize = 6;
 
 /// A fault that waits for a step begins within this: some messages later.
 const UPON_WITHIN_US: u64 = 5_000;
-
-/// Mistakes that a single cell cannot make.
-pub const BUGS_OF_MOVES: [Planted; 17] = [
-    Planted::NoEpochFence,
-    Planted::DedupeLeftBehind,
-    Planted::OutboxDroppedAtFreeze,
-    Planted::TwoOwnersAfterAbort,
-    Planted::UseqRestartedAtTarget,
-    Planted::WritesWhileFrozen,
-    Planted::MergeForgetsTombstone,
-    Planted::LateChunkAfterInstall,
-    Planted::DirectoryTakesLowerEpoch,
-    Planted::ReleaseBeforeInstall,
-    Planted::ChunkOfEarlierAttempt,
-    Planted::DeleteEatsReturnedRange,
-    Planted::TakenTwiceAfterTrim,
-    Planted::DeliveredWhenSent,
-    Planted::BlocksLeftBehind,
-    Planted::PushLeftBehind,
-    Planted::CopyLacksRows,
-];
-
-/// Mistakes that nobody notices who only writes.
-const BUGS_OF_CUSTOMS: [Planted; 8] = [
-    Planted::BlocksLeftBehind,
-    Planted::DecisionBeforeConversation,
-    Planted::SnapshotShowsHidden,
-    Planted::ArchiveEndsMute,
-    Planted::EndsForgottenAtStart,
-    Planted::PushLeftBehind,
-    Planted::OfflineAfterFailover,
-    Planted::WatchersStay,
-];
 
 /// The same plan makes the same run, always.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -136,7 +105,7 @@ impl Plan {
             if random.random_bool(0.4) {
                 let step = *Step::OF_RANGES.choose(&mut random).expect("there are some");
                 let after_us = if random.random_bool(0.5) { 0 } else { random.random_range(0..=UPON_WITHIN_US) };
-                fault.upon = Some(Upon { step, after_us });
+                fault.upon = Some(Upon { step, nth: None, after_us });
                 // Where pieces of a copy are on their way, the worst is that one comes late.
                 if matches!(step, Step::RangeOffered | Step::RowsStaged) && random.random_bool(0.5) {
                     fault.what = What::BreakConnections { of: Aim::Leader, ghosts: true };
@@ -156,7 +125,7 @@ impl Plan {
         for fault in &mut plan.faults {
             if random.random_bool(0.1) {
                 let step = *[Step::CellRetired, Step::VolumeRegistered].choose(&mut random).expect("there are some");
-                fault.upon = Some(Upon { step, after_us: random.random_range(0..=UPON_WITHIN_US) });
+                fault.upon = Some(Upon { step, nth: None, after_us: random.random_range(0..=UPON_WITHIN_US) });
             }
         }
         plan
@@ -169,65 +138,6 @@ impl Plan {
         let mut random = Seed(plan.seed).fork("errands", 0).numbers();
         plan.sizes.errands = Some(Errand::draw(&mut random, plan.sizes.chaos_ms));
         plan
-    }
-
-    /// The same with a planted bug. One of moving ranges shows only where ranges move: so there are two cells at least. Two of
-    /// them need pieces of a copy that come late, which is rare: so nothing else goes wrong there.
-    #[must_use]
-    pub fn with_bug(mut self, bug: Planted) -> Self {
-        let cells_min = match bug {
-            // Two cells both know of every move: only a third one hears of it late.
-            Planted::DirectoryTakesLowerEpoch => 3,
-            _ if BUGS_OF_MOVES.contains(&bug) => 2,
-            _ => 1,
-        };
-        if self.sizes.cells < cells_min {
-            self = self.over_cells(cells_min);
-        }
-        if BUGS_OF_CUSTOMS.contains(&bug) {
-            self.sizes.customs = Customs::LIVELY;
-        }
-        if bug == Planted::LateChunkAfterInstall {
-            self.faults.iter_mut().for_each(Fault::delay_a_copy);
-            // Long enough on their way to be met there.
-            self.sizes.weather.latency_us = (10_000, 20_000);
-        }
-        if bug == Planted::ChunkOfEarlierAttempt {
-            self = self.with_pieces_that_outlive_their_attempt();
-        }
-        if bug == Planted::OutboxDroppedAtFreeze {
-            self = self.with_deliveries_that_wait();
-        }
-        self.bug = Some(bug.name().to_owned());
-        self
-    }
-
-    /// Ranges move between two cells while a third is down, so that something is due in them which is not on its way yet. People are
-    /// many: a further message in a conversation would bring what was lost before it.
-    fn with_deliveries_that_wait(self) -> Self {
-        let moves = Some(Moves { wishes_ms: 200, rate_kib: Some(20_000) });
-        let sizes =
-            Sizes { cells: 3, replicas: 1, moves, users: 40, sends_ms: 1_000, chaos_ms: 12_000, ..Sizes::usual() };
-        let kill = |second: u32| Fault {
-            at_ms: u64::from(second) * 1_000,
-            upon: None,
-            for_ms: 700,
-            cell: second % sizes.cells,
-            what: What::Kill(Aim::Leader),
-        };
-        let faults = (2..12).map(kill).collect();
-        Self { sizes, faults, ..self }
-    }
-
-    /// One move follows the other between two cells that are far apart, and what is on its way is held up again and again.
-    fn with_pieces_that_outlive_their_attempt(self) -> Self {
-        let moves = Some(Moves { wishes_ms: 200, rate_kib: Some(20_000) });
-        let mut sizes = Sizes { cells: 2, replicas: 1, moves, users: 10, sends_ms: 1_000, ..Sizes::usual() };
-        sizes.weather.latency_us = (40_000, 50_000);
-        let what = What::BreakConnections { of: Aim::Leader, ghosts: true };
-        let hold_up = |at_ms| Fault { at_ms, upon: None, for_ms: 1, cell: 0, what: what.clone() };
-        let faults = (2_000..sizes.chaos_ms).step_by(700).map(hold_up).collect();
-        Self { sizes, faults, ..self }
     }
 
     /// The planted bug, if this version knows it.
