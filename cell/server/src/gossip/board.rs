@@ -1,12 +1,19 @@
 //! What this process knows of all cells.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard};
+use std::time::Duration;
 
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, Claim, Directory, Incarnation, KeyRange, PlacementKey, ReplicaName};
 use tokio::sync::watch;
+use tokio::time::sleep;
 
 use super::card::{Card, PublicKey, Version};
+
+/// A new leader tells its card on every link when it has applied its predecessor's entries, which on a busy machine takes a second.
+const TOLD_WITHIN: Duration = Duration::from_secs(3);
 
 /// Told which ranges have another owner, right when this is heard; must not block.
 type Listener = Arc<dyn Fn(&[KeyRange]) + Send + Sync>;
@@ -112,6 +119,19 @@ impl Board {
         while !self.is_replaced(lead) {
             changes.changed().await.expect("the board outlives this call");
         }
+    }
+
+    /// Waits until it is clear that a replica which was asked in place of the leader is no later one: that would have told its card by
+    /// then. One that was deposed in a cut says that it leads for as long as the cut lasts.
+    pub(crate) async fn disowned(&self, lead: &Lead) {
+        let is_another = || self.known().cards.get(&lead.cell).is_some_and(|card| card.leader != lead.replica);
+        if is_another() {
+            sleep(TOLD_WITHIN).await;
+            if is_another() {
+                return;
+            }
+        }
+        pending().await
     }
 
     /// Waits until any leader has been heard of since, the same one included.
@@ -253,6 +273,9 @@ impl Board {
         if known.stays_by(claim) {
             self.stays.send_modify(|stays| *stays += 1);
         }
+        if is_planted(Planted::DirectoryTakesLowerEpoch) {
+            return known.directory.overwrite(claim);
+        }
         known.directory.merge(claim)
     }
 
@@ -378,6 +401,20 @@ mod tests {
         let lead = board.lead(&cell, &ReplicaName::in_cell(&cell, 2));
         hear(0, Version::of_leader(3, cell_types::NodeId::new(4)));
         assert!(board.is_replaced(&lead), "also in the same term");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_is_asked_in_place_of_the_leader_is_left_unless_it_tells_of_a_later_term() {
+        let (board, cell) = (Board::default(), "c0".parse().unwrap());
+        board.take_cards(vec![card("c0", Version(2, 1), Vec::new())]);
+        let [deposed, later] = [0, 2].map(|ordinal| board.lead(&cell, &ReplicaName::in_cell(&cell, ordinal)));
+        let is_left = async |lead| tokio::time::timeout(TOLD_WITHIN * 9, board.disowned(lead)).await.is_ok();
+        assert!(is_left(&deposed).await);
+        let tells = async {
+            sleep(TOLD_WITHIN / 2).await;
+            board.take_cards(vec![Card { leader: later.replica.clone(), ..card("c0", Version(3, 1), Vec::new()) }]);
+        };
+        assert!(!tokio::join!(is_left(&later), tells).0);
     }
 
     #[test]

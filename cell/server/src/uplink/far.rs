@@ -55,6 +55,7 @@ impl Uplink {
                 biased;
                 visited = self.visit(gateway, cell, (&leader, incarnation)) => visited,
                 () = self.board.replaced(&lead) => Visit::Broken,
+                () = self.board.disowned(&lead) => Visit::Broken,
             };
             let was_open = matches!(self.links().insert(cell.clone(), Link::Opening), Some(Link::Remote(_)));
             let begins_anew = was_open || self.board.is_replaced(&lead);
