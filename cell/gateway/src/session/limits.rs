@@ -24,6 +24,9 @@ pub const INFLIGHT_RETRY_MS: u64 = 100;
 /// a program's many leave it places in flight, and pages, for all other homes.
 pub const STRANDED_MAX: usize = 4;
 
+/// The same for all such cells together: they may all be pages, and half of those are left to the others.
+pub const STRANDED_IN_ALL_MAX: usize = PAGES_WITH_OVERDUE_MAX / 2;
+
 /// Between looks whether commands that wait are for homes that are down. A home that was down has so long to answer, too.
 pub const STRANDED_LOOK_MS: u64 = 250;
 

@@ -1,7 +1,7 @@
 //! Commands without an answer yet, in the order in which they came.
 //!
 //! **Invariant:** sends to one conversation take effect in the order in which they came, however often they are sent. So does any other
-//! change, among all changes and sends of its placement key.
+//! change, among all changes and sends of its placement key; only a send may pass a `set` of another conversation.
 //!
 //! The way to a home can change between two commands, and a home can refuse one and take the next. So order does not rely on the way:
 //! a send names the unanswered one before it, and the replicated state takes it only after that one. Other changes can name nothing:
@@ -14,7 +14,8 @@ use cell_types::{ConversationId, MessageId, PlacementKey, UserId};
 
 use super::homeless::Homeless;
 use super::limits::{
-    ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_LOOK_MS,
+    ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_IN_ALL_MAX,
+    STRANDED_LOOK_MS,
 };
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
@@ -150,6 +151,12 @@ impl Pending {
     /// Whether it may not go to its home yet, because of this command that came before it and has no answer.
     fn waits_for(&self, earlier: &Self) -> bool {
         if self.key != earlier.key || !self.is_ordered() || earlier.is_page() {
+            return false;
+        }
+        // A `set` has the user's key, but may wait for its conversation's home: that must not hold up messages to others.
+        if let (Some((to, _)), HomeCommand::Arrange { conversation, .. }) = (self.message, &earlier.command)
+            && to != *conversation
+        {
             return false;
         }
         let are_sends = self.message.is_some() && earlier.message.is_some();
@@ -369,8 +376,8 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// Those for cells that are down, but for the oldest `kept` of each; keys that nobody serves count as one more cell. They
-    /// are looked for now and then, and at once when the newest is one of them.
+    /// Those for cells that are down, but for the oldest `kept` of each and [`STRANDED_IN_ALL_MAX`] in all; keys that nobody serves
+    /// count as one more cell. They are looked for now and then, and at once when the newest is one of them.
     pub(super) fn take_stranded(
         &mut self,
         now_ms: u64,
@@ -390,8 +397,13 @@ impl PendingCommands {
         }
         // It may be back: only an answer shows that.
         by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
-        let too_many = by_cell.values().flat_map(|all| all.iter().skip(kept));
-        let too_many: Vec<_> = too_many.map(|pending| pending.request).collect();
+        // Cells get their places in turns: one that keeps none would be given its moment again and again.
+        let ranked = by_cell.values().flat_map(|all| all.iter().map(|pending| pending.request).enumerate());
+        let mut ranked: Vec<_> = ranked.collect();
+        ranked.sort_unstable();
+        let staying = ranked.partition_point(|(rank, _)| *rank < kept).min(STRANDED_IN_ALL_MAX);
+        let mut too_many: Vec<_> = ranked[staying..].iter().map(|(_, request)| *request).collect();
+        too_many.sort_unstable();
         too_many.into_iter().filter_map(|request| self.take(request)).collect()
     }
 

@@ -1,6 +1,7 @@
 //! Commands of sessions: writes go through the log, reads wait for a read index.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cell_core::record::{
@@ -8,7 +9,7 @@ use cell_core::record::{
     SetTimer, ShowPresence,
 };
 use cell_core::view::HistoryPage;
-use cell_core::{ACCEPTED_FOR_MS, Command, INLINE_MEMBERS_MAX, Reply, State};
+use cell_core::{ACCEPTED_FOR_MS, Command, INLINE_MEMBERS_MAX, Rejection, Reply, State};
 use cell_gateway::home::{FromHome, HomeCommand, HomeError, HomeTarget, RequestId, SessionId, TraceId};
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{Answer, ErrorCode};
@@ -56,6 +57,9 @@ impl Home {
             tracing::debug!(%trace, is_ok = result.is_ok(), "command done");
             back.push(FromHome::Answered { session, request, result });
         };
+        if let Some(refusal) = self.refusal_at_once(&user, &command) {
+            return answer(Err(refusal));
+        }
         match command {
             HomeCommand::Send { to, mid, body, after, re } => {
                 let cost = self.cost(&user, &to, &body, true);
@@ -165,6 +169,32 @@ impl Home {
                 self.write(Command::ShowPresence(ShowPresence { user, to }), answer);
             }
         }
+    }
+
+    /// Why a command is not even tried.
+    fn refusal_at_once(&self, user: &UserId, command: &HomeCommand) -> Option<HomeError> {
+        if matches!(command, HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. }) {
+            // These are answered from memory, and gateways take a cell that answers for one that is up.
+            return self.replica.status().borrow().is_cut_off.then(|| elsewhere("the cell has no majority"));
+        }
+        // `apply` would say the same. But gateways ask again ten times a second, for as long as the target is down: in the log,
+        // that would hold up the cell's other ranges.
+        if !self.may_be_frozen.load(Ordering::Relaxed) {
+            return None;
+        }
+        let key = command.placement(user);
+        // Cleared under the state's lock, so before a later freeze sets it.
+        let is_frozen = self.replica.read(|state| {
+            let transfers = state.transfers();
+            self.may_be_frozen.store(transfers.outgoing.iter().any(|move_| move_.is_frozen), Ordering::Relaxed);
+            transfers.is_frozen(key)
+        });
+        is_frozen?.then(|| rejected(Rejection::NotOwner))
+    }
+
+    /// A frozen range is about to stay. Gateways may have heard that from its target: what they send again goes behind that entry.
+    pub(crate) fn expect_thaw(&self) {
+        self.may_be_frozen.store(false, Ordering::Relaxed);
     }
 
     fn check_push(&self, registration: &PushRegistration) -> Result<(), HomeError> {

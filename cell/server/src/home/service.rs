@@ -1,6 +1,7 @@
 //! The home as a service: takes what gateways say, tells them what happened.
 
 use std::num::NonZeroU32;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
@@ -54,6 +55,8 @@ pub struct Home {
     /// Held by the one reader who brings log time up to date for all.
     pub(super) sets_time: tokio::sync::Mutex<()>,
     pub(super) pacing: Pacing,
+    /// Spares commands a look at the state while no range is frozen.
+    pub(super) may_be_frozen: AtomicBool,
 }
 
 #[derive(Default)]
@@ -117,6 +120,7 @@ impl Home {
             loads: Loads::default(),
             sets_time: tokio::sync::Mutex::default(),
             pacing: Pacing::new(limits.conversation_rate),
+            may_be_frozen: AtomicBool::new(true),
         });
         slot.fill(&home);
         home
@@ -400,7 +404,10 @@ impl Home {
                     all.into_iter().for_each(|place| close_trimmed(table, place));
                 }
                 Effect::KeyringChanged => self.keyring_changed.send_modify(|changes| *changes += 1),
-                Effect::CellChanged => self.cell_changed.send_modify(|changes| *changes += 1),
+                Effect::CellChanged => {
+                    self.may_be_frozen.store(true, Ordering::Relaxed);
+                    self.cell_changed.send_modify(|changes| *changes += 1);
+                }
                 Effect::RangeCame { range, load } => {
                     self.loads.expect(range, load);
                     // Whoever asked before now was judged without the user's rows.

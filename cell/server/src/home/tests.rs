@@ -206,6 +206,35 @@ fn a_frozen_range_shows_nobody_and_its_watchers_ask_again_when_it_stays_in_any_s
 }
 
 #[test]
+fn commands_for_a_frozen_range_stay_out_of_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        let (home, replica) = (process.home.clone(), process.home.replica.clone());
+        // An answer from the log comes only after this task has waited.
+        let mut is_refused_at_once = async || {
+            let (session, request) = (SessionId(1), RequestId(1));
+            let (trace, command) = (TraceId(7, request), HomeCommand::Block { user: user("bob"), on: true });
+            let block = ToHome::Command { session, trace, request, user: user("alice"), command };
+            process.home.take(LinkId(1), &process.outlet, block);
+            let at_once = process.told.try_recv();
+            let is_at_once = at_once.is_ok();
+            let told = if is_at_once { at_once.ok() } else { process.told.recv().await };
+            let Some(FromHome::Answered { result, .. }) = told else { panic!("told {told:?}") };
+            is_at_once && result.is_err_and(|error| error.elsewhere)
+        };
+        let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
+        let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+        assert!(!is_refused_at_once().await);
+        replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
+        assert!(is_refused_at_once().await && is_refused_at_once().await);
+        home.expect_thaw();
+        replica.submit(Command::TakeBack(TakeBack { attempt, is_refused: true }), drop);
+        assert!(!is_refused_at_once().await);
+    });
+}
+
+#[test]
 fn an_add_that_is_begun_goes_on_after_a_full_queue() {
     let folder = tempfile::tempdir().unwrap();
     Process::lives(folder.path(), async |process| {

@@ -46,6 +46,7 @@ impl Tools {
 
     /// The range stays; if it is frozen, only if it `is_refused` by its target. Whoever leads next sees it if this comes to nothing.
     pub(super) async fn take_back(&self, attempt: Attempt, is_refused: bool) {
+        self.home.expect_thaw();
         if let Err(error) = self.caller.replica.propose(Command::TakeBack(TakeBack { attempt, is_refused })).await {
             tracing::debug!(%error, "a range was not taken back now");
         }

@@ -7,6 +7,8 @@ use cell_client::{ClientEvent, Events, UserId, from_body};
 use cell_types::ConversationId;
 use e2e_faults::status::Cell;
 use e2e_faults::{HEAL_LIMIT, LocalCluster, Options, Role, await_condition, metrics};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// More than a connection may have in flight.
@@ -55,6 +57,51 @@ async fn messages_for_a_cell_that_is_down_hold_up_no_others_and_arrive_in_order_
         assert_eq!(timeout(HEAL_LIMIT, send).await.context("the cell is back, in vain")??.cseq.get(), cseq);
     }
     client.close().await;
+    cluster.finish().await
+}
+
+/// Gateways take a cell that answers for one that is up, and would let its commands fill every connection's places.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_without_a_majority_answers_not_even_what_needs_no_log() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::of_three().await?;
+    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    let replicas = &status.cells[0].replicas;
+    let leader = replicas.iter().find(|replica| replica.role == Role::Leader).context("nobody leads")?;
+    let token = cluster.target().await?.token("alice");
+    let ask = async |path: &str, body: &str| {
+        let mut stream = TcpStream::connect(leader.client).await?;
+        let head = format!("Host: x\r\nAuthorization: Bearer {token}\r\nContent-Length: {}", body.len());
+        stream.write_all(format!("{path}?dev=phone HTTP/1.0\r\n{head}\r\n\r\n{body}").as_bytes()).await?;
+        anyhow::Ok(BufReader::new(stream).lines())
+    };
+    // Who has a stream is let in without a question to the cell.
+    let mut events = ask("GET /v1/sse", "").await?;
+    while !events.next_line().await?.context("the stream has ended")?.contains(r#""t":"live""#) {}
+    let is_answered = async || {
+        let mut lines = ask("POST /v1/cmd", r#"{"cmds":[{"t":"watch","id":1,"users":[]}]}"#).await?;
+        while let Some(line) = lines.next_line().await? {
+            if line.contains("frames") {
+                return Ok(!line.contains(r#""t":"err""#));
+            }
+        }
+        anyhow::bail!("no frames")
+    };
+    assert!(is_answered().await?);
+
+    let sleepers: Vec<_> =
+        replicas.iter().filter(|replica| replica.name != leader.name).filter_map(|replica| replica.pid).collect();
+    for sleeper in &sleepers {
+        sleeper.stop().await?;
+    }
+    await_condition("it knows", HEAL_LIMIT, async || {
+        match metrics::value(&leader.metrics, "chatcells_raft_cut_off").await {
+            Ok(1) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await?;
+    assert!(!is_answered().await?);
+    sleepers.iter().try_for_each(|sleeper| sleeper.resume())?;
     cluster.finish().await
 }
 

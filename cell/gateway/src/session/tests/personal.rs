@@ -65,3 +65,18 @@ fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
         assert_eq!(rig.frames(), [if is_member { "ok 5" } else { "err 5 not_found" }]);
     }
 }
+
+#[test]
+fn a_send_waits_only_for_a_set_of_its_own_conversation() {
+    let group = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1));
+    assert_eq!(with_bob().home(), key("alice"), "else the send would not wait anyway");
+    assert_ne!(group.home(), key("alice"));
+    for (conversation, sent) in [(group, vec![2]), (with_bob(), vec![])] {
+        let mut rig = Rig::live_at(0);
+        rig.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
+        rig.home(failed(1, ErrorCode::NotFound, false));
+        assert_eq!(rig.requests(), [1, 1 | 1 << 63], "the conversation's home is asked, and says nothing");
+        rig.text(&send(6, "bob"));
+        assert_eq!(rig.requests(), sent);
+    }
+}

@@ -86,6 +86,52 @@ fn their_pages_leave_room_for_others() {
     assert_eq!(rig.requests(), [41]);
 }
 
+fn group(number: u32) -> ConversationId {
+    ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(number.into()))
+}
+
+fn history_of_group(id: u32, number: u32) -> String {
+    json!({"t": "hist", "id": id, "conv": group(number).to_string()}).to_string()
+}
+
+/// Each of so many groups has a cell of its own, which is down, and `KEPT` pages were asked of it.
+fn with_pages_for_lost_cells(cells: u32) -> Rig {
+    let mut rig = Rig::live_at(0);
+    rig.environment.outage = Arc::new(move |key| {
+        let cell = (0..cells).find(|number| group(*number).home() == key)?;
+        Some(Outage(Some(format!("c{cell}").parse().unwrap())))
+    });
+    (0..cells * KEPT).for_each(|id| rig.text(&history_of_group(id, id / KEPT)));
+    rig
+}
+
+#[test]
+fn the_pages_of_many_cells_leave_room_for_others() {
+    for cells in [4, 16] {
+        let mut rig = with_pages_for_lost_cells(cells);
+        rig.pass(3_000);
+        rig.home_messages();
+        rig.text(&history(100));
+        assert_eq!(rig.requests(), [u64::from(cells * KEPT) + 1], "{cells} cells");
+    }
+}
+
+#[test]
+fn many_cells_share_the_places_and_one_more_has_its_moment_too() {
+    let mut rig = with_pages_for_lost_cells(4);
+    rig.pass(3_000);
+    assert_eq!(rig.frames(), [2..4, 6..8, 10..12, 14..16].map(unavailable).concat());
+    rig.text(&history_of_group(16, 3));
+    assert_eq!(rig.frames(), unavailable(16..17), "the last cell is known to be down, like the first");
+
+    let others = rig.environment.outage.clone();
+    rig.environment.outage = Arc::new(move |key| others(key).or(Some(Outage(None))));
+    rig.home_messages();
+    (20..30).for_each(|id| rig.text(&send(id, "bob")));
+    rig.pass(STRANDED_LOOK_MS - 1);
+    assert_eq!((rig.frames().len(), rig.requests().len()), (0, 10));
+}
+
 /// As the source does whose range is frozen.
 fn turn_all_away(rig: &mut Rig, for_ms: u64) {
     for _ in 0..for_ms.div_ceil(HOME_RETRY_MS) {
