@@ -2,6 +2,12 @@
 
 use rand::{Rng, RngExt};
 
+/// A round of servers that cannot be reached doubles the back-off so many times, as that of one cell does.
+const DOUBLINGS_PER_ROUND: usize = 3;
+
+/// But no more of them are tried at one pace: the cluster may be down, with very many clients.
+const AT_ONE_PACE_MAX: usize = 4;
+
 /// The configured servers in rotation, and at most one hint from a `goaway`.
 #[derive(Debug)]
 pub(super) struct Addresses {
@@ -23,6 +29,12 @@ impl Addresses {
         if url.starts_with("wss://") || (url.starts_with("ws://") && is_ours("ws://")) {
             self.hint = Some(url);
         }
+    }
+
+    /// Whether the back-off doubles if the last one cannot be reached. After a scale-down most of a long list are gone, side by side:
+    /// to double for each would keep a client from those that serve for a minute.
+    pub(super) fn ends_a_pace(&self) -> bool {
+        self.at.is_multiple_of(self.urls.len().div_ceil(DOUBLINGS_PER_ROUND).min(AT_ONE_PACE_MAX))
     }
 
     /// Where to connect now. A hint is good for one attempt; then the rotation goes on.

@@ -25,6 +25,11 @@ impl Backoff {
         bound.mul_f64(rng.random_range(0.0..=1.0))
     }
 
+    /// The same wait without the doubling.
+    pub(super) fn again(&self, rng: &mut impl Rng) -> Duration {
+        self.clone().next(rng)
+    }
+
     pub(super) fn reset(&mut self) {
         self.failures = 0;
     }

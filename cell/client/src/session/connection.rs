@@ -144,7 +144,9 @@ impl Session {
 
     fn lost(&mut self, now: Now, wait: Wait, why: &str) {
         let was_live = matches!(&self.state, State::Open(link) if link.phase == Phase::Live);
+        let is_unreached = matches!(self.state, State::Connecting { .. });
         let after = match wait {
+            Wait::Backoff if is_unreached && !self.addresses.ends_a_pace() => self.backoff.again(&mut self.rng),
             Wait::Planned if was_live => Duration::ZERO,
             Wait::Planned | Wait::Backoff => self.backoff.next(&mut self.rng),
             Wait::Later => LATER_WAIT_MIN + self.backoff.next(&mut self.rng),

@@ -37,6 +37,22 @@ fn class_41_reconnects_elsewhere_and_not_at_once() {
 }
 
 #[test]
+fn nine_servers_of_twelve_that_are_gone_are_passed_in_seconds_and_an_outage_is_still_waited_out() {
+    let urls = |config: &mut Config| config.urls = (0..12).map(|number| format!("ws://{number}")).collect();
+    let mut rig = Rig::with(Saved::default(), urls);
+    rig.connect();
+    rig.go_live_from_snapshot(0);
+    let mut waits = vec![wait_after(&mut rig, None)];
+    for _ in 0..60 {
+        rig.pass_to_deadline();
+        waits.push(wait_after(&mut rig, None));
+    }
+    assert_eq!(rig.connects.len(), 61);
+    assert!(waits[..10].iter().sum::<Duration>() < Duration::from_secs(8), "{waits:?}");
+    assert!(waits[40..].iter().sum::<Duration>() > BACKOFF_MAX * 5, "{waits:?}");
+}
+
+#[test]
 fn code_4105_stops_the_session_and_says_so() {
     let mut rig = Rig::live(9);
     rig.close(4105);
