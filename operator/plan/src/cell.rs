@@ -75,6 +75,11 @@ impl<'a> Cell<'a> {
         self.purpose == Purpose::Serves && self.serving_leader().is_none()
     }
 
+    /// It has not ended, whatever it is to do, and has no leader that serves.
+    pub(crate) fn is_founded_and_down(&self) -> bool {
+        self.purpose != Purpose::Over && self.is_founded() && self.serving_leader().is_none()
+    }
+
     pub(crate) fn runs(&self, replica: &ReplicaName) -> bool {
         self.status(replica).is_some_and(|status| status.lifecycle == Lifecycle::Running)
     }

@@ -188,11 +188,9 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
     let moves =
         ledger.carriers.iter().flat_map(|carrier| &carrier.status.moves).filter(|one| is_served(&one.to)).count();
     let (drains, moves_wanted) = (drain::give_away(&mut ledger), balance::even_out(&mut ledger, Policy::Automatic));
-    let is_silent =
-        |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.is_founded() && cell.serving_leader().is_none();
     match drains.first().or(moves_wanted.first()).or(room::stay_empty(&ledger).first()) {
         _ if moves > 0 => condition(false, "Moving", format!("ranges on their way: {moves}; {carries}")),
-        None if let Some(cell) = cells.all.iter().find(is_silent) => condition(
+        None if let Some(cell) = cells.all.iter().find(|cell| cell.is_founded_and_down()) => condition(
             false,
             "Unknown",
             format!("{} has no leader that serves, so nobody knows what it carries", cell.name),

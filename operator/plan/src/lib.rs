@@ -70,7 +70,11 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
         verb: Verb::Wait { object: Object::Cell(cell.name.clone()) },
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
-    let mut actions: Vec<Action> = cells.all.iter().filter(|cell| cell.is_silent()).map(wait).collect();
+    // One that is to be emptied counts too, unless others are known to own everything.
+    let has_gap = || ownership::first_gap(&ownership::directory(observed.cells.iter())).is_some();
+    let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && has_gap();
+    let mut actions: Vec<Action> =
+        cells.all.iter().filter(|cell| cell.is_silent() || may_carry(cell)).map(wait).collect();
     actions.extend(moves::follow(&ledger, Policy::Automatic));
     // How even the load is shows only when cells that are to be empty are.
     let draining = drain::give_away(&mut ledger).into_iter();
@@ -107,8 +111,8 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
         };
     }
     let (start, stop, wait) = (replicas::start(cell), replicas::stop(cell), replicas::wait(cell));
-    let renounce = recovery::renounce(cell);
-    [renounce, start, founding::found(cell), voters::change(cell), replace::replace(cell), stop, wait].concat()
+    let (renounce, voters) = (recovery::renounce(cell), voters::change(cell, cells.is_target(&cell.name)));
+    [renounce, start, founding::found(cell), voters, replace::replace(cell), stop, wait].concat()
 }
 
 fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> {

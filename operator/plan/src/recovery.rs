@@ -65,6 +65,10 @@ pub enum Refusal {
     NotNext { asked: u64, next: u64 },
     #[error("{cell} does not need it: {leader} leads, and most of its replicas answer")]
     Serves { cell: CellName, leader: ReplicaName },
+    #[error(
+        "{range} is frozen for {to}, of which nothing is left. Put back the files of a replica of {to}. Or add `--from {leader}`: the range then stays, without what {to} may have stored for it, and all devices of this cell's users start over"
+    )]
+    Stranded { range: KeyRange, to: CellName, leader: ReplicaName },
     #[error("no replica of {0} that answers has a part of the cell: put back the files of one")]
     NothingIsLeft(CellName),
     #[error("{0} does not answer, or its volume is empty: name one that is left")]
@@ -112,8 +116,10 @@ pub fn recover(
     now_s: u64,
 ) -> Result<Recovery, Refusal> {
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
+    let mut stranded = Vec::new();
     if let Some((leader, status)) = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters)) {
-        check_serving(observed, (name, order), leader, status)?;
+        stranded = status.moves.iter().filter(|of| is_stranded(observed, name, of)).collect();
+        check_serving(observed, (name, order), (leader, status), &stranded)?;
     }
     let status = what_is_left(seen, name, order.from.as_ref())?;
     let is_source = |slot: &crate::Slot| slot.status.as_ref().is_some_and(|other| other.volume == status.volume);
@@ -121,10 +127,11 @@ pub fn recover(
         return Err(Refusal::BeingDeleted(doomed.clone()));
     }
     check_awaited(observed, name, status)?;
-    let mut claims = owners(observed, name, status)?;
+    let mut claims = owners(observed, name, status, &stranded)?;
     // Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time.
     let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch: Epoch::new(now_s) };
     claims.extend(lost_ranges(observed, name, status, &order.empty)?.iter().map(begun));
+    claims.extend(stranded.iter().map(|of| begun(&of.range)));
     let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
     Ok(Recovery { incarnation, from: status.volume, claims })
 }
@@ -156,23 +163,42 @@ fn others<'a>(observed: &'a Observed, name: &CellName) -> impl Iterator<Item = (
     observed.cells.iter().filter(move |(other, seen)| *other != name && seen.has_begun() && !seen.has_ended())
 }
 
-/// A cell that serves owns too much or too little only if volumes have gone back. Then a recovery is the way out, for who names its
+/// Whether a range is frozen for a cell of which nothing is left, and which has passed none of it on. Only that cell could have said
+/// whether it took the range.
+fn is_stranded(observed: &Observed, name: &CellName, of: &MoveStatus) -> bool {
+    let is_passed_on = || {
+        // Leader or not: what is left of a cell may have it too.
+        let mut answers = others(observed, name).flat_map(|(_, seen)| seen.answers());
+        answers.any(|(_, other)| {
+            other.ranges.iter().map(|(range, _)| range).chain(&other.receives).any(|range| range.overlaps(of.range))
+        })
+    };
+    of.phase == MovePhase::HandingOver
+        && observed.cells.get(&of.to).is_some_and(|target| target.has_begun() && target.nothing_is_left())
+        && !is_passed_on()
+}
+
+/// A cell that serves owns too much or too little only if volumes have gone back, or are gone. Then a recovery is the way out, for who names its
 /// leader: a follower may lack what was acknowledged, or whole ranges.
 fn check_serving(
     observed: &Observed,
     (name, order): (&CellName, &Order),
-    leader: &ReplicaName,
-    status: &ReplicaStatus,
+    (leader, status): (&ReplicaName, &ReplicaStatus),
+    stranded: &[&MoveStatus],
 ) -> Result<(), Refusal> {
+    if let Some(of) = stranded.first().filter(|_| order.from.as_ref() != Some(leader)) {
+        return Err(Refusal::Stranded { range: of.range, to: of.to.clone(), leader: leader.clone() });
+    }
     let serves = || Refusal::Serves { cell: name.clone(), leader: leader.clone() };
-    let changes_hands = !status.receives.is_empty() || status.moves.iter().any(|of| of.phase == MovePhase::HandingOver);
+    let is_going = |of: &MoveStatus| of.phase == MovePhase::HandingOver && !stranded.contains(&of);
+    let changes_hands = !status.receives.is_empty() || status.moves.iter().any(is_going);
     if changes_hands || order.from.as_ref() != Some(leader) {
         return Err(serves());
     }
     let directory = ownership::directory(others(observed, name));
     let is_contested = status.ranges.iter().any(|(range, epoch)| directory.highest_epoch(*range) >= Some(*epoch));
     let has_gap = !lost_ranges(observed, name, status, &order.empty)?.is_empty();
-    if is_contested || has_gap { Ok(()) } else { Err(serves()) }
+    if is_contested || has_gap || !stranded.is_empty() { Ok(()) } else { Err(serves()) }
 }
 
 /// A target that gives a copy up says that the range is its source's at the next epoch. If the source has forgotten that move, it may
@@ -192,9 +218,18 @@ fn check_awaited(observed: &Observed, name: &CellName, left: &ReplicaStatus) -> 
 
 /// What others own; in a large cluster only where the replica has something or is being sent it. It compares the epochs itself, when it
 /// has applied its log, which may bring more than it has said.
-fn owners(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Result<Vec<Claim>, Refusal> {
+fn owners(
+    observed: &Observed,
+    name: &CellName,
+    status: &ReplicaStatus,
+    stranded: &[&MoveStatus],
+) -> Result<Vec<Claim>, Refusal> {
     let mut directory = ownership::directory(others(observed, name));
     for (other, seen) in others(observed, name).filter(|(_, seen)| seen.serving_leader().is_none()) {
+        // It has nothing to say, and a leader knows what it owns.
+        if !stranded.is_empty() && seen.nothing_is_left() {
+            continue;
+        }
         if !seen.has_lost_most() {
             return Err(Refusal::Unheard(other.clone()));
         }
@@ -252,7 +287,10 @@ fn may_have_gone(source: &ReplicaStatus, target: &ReplicaStatus) -> Option<KeyRa
 pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
     let is_of_before =
         |slot: &crate::Slot| slot.of_earlier_incarnation && !slot.ending && slot.process != Process::Absent;
-    let of_before = cell.seen.slots.iter().filter(|(_, slot)| is_of_before(slot));
+    // A leader that serves is what the cell goes on from. If it went first, the others would go on and acknowledge what it never gets.
+    let answering = cell.seen.slots.values().filter(|slot| slot.of_earlier_incarnation && slot.status.is_some());
+    let last = cell.serving_leader().filter(|_| answering.count() > 1).map(|(leader, _)| leader);
+    let of_before = cell.seen.slots.iter().filter(|(replica, slot)| is_of_before(slot) && Some(*replica) != last);
     let restart = |(replica, _): (&ReplicaName, _)| Action {
         verb: Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
         why: format!("{} goes on without most of its volumes, and {replica} does not know", cell.name),

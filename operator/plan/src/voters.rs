@@ -11,11 +11,12 @@ use crate::action::Gate;
 use crate::cell::Cell;
 use crate::{Action, Object, ReplicaStatus, Restart, Verb};
 
-pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
+/// `is_target`: a range is on its way to the cell.
+pub(crate) fn change(cell: &Cell<'_>, is_target: bool) -> Vec<Action> {
     if !cell.is_founded() {
         return Vec::new();
     }
-    if let Some(lost) = quorum_lost(cell) {
+    if let Some(lost) = quorum_lost(cell, is_target) {
         return vec![lost];
     }
     let wait = |why| Some(Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why });
@@ -124,7 +125,7 @@ fn next_step(from: ReplicaCount, to: ReplicaCount) -> Option<ReplicaCount> {
 
 /// Volumes that are gone for good, as opposed to replicas that are down. Said only when every replica answers: a silent one may
 /// know a later set of voters, and hold what seems lost.
-fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
+fn quorum_lost(cell: &Cell<'_>, is_target: bool) -> Option<Action> {
     let leads = |(_, status): (_, &ReplicaStatus)| cell.seen.has_quorum(&status.voters);
     if cell.leader().is_some_and(leads) || cell.must_run().iter().any(|replica| cell.status(replica).is_none()) {
         return None;
@@ -153,6 +154,7 @@ fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
         list(gone)
     );
     let clears = match left {
+        0 if is_target => "Put the files of these replicas back. If they are lost for good, a range that is frozen for this cell stays with its source when that is recovered: see the command `recover`".to_owned(),
         0 => "Put the files of these replicas back; or give up what they held: remove all files of this cluster and begin anew".to_owned(),
         _ => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` goes on without what only they had", cell.name),
     };

@@ -244,6 +244,8 @@ fn a_wish_for_the_same_keys_in_another_cell_waits_for_an_earlier_one() {
 fn nobody_is_told_that_all_is_done_while_a_cell_is_to_be_emptied() {
     let mut seen = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
     assert_ne!(operator_plan::rebalance(&wish(1, 1), &seen), []);
+    status(&mut seen, "c1").role = cell_types::Role::Follower;
+    assert_eq!(verbs(&operator_plan::rebalance(&wish(1, 1), &seen)), ["wait for c1"]);
     seen = observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
     status(&mut seen, "c1").receives = vec![range(HIGH)];
     let planned: Vec<_> =

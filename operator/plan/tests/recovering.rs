@@ -6,7 +6,8 @@ mod support;
 use cell_types::Lifecycle::Empty;
 use cell_types::{Claim, Epoch, Incarnation, KeyRange, MovePhase, ReplicaName};
 use operator_plan::recovery::{Order, Refusal};
-use operator_plan::{Observed, Recovery, recover};
+use operator_plan::{Observed, ObservedCell, Recovery, recover};
+use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
 use support::{Seen, replica, volume};
 
@@ -114,11 +115,57 @@ fn a_cell_that_serves_is_recovered_only_to_end_a_contest_or_a_gap() {
 }
 
 #[test]
+fn a_range_that_is_frozen_for_a_cell_of_which_nothing_is_left_stays_if_a_person_says_so() {
+    let frozen = |target: Seen, third: &str| {
+        let mut seen = observed(&[("c0", &[UPPER]), ("c1", &[]), ("c2", &[third])]);
+        status(&mut seen, "c0").moves = vec![under_way(UPPER, "c1", MovePhase::HandingOver, 1_000)];
+        let rename =
+            |(replica, slot): (ReplicaName, _)| (ReplicaName::in_cell(&cell("c1"), replica.ordinal().unwrap()), slot);
+        let slots = target.0.slots.into_iter().map(rename).collect();
+        seen.cells.insert(cell("c1"), ObservedCell { slots, founding: None, ..target.0 });
+        seen
+    };
+    let (from, gone) = (|| Some(replica(0)), || lost().wiped(1, Empty));
+    let stranded = Refusal::Stranded { range: range(UPPER), to: cell("c1"), leader: replica(0) };
+    assert_eq!(claims(&frozen(gone(), "0-80"), None, &[]), Err(stranded));
+    assert_eq!(
+        claims(&frozen(gone(), "0-80"), from(), &[]),
+        Ok(vec![claim("0-80", "c2", 1), claim(UPPER, "c0", NOW_S)])
+    );
+    let planned = format!("{:?}", operator_plan::plan(&wish(3, 3), &frozen(gone(), "0-80")));
+    assert!(planned.contains("stays with its source") && !planned.contains("begin anew"), "{planned}");
+    let mut two_are_gone = frozen(gone(), "0-80");
+    two_are_gone.cells.insert(cell("c2"), gone().0);
+    assert_eq!(claims(&two_are_gone, from(), &[]), Ok(vec![claim(UPPER, "c0", NOW_S)]));
+
+    let mut passing_on = frozen(gone(), "0-80");
+    status(&mut passing_on, "c2").receives = vec![range("80-90")];
+    let mut left_has_it = frozen(gone(), "0-80");
+    left_has_it.cells.insert(cell("c2"), lost().0);
+    for seen in
+        [frozen(lost(), "0-80"), frozen(gone().silent(1), "0-80"), frozen(gone(), "0-90"), passing_on, left_has_it]
+    {
+        assert_eq!(claims(&seen, from(), &[]), Err(Refusal::Serves { cell: cell("c0"), leader: replica(0) }));
+    }
+}
+
+#[test]
 fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
     let mut seen = lost();
     seen.0.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);
     let planned = seen.planned(3);
     assert_eq!(planned[..3], ["restart c0-0", "restart c0-1", "restart c0-2"]);
+}
+
+#[test]
+fn a_leader_that_serves_is_restarted_when_nobody_could_go_on_without_it() {
+    let restarts = |mut seen: Seen| {
+        seen.0.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);
+        seen.planned(3).into_iter().filter(|verb| verb.starts_with("restart")).collect::<Vec<_>>()
+    };
+    assert_eq!(restarts(Seen::serving(3)), ["restart c0-1", "restart c0-2"]);
+    assert_eq!(restarts(Seen::serving(3).silent(1)), ["restart c0-1", "restart c0-2"]);
+    assert_eq!(restarts(Seen::serving(3).silent(1).silent(2))[0], "restart c0-0");
 }
 
 #[test]

@@ -14,6 +14,7 @@ impl State {
     /// Done twice, it changes nothing more.
     pub(super) fn abide_by(&mut self, claim: &Claim) -> Result<(), Error> {
         if self.identity().is_some_and(|own| own.cell == claim.cell) {
+            self.keep_frozen(claim);
             return self.begin_empty(claim);
         }
         self.give_up(claim);
@@ -34,6 +35,17 @@ impl State {
             tables.transfers.overrule(Claim { range: gone, ..claim.clone() });
         }
         tables.cell.ranges.sort();
+    }
+
+    /// Its target is lost, and will never say whether it had the range. The claim's epoch is above any that it can have told of.
+    fn keep_frozen(&mut self, claim: &Claim) {
+        let tables = &mut self.tables;
+        let frozen = tables.transfers.outgoing.iter().find(|of| of.is_frozen && of.range == claim.range);
+        let Some(attempt) = frozen.map(|of| of.attempt) else { return };
+        end_move(tables, attempt);
+        for (_, epoch) in tables.cell.ranges.iter_mut().filter(|(range, _)| *range == claim.range) {
+            *epoch = claim.epoch;
+        }
     }
 
     /// But for what the log has brought after all.

@@ -61,6 +61,22 @@ fn a_range_that_has_gone_is_given_up_wherever_the_log_ends_and_can_come_back() {
 }
 
 #[test]
+fn a_range_that_is_frozen_for_a_lost_cell_stays_with_all_that_it_had() {
+    let (mut two, [lower, _]) = (Two::new(), halves());
+    all_say(&mut two, "before");
+    let attempt = two.cells[0].start_move(&lower, "c9");
+    two.cells[0].apply(FreezeRange { attempt });
+    let entries = two.cells[0].log.len();
+    go_on(&mut two.cells[0], entries, &format!("{lower}=c0@{NOW_S}"));
+    assert_eq!(two.cells[0].ranges(), [format!("{lower} {NOW_S}")]);
+    all_say(&mut two, "after");
+    for name in NAMES {
+        assert_eq!(["before", "after"].map(|text| times_told(&mut two, name, text)), [3, 3], "{name}");
+    }
+    assert_eq!(two.hand_over(&lower, 0, |_| {}), Reply::Installed);
+}
+
+#[test]
 fn only_the_part_that_is_claimed_goes_and_not_to_an_earlier_owner() {
     let ranges = |claim| {
         let mut cell = TestCell::named("c0", &["0-100"]);

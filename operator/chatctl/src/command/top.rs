@@ -75,7 +75,7 @@ fn parts(view: &View) -> [Vec<String>; 3] {
     [head, table(&view.observed), moves::lines(view).collect()]
 }
 
-/// Shares are of the messages, and of the users while nobody sends any.
+/// Shares are of the messages, and of the users while nobody sends any, or some cell does not say how many.
 fn table(observed: &Observed) -> Vec<String> {
     let owned = owned(observed);
     let load = |cell| -> Load {
@@ -92,11 +92,13 @@ fn table(observed: &Observed) -> Vec<String> {
     };
     let loads: Vec<Load> = observed.cells.keys().map(load).collect();
     let all: u128 = loads.iter().map(|load| u128::from(load.millimessages)).sum();
+    let is_all_known = loads.iter().map(|load| load.keys).sum::<u128>() >= 1 << 64;
     let rows = observed.cells.values().zip(observed.cells.keys()).zip(&loads).map(|((seen, cell), load)| {
         let Some((leader, _)) = seen.leader() else {
             return [cell.as_str(), "-", UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN].map(str::to_owned);
         };
-        let share = if all > 0 { share(load.millimessages.into(), all) } else { share(load.keys, 1 << 64) };
+        let share =
+            if all > 0 && is_all_known { share(load.millimessages.into(), all) } else { share(load.keys, 1 << 64) };
         [
             cell.to_string(),
             leader.to_string(),
@@ -147,6 +149,8 @@ mod tests {
         let busy: Vec<Vec<String>> =
             table(&seen).iter().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
         assert_eq!(busy[1], ["c0", "c0-0", "1", "9.0", "1.5", "MB", "7", "[#########.]", "90", "%"]);
+        status(&mut seen, "c1").role = cell_types::Role::Follower;
+        assert!(table(&seen)[1].ends_with(" 25 %"), "nobody knows of how many messages it has a share");
     }
 
     #[test]
