@@ -1,8 +1,6 @@
-//! A user's list names each conversation once, and every one of two users in which somebody has said something.
+//! A user's list names each conversation once, and every one that the user is in: of two users, once somebody has said something.
 
 use std::collections::BTreeSet;
-
-use cell_types::ConversationKind;
 
 use super::{Check, Truth, Violation, name};
 
@@ -21,8 +19,7 @@ impl Check for ListedOnce {
                 return Err(format!("{}'s list names {twice} twice", name(user)));
             }
             for (id, known) in &truth.conversations {
-                let is_theirs = id.kind() == ConversationKind::Direct && known.members.contains(user);
-                if is_theirs && !listed.contains(id) {
+                if known.members.contains(user) && !listed.contains(id) {
                     return Err(format!("{}'s list does not name {id}", name(user)));
                 }
             }
@@ -33,7 +30,7 @@ impl Check for ListedOnce {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{ConversationId, UserId};
+    use cell_types::{ConversationId, MessageId, UserId};
 
     use super::*;
     use crate::check::truth::Conversation;
@@ -41,7 +38,7 @@ mod tests {
     #[test]
     fn a_conversation_that_is_listed_twice_or_not_at_all_is_found() {
         let (alice, bob): (UserId, UserId) = ("alice".parse().unwrap(), "bob".parse().unwrap());
-        let conversation = ConversationId::direct(&alice, &bob);
+        let conversation = ConversationId::group(&bob, MessageId::from_u128(1));
         let ends = |list: Vec<ConversationId>| {
             let mut truth = Truth::default();
             let members = BTreeSet::from([alice.clone(), bob.clone()]);

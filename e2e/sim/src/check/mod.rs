@@ -15,8 +15,10 @@ mod linearizable;
 mod listed_once;
 mod mailbox_complete;
 mod mailbox_goes_on;
+mod members_as_asked;
 mod messages_end;
 mod never_trimmed_unacked;
+mod nothing_passed_over;
 mod one_history;
 mod one_order;
 mod one_owner;
@@ -150,6 +152,8 @@ impl Checks {
             Box::<groups_complete::GroupsComplete>::default(),
             Box::<heads_arrive::HeadsArrive>::default(),
             Box::<seen_once::SeenOnce>::default(),
+            Box::<nothing_passed_over::NothingPassedOver>::default(),
+            Box::<members_as_asked::MembersAsAsked>::default(),
             Box::<watermarks::WatermarksNeverBack>::default(),
             Box::<receipts_are_true::ReceiptsAreTrue>::default(),
             Box::<receipts_arrive::ReceiptsArrive>::default(),

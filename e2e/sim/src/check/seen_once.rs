@@ -55,7 +55,7 @@ pub(super) struct SeenOnce {
     /// Of the connections that are open.
     places: BTreeMap<u64, Place>,
     entries: BTreeMap<(UserId, Useq), What>,
-    /// Which entry each message came in. The mailbox itself does not show a second one when the first is trimmed.
+    /// Which entry each message came in. The diary may have missed the first of two.
     messages: BTreeMap<(UserId, ConversationId, Cseq), Useq>,
     /// The cursor of each connection's `hello`.
     resumes: BTreeMap<u64, Useq>,

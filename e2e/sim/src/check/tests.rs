@@ -1,6 +1,6 @@
 //! Lies of a server that no planted bug tells: each is seen, and the truth beside it passes.
 
-use cell_core::view::{MailboxEntry, MailboxKind};
+use cell_core::view::{MailboxEntry, MailboxKind, Message};
 use cell_protocol::{Answer, Event, EventKind, Limits, Resume, Target, Welcome, WhyFresh};
 use cell_types::{Audience, Body, Eseq, MessageId, Timestamp, Useq};
 
@@ -75,4 +75,71 @@ fn a_cursor_is_refused_only_below_the_floor() {
     };
     let refusals = [(4, WhyFresh::Trimmed), (5, WhyFresh::Trimmed), (4, WhyFresh::New)];
     assert_eq!(refusals.map(may_refuse), [true, false, false]);
+}
+
+/// Alice is in this conversation, and has its three messages in her mailbox.
+fn three_messages(conversation: ConversationId) -> Truth {
+    let (user, at) = (who().user, Timestamp::from_millis(1));
+    let message = |number| Message {
+        cseq: Cseq::new(number),
+        eseq: Eseq::new(number),
+        sender: user.clone(),
+        mid: None,
+        ts: at,
+        body: None,
+        hidden: false,
+        revision: 0,
+        re: None,
+        reactions: Vec::new(),
+        exp: None,
+    };
+    let entry = |number| {
+        let kind = MailboxKind::Message { conversation, message: message(number) };
+        (Useq::new(number), Arc::new(MailboxEntry { at, kind }))
+    };
+    let mailbox = Mailbox { floor: Useq::ZERO, entries: [1, 2, 3].map(entry).into() };
+    let known = truth::Conversation { members: [user.clone()].into(), messages: [1, 2, 3].map(message).into() };
+    Truth { mailboxes: [(user, mailbox)].into(), conversations: [(conversation, known)].into(), ..Truth::default() }
+}
+
+#[test]
+fn a_page_has_all_up_to_where_it_says_to_go_on() {
+    let lacks = |(upto, got): (u64, &[u64])| {
+        let got = got.iter().copied().map(Cseq::new).collect();
+        let pull = nothing_passed_over::Pull { conversation: group(), after: Eseq::new(1), upto: Eseq::new(upto), got };
+        pull.lacks(&who().user, &three_messages(group())).map(Cseq::get)
+    };
+    assert_eq!([(2, &[2][..]), (3, &[2, 3]), (3, &[2]), (3, &[3])].map(lacks), [None, None, Some(3), Some(2)]);
+}
+
+#[test]
+fn a_snapshot_has_all_up_to_its_place() {
+    let direct = ConversationId::direct(&who().user, &who().user);
+    let lacks = |(head, is_whole): (Option<u64>, bool)| {
+        let heads = head.map(|head| (direct, Cseq::new(head))).into_iter().collect();
+        let start = nothing_passed_over::Start { at: Useq::new(2), heads, is_whole };
+        start.lacks(&who().user, &three_messages(direct)).map(Useq::get)
+    };
+    let told = [(Some(2), true), (None, false), (Some(1), true), (None, true)];
+    assert_eq!(told.map(lacks), [None, None, Some(2), Some(1)]);
+}
+
+#[test]
+fn a_removal_that_was_answered_holds_unless_an_add_may_have_come_after_it() {
+    let may_stay = |is_add_answered: bool| {
+        let mut check = members_as_asked::MembersAsAsked::default();
+        let (conversation, users) = (|| Ok(group()), || vec![who().user]);
+        let add = Command::AddMembers { mid: MessageId::from_u128(2), conversation: conversation(), users: users() };
+        let remove =
+            Command::RemoveMembers { mid: MessageId::from_u128(3), conversation: conversation(), users: users() };
+        for (second, command, is_answered) in [(1, &add, is_add_answered), (2, &remove, true)] {
+            let now = Duration::from_secs(second);
+            check.client(&who(), Seen::Asked { command }, now).unwrap();
+            if is_answered {
+                check.client(&who(), Seen::Answered { command, asked: now, answer: Ok(&Answer::Done) }, now).unwrap();
+            }
+        }
+        check.end(&three_messages(group())).is_ok()
+    };
+    assert_eq!([false, true].map(may_stay), [true, false]);
 }

@@ -2,6 +2,7 @@
 
 use cell_types::planted::Planted;
 
+use super::sizes::KEEP_ENTRIES_MIN;
 use super::{Aim, Customs, Fault, Moves, Plan, Sizes, Step, Upon, What};
 
 /// Mistakes that a single cell cannot make.
@@ -105,14 +106,15 @@ impl Plan {
 
     /// Cells are far apart and die before they hear that a delivery was taken. Until they are back, mailboxes are trimmed.
     fn with_deliveries_that_come_again(self) -> Self {
-        let mut sizes = Sizes { keep_entries: 0, sends_ms: 500, ..busy_pair() };
+        let moves = Some(Moves { wishes_ms: 1_000, rate_kib: Some(20_000) });
+        let mut sizes = Sizes { moves, keep_entries: KEEP_ENTRIES_MIN, sends_ms: 200, ..busy_pair() };
         sizes.weather.latency_us = (40_000, 50_000);
         let what = What::Kill(Aim::Leader);
         let kill = |turn: u32| Fault {
             at_ms: u64::from(turn) * 18_000 - 10_000,
             upon: None,
             for_ms: 12_000,
-            cell: turn % 2,
+            cell: (turn - 1) % 2,
             what: what.clone(),
         };
         Self { sizes, faults: (1..4).map(kill).collect(), ..self }

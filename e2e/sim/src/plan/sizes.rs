@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::{Customs, Errand, Rates, Scale};
 use crate::network::Weather;
 
+/// The least that a cell lets itself be set to.
+pub(super) const KEEP_ENTRIES_MIN: u64 = 16;
+
 /// Everything about a world but its faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Sizes {
@@ -72,7 +75,7 @@ pub struct Sizes {
     pub disk_us: (u64, u64),
     pub checkpoint_kib: u64,
     pub log_tail_kib: u64,
-    /// Mailbox entries that stay, acked or not.
+    /// Mailbox entries that stay, acked or not. Cells refuse fewer than 16, and then nothing is trimmed.
     pub keep_entries: u64,
     /// The last replica of each cell starts so much later than the others.
     pub late_ms: u64,
@@ -168,7 +171,7 @@ impl Sizes {
             disk_us: (20, random.random_range(100..=3_000)),
             checkpoint_kib: random.random_range(4..=512),
             log_tail_kib: random.random_range(1..=256),
-            keep_entries: random.random_range(5..=200),
+            keep_entries: random.random_range(5..=200).max(KEEP_ENTRIES_MIN),
             late_ms: if random.random_bool(0.2) { random.random_range(0..=5_000) } else { 0 },
         }
     }

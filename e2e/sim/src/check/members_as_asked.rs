@@ -1,0 +1,68 @@
+//! Who is in a group at the end is what somebody asked for, and nothing that was asked after its answer says otherwise.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cell_protocol::Command;
+use cell_types::{ConversationId, MessageId, UserId};
+
+use super::{Check, Seen, Truth, Violation, Who, name};
+
+/// A command, however often it was sent. One without an `ok` may have had its effect at any time.
+struct Wish {
+    is_in: bool,
+    /// The repeat of a `leave` that changed nothing may undo a later `add` (docs/protocol.md).
+    may_repeat: bool,
+    asked: Duration,
+    done: Option<Duration>,
+}
+
+#[derive(Default)]
+pub(super) struct MembersAsAsked {
+    wishes: BTreeMap<(ConversationId, UserId), BTreeMap<Option<MessageId>, Wish>>,
+}
+
+impl Check for MembersAsAsked {
+    fn name(&self) -> &'static str {
+        "members as asked"
+    }
+
+    fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
+        let (command, is_done) = match seen {
+            Seen::Asked { command } => (command, false),
+            Seen::Answered { command, answer: Ok(_), .. } => (command, true),
+            _ => return Ok(()),
+        };
+        let own = std::slice::from_ref(&who.user);
+        let (id, mid, users, is_in) = match command {
+            Command::MakeGroup { mid, users, .. } => {
+                (ConversationId::group(&who.user, *mid), Some(*mid), [users, own].concat(), true)
+            }
+            Command::AddMembers { mid, conversation: Ok(id), users } => (*id, Some(*mid), users.clone(), true),
+            Command::RemoveMembers { mid, conversation: Ok(id), users } => (*id, Some(*mid), users.clone(), false),
+            Command::Leave { mid, conversation: Ok(id) } => (*id, *mid, own.to_vec(), false),
+            _ => return Ok(()),
+        };
+        let may_repeat = matches!(command, Command::Leave { .. });
+        for user in users {
+            let wishes = self.wishes.entry((id, user)).or_default();
+            let wish = wishes.entry(mid).or_insert(Wish { is_in, may_repeat, asked: now, done: None });
+            wish.done = wish.done.or(is_done.then_some(now));
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+        for ((id, user), wishes) in &self.wishes {
+            let is_in = truth.conversations.get(id).is_some_and(|known| known.members.contains(user));
+            let last_asked = wishes.values().filter(|wish| wish.done.is_some()).map(|wish| wish.asked).max();
+            let is_replaced = |wish: &Wish| !wish.may_repeat && wish.done.is_some() && wish.done < last_asked;
+            let is_explained = wishes.values().any(|wish| wish.is_in == is_in && !is_replaced(wish));
+            if !is_explained && (is_in || last_asked.is_some()) {
+                let is = if is_in { "is" } else { "is not" };
+                return Err(format!("{} {is} in {id}, against what was answered", name(user)));
+            }
+        }
+        Ok(())
+    }
+}

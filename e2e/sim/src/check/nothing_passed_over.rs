@@ -1,0 +1,108 @@
+//! A snapshot, and a page of what is new since an event, say where to go on: neither leaves out a message from before there. In a big
+//! group such a page is the only delivery.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cell_core::view::{MailboxKind, Message};
+use cell_protocol::{Answer, Command, Page, PageMore};
+use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId};
+
+use super::{Check, Seen, Truth, Violation, Who, name};
+
+pub(super) struct Pull {
+    pub(super) conversation: ConversationId,
+    pub(super) after: Eseq,
+    pub(super) upto: Eseq,
+    pub(super) got: Vec<Cseq>,
+}
+
+pub(super) struct Start {
+    pub(super) at: Useq,
+    pub(super) heads: BTreeMap<ConversationId, Cseq>,
+    /// No further conversations are left to `convs`.
+    pub(super) is_whole: bool,
+}
+
+#[derive(Default)]
+pub(super) struct NothingPassedOver {
+    pulls: Vec<(UserId, Pull)>,
+    starts: Vec<(UserId, Start)>,
+}
+
+impl Pull {
+    /// Of the messages that the user surely may see: those after the page's first, and after the last joining of one who stayed.
+    pub(super) fn lacks(&self, user: &UserId, truth: &Truth) -> Option<Cseq> {
+        let (known, mailbox) = (truth.conversations.get(&self.conversation)?, truth.mailboxes.get(user)?);
+        let came = mailbox.entries.iter().rev().find_map(|(_, entry)| match &entry.kind {
+            MailboxKind::Member { conversation, user: whose, change: MemberChange::Add, ts, .. } => {
+                (*conversation == self.conversation && whose == user).then_some(*ts)
+            }
+            _ => None,
+        });
+        let stays = known.members.contains(user) && mailbox.floor == Useq::ZERO;
+        let is_visible = |message: &Message| {
+            self.got.first().is_some_and(|first| *first < message.cseq) || (stays && came < Some(message.ts))
+        };
+        // Who has left is not shown what was edited since.
+        let is_due =
+            |message: &&Message| self.after < message.eseq && message.eseq <= self.upto && message.revision == 0;
+        let due = known.messages.iter().filter(is_due).filter(|message| is_visible(message));
+        due.map(|message| message.cseq).find(|cseq| !self.got.contains(cseq))
+    }
+}
+
+impl Start {
+    /// Of the entries with messages of two users: a group is not listed for who has left it.
+    pub(super) fn lacks(&self, user: &UserId, truth: &Truth) -> Option<Useq> {
+        let mut covered = truth.mailboxes.get(user)?.entries.iter().take_while(|(useq, _)| *useq <= self.at);
+        let lacking = covered.find(|(_, entry)| {
+            matches!(&entry.kind, MailboxKind::Message { conversation, message }
+                if conversation.kind() == ConversationKind::Direct
+                    && self.heads.get(conversation).map_or(self.is_whole, |head| *head < message.cseq))
+        });
+        lacking.map(|(useq, _)| *useq)
+    }
+}
+
+impl Check for NothingPassedOver {
+    fn name(&self) -> &'static str {
+        "nothing passed over"
+    }
+
+    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
+        match seen {
+            Seen::Snapshot(snapshot) => {
+                let heads = snapshot.conversations.iter().map(|view| (view.id, view.head)).collect();
+                self.starts
+                    .push((who.user.clone(), Start { at: snapshot.at, heads, is_whole: snapshot.next.is_none() }));
+            }
+            Seen::Answered {
+                command: Command::History { page: Page::Since(after), .. },
+                answer: Ok(Answer::Page { conversation, messages, more: PageMore::Since { eseq, .. } }),
+                ..
+            } => {
+                let got = messages.iter().map(|message| message.cseq).collect();
+                self.pulls
+                    .push((who.user.clone(), Pull { conversation: *conversation, after: *after, upto: *eseq, got }));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+        for (user, pull) in &self.pulls {
+            if let Some(cseq) = pull.lacks(user, truth) {
+                let Pull { conversation, after, upto, .. } = pull;
+                return Err(format!("{}'s page of {conversation} from {after} to {upto} lacks {cseq}", name(user)));
+            }
+        }
+        for (user, start) in &self.starts {
+            if let Some(useq) = start.lacks(user, truth) {
+                return Err(format!("{}'s snapshot at {} lacks entry {useq}", name(user), start.at));
+            }
+        }
+        Ok(())
+    }
+}
