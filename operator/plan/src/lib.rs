@@ -71,8 +71,9 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
     // One that is to be emptied counts too, unless others are known to own everything.
-    let has_gap = || ownership::first_gap(&ownership::directory(observed.cells.iter())).is_some();
-    let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && has_gap();
+    let has_gap =
+        std::cell::LazyCell::new(|| ownership::first_gap(&ownership::directory(observed.cells.iter())).is_some());
+    let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && *has_gap;
     let mut actions: Vec<Action> =
         cells.all.iter().filter(|cell| cell.is_silent() || may_carry(cell)).map(wait).collect();
     actions.extend(moves::follow(&ledger, Policy::Automatic));

@@ -38,16 +38,17 @@ mod tests {
     #[test]
     fn a_conversation_that_is_listed_twice_or_not_at_all_is_found() {
         let (alice, bob): (UserId, UserId) = ("alice".parse().unwrap(), "bob".parse().unwrap());
-        let conversation = ConversationId::group(&bob, MessageId::from_u128(1));
-        let ends = |list: Vec<ConversationId>| {
+        let ends = |conversation, list: Vec<ConversationId>| {
             let mut truth = Truth::default();
             let members = BTreeSet::from([alice.clone(), bob.clone()]);
             truth.conversations.insert(conversation, Conversation { members, messages: Vec::new() });
             truth.lists.insert(alice.clone(), list);
             ListedOnce.end(&truth)
         };
-        assert_eq!(ends(vec![conversation]), Ok(()));
-        assert!(ends(vec![conversation, conversation]).is_err());
-        assert!(ends(vec![]).is_err());
+        for id in [ConversationId::direct(&alice, &bob), ConversationId::group(&bob, MessageId::from_u128(1))] {
+            assert_eq!(ends(id, vec![id]), Ok(()));
+            assert!(ends(id, vec![id, id]).is_err());
+            assert!(ends(id, vec![]).is_err());
+        }
     }
 }
