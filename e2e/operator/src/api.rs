@@ -86,6 +86,8 @@ pub struct Api {
     pub growth_refused: Option<&'static str>,
     /// No further object of this kind may be made.
     pub quota_used_up: Option<&'static str>,
+    /// A finalizer keeps deleted claims, also those that no pod uses.
+    pub claims_linger: bool,
     /// What was applied last, to remove what is not wished any more.
     applied: BTreeMap<(String, String), Value>,
 }
@@ -96,7 +98,18 @@ impl Default for Api {
         let now = "2026-01-01T00:00:00Z".into();
         let changes = Vec::new();
         let (term_went_back, nodes, growth_refused, quota_used_up) = (false, None, None, None);
-        Self { version: 0, changes, now, objects, term_went_back, nodes, growth_refused, quota_used_up, applied }
+        Self {
+            version: 0,
+            changes,
+            now,
+            objects,
+            term_went_back,
+            nodes,
+            growth_refused,
+            quota_used_up,
+            claims_linger: false,
+            applied,
+        }
     }
 }
 

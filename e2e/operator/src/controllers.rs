@@ -86,7 +86,7 @@ fn collect_garbage(api: &mut Api) {
 /// A volume goes when no pod uses it any more.
 fn remove_volumes(api: &mut Api) {
     for claim in names(api, "persistentvolumeclaims", is_going) {
-        if api.get("pods", claim.trim_start_matches("data-")).is_none() {
+        if !api.claims_linger && api.get("pods", claim.trim_start_matches("data-")).is_none() {
             api.remove("persistentvolumeclaims", &claim);
         }
     }

@@ -21,8 +21,8 @@ pub struct Look {
     pub volumes: BTreeSet<ReplicaName>,
     /// Slots whose volume is deleted, and goes when their process ends.
     pub volumes_ending: BTreeSet<ReplicaName>,
-    /// Slots whose volume is only asked for so far.
-    pub volumes_unmade: BTreeSet<ReplicaName>,
+    /// Slots whose volume is only asked for so far, or is deleted and has no process any more.
+    pub volumes_unreadable: BTreeSet<ReplicaName>,
     /// Every slot that has a process, or a place for one.
     pub processes: BTreeMap<ReplicaName, Process>,
     /// Slots whose process no machine takes: why.
@@ -60,7 +60,7 @@ impl From<Look> for Observed {
             let slot = Slot {
                 volume_exists: look.volumes.contains(replica),
                 volume_ending: look.volumes_ending.contains(replica),
-                volume_unmade: look.volumes_unmade.contains(replica),
+                volume_unreadable: look.volumes_unreadable.contains(replica),
                 process: look.processes.get(replica).copied().unwrap_or_default(),
                 unplaced: look.unplaced.remove(replica),
                 failure: look.failures.remove(replica),

@@ -10,7 +10,7 @@ use crate::{Desired, ObservedCell, Process, ReplicaStatus, Slot};
 const NO_SLOT: Slot = Slot {
     volume_exists: false,
     volume_ending: false,
-    volume_unmade: false,
+    volume_unreadable: false,
     process: Process::Absent,
     unplaced: None,
     failure: None,

@@ -19,6 +19,8 @@ pub(crate) struct Cells<'a> {
     pub(crate) all: Vec<Cell<'a>>,
     /// Every cell that counts has said that it has not ended, so it is certain which ones are too many.
     pub(crate) all_heard: bool,
+    /// Every cell that can have sent a range has a leader that serves: only that knows what its cell has sent.
+    all_know: bool,
     /// Cells to which ranges are on their way, as far as is known: they may be asked what became of them.
     targets: BTreeSet<&'a CellName>,
 }
@@ -52,17 +54,17 @@ impl<'a> Cells<'a> {
             let purpose = wanted_for(desired, &name);
             all.push(cell(name, &NOTHING, purpose));
         }
-        Self { all, all_heard, targets: targets(observed) }
+        let knows = |cell: &Cell<'_>| {
+            cell.purpose == Purpose::Over || !cell.seen.has_begun() || cell.serving_leader().is_some()
+        };
+        let all_know = all.iter().all(knows);
+        Self { all, all_heard, all_know, targets: targets(observed) }
     }
 
     /// Nobody will ask this cell any more what became of a range that was sent to it. Only it could tell, so a cell that has
     /// ended stays until then.
     pub(crate) fn nobody_asks(&self, cell: &CellName) -> bool {
-        // Only a leader that serves knows what its cell has sent.
-        let knows = |other: &Cell<'_>| {
-            other.purpose == Purpose::Over || !other.seen.has_begun() || other.serving_leader().is_some()
-        };
-        self.all_heard && self.all.iter().all(knows) && !self.is_target(cell)
+        self.all_heard && self.all_know && !self.is_target(cell)
     }
 
     /// Another cell is known to wait for its word on a range.

@@ -46,7 +46,7 @@ pub(crate) fn clear_away(cell: &Cell<'_>) -> Vec<Action> {
         return vec![Action { verb: Verb::ForgetCell { cell: cell.name.clone() }, why }];
     }
     // A process that nothing has room for would never answer.
-    let silent = others.iter().find(|(_, slot)| slot.status.is_none() && slot.volume_exists && !slot.volume_unmade);
+    let silent = others.iter().find(|(_, slot)| slot.status.is_none() && slot.volume_exists && !slot.volume_unreadable);
     match silent {
         // Nobody said that the cell has ended: every volume is asked what it is.
         Some((replica, slot)) if told.is_empty() && !cell.seen.end_confirmed => vec![ask(replica, slot)],

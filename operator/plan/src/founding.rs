@@ -35,7 +35,7 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
     for replica in cell.must_run() {
         match cell.status(&replica) {
             // Fewer are wished, perhaps because nothing has room for this one.
-            None if cell.slot(&replica).volume_unmade && !wanted.contains(&replica) => {}
+            None if cell.slot(&replica).volume_unreadable && !wanted.contains(&replica) => {}
             None => return without_answer(cell, &replica),
             Some(status) if status.holds_a_part() => {
                 let why = format!("{replica} was told to found {}, and no founders are recorded", cell.name);

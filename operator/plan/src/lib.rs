@@ -35,6 +35,8 @@ pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use observed::{FoundingRecord, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
 pub use recovery::{FIRST_INCARNATION, Recovery, recover};
 
+use std::cell::LazyCell;
+
 use cell::{Cell, Purpose};
 use cell_types::CellName;
 use cells::Cells;
@@ -71,8 +73,7 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
     // One that is to be emptied counts too, unless others are known to own everything.
-    let has_gap =
-        std::cell::LazyCell::new(|| ownership::first_gap(&ownership::directory(observed.cells.iter())).is_some());
+    let has_gap = LazyCell::new(|| ownership::first_gap(&ownership::directory(observed.cells.iter())).is_some());
     let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && *has_gap;
     let mut actions: Vec<Action> =
         cells.all.iter().filter(|cell| cell.is_silent() || may_carry(cell)).map(wait).collect();
@@ -105,7 +106,9 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
         if let Some(first) = ending::remember(cells, cell) {
             return vec![first];
         }
-        return if cells.nobody_asks(&cell.name) {
+        // One that never began was sent nothing, and its processes may have the room that a silent cell waits for.
+        let never_began = !cell.seen.has_begun() && !cell.seen.has_ended() && !cells.is_target(&cell.name);
+        return if never_began || cells.nobody_asks(&cell.name) {
             ending::clear_away(cell)
         } else {
             ending::stay(cell, cells.is_target(&cell.name))

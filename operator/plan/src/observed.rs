@@ -129,8 +129,8 @@ pub struct Slot {
     pub volume_exists: bool,
     /// It is deleted, and goes when the process ends, however much later.
     pub volume_ending: bool,
-    /// It is only asked for so far, and so holds nothing.
-    pub volume_unmade: bool,
+    /// Nothing can be learned from it: it is only asked for so far, or is deleted and has no process any more.
+    pub volume_unreadable: bool,
     pub process: Process,
     /// No machine takes its process: why.
     pub unplaced: Option<String>,

@@ -262,9 +262,9 @@ fn an_upgrade_is_taken_back_also_from_a_cell_that_grows() {
 
 #[test]
 fn a_new_cell_is_founded_without_replicas_that_found_no_node_and_are_not_wished_any_more() {
-    let is_recorded = |volume_unmade, replicas| {
+    let is_recorded = |volume_unreadable, replicas| {
         let mut new = Seen::empty(3).backing_off(3).backing_off(4);
-        (3..5).for_each(|ordinal| slot(&mut new, ordinal).volume_unmade = volume_unmade);
+        (3..5).for_each(|ordinal| slot(&mut new, ordinal).volume_unreadable = volume_unreadable);
         new.actions(replicas).iter().any(|action| matches!(action.verb, Verb::RecordFounders(_)))
     };
     assert_eq!([is_recorded(true, 3), is_recorded(false, 3), is_recorded(true, 5)], [true, false, false]);

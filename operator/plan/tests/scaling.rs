@@ -124,6 +124,20 @@ fn a_cell_too_many_whose_record_is_lost_keeps_its_volume_unless_that_is_empty() 
     assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);
 }
 
+/// Its processes may have the room that the silent cell waits for.
+#[test]
+fn a_cell_that_never_began_is_taken_back_though_another_is_silent() {
+    let is_set_aside = |lifecycle: Option<Lifecycle>| {
+        let mut observed = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
+        observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
+        let seen = observed.cells.get_mut(&name(1)).unwrap();
+        seen.founding_confirmed = false;
+        seen.slots.values_mut().for_each(|slot| slot.status = lifecycle.map(|lifecycle| support::status(0, lifecycle)));
+        plan(&wish(1, 1), &observed).iter().any(|action| matches!(action.verb, Verb::SetVolumeAside { .. }))
+    };
+    assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);
+}
+
 #[test]
 fn a_first_cell_that_is_founded_late_is_born_with_nothing() {
     let planned = planned_beside_unrecorded(0, Some(Lifecycle::Empty), 2);

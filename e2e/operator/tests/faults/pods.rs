@@ -83,6 +83,29 @@ fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
     }
 }
 
+/// Kubernetes removes a claim some time after its pod. Nothing can read it meanwhile, so nobody is started to ask it.
+#[test]
+fn a_cell_that_was_taken_back_is_not_started_again_for_its_deleted_claims() {
+    for looks in 1..5 {
+        in_its_time(async {
+            let mut operator = Operator::settled(r#"{"cells":1}"#).await;
+            operator.server.way().kubernetes.api.claims_linger = true;
+            operator.wish(r#"{"cells":2}"#);
+            operator.look_often(looks).await;
+            operator.wish(r#"{"cells":1}"#);
+            operator.look_often(40).await;
+            for _ in 0..3 {
+                operator.look().await;
+                let set = operator.server.way().kubernetes.api.get("statefulsets", "demo-c1").cloned().unwrap();
+                assert_eq!(set["spec"]["replicas"], 0, "after {looks} looks");
+            }
+            operator.server.way().kubernetes.api.claims_linger = false;
+            operator.settle().await.unwrap();
+            operator.check().await.unwrap();
+        });
+    }
+}
+
 #[test]
 fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
     in_its_time(async {

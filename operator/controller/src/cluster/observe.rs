@@ -43,8 +43,13 @@ pub(crate) fn observe(
     };
     let claims = found.claims.iter().filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?));
     look.volumes.extend(claims);
-    let pending = found.claims.iter().filter(|claim| is_unmade(claim));
-    look.volumes_unmade.extend(pending.filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?)));
+    let pods: BTreeSet<&str> = found.pods.iter().filter_map(|pod| pod.metadata.name.as_deref()).collect();
+    look.volumes_unreadable.extend(found.claims.iter().filter_map(|claim| {
+        let replica = names.replica_of_claim(claim.metadata.name.as_deref()?)?;
+        // No new pod starts on a claim that is deleted.
+        let is_given_up = claim.metadata.deletion_timestamp.is_some() && !pods.contains(&*names.pod(&replica));
+        (is_unmade(claim) || is_given_up).then_some(replica)
+    }));
     let staying = found.claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
     let staying: BTreeSet<&str> = staying.filter_map(|claim| claim.metadata.name.as_deref()).collect();
     // A cell is known until nothing is left of it, also while it has no pods.
