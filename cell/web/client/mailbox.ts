@@ -80,7 +80,6 @@ export class Mailbox {
   }
 
   apply(event: Event): void {
-    if (event.k === "conv") return this.#conversation(event);
     // Also of what is not here yet: its page may be on the way.
     if (event.k === "edit" || event.k === "del" || event.k === "react" || event.k === "hide") {
       this.#amendments = [...this.#amendments.slice(1 - AMENDMENTS_MAX), event];
@@ -90,14 +89,20 @@ export class Mailbox {
     if (event.k === "block") return this.#archive.setOwn(`user:${event.user}`, event.on);
     const conv = this.#archive.get(event.conv);
     if (!conv) {
+      if (event.k === "conv") this.#introduce(event, this.#clock.unix());
       if (event.k === "msg" || event.k === "head") this.strange = [...this.strange.slice(1 - STRANGE_MAX), event];
       return;
     }
     switch (event.k) {
+      case "conv":
+        // Its messages come as events of their own.
+        return void this.#archive.put({ ...conv, name: event.name ?? conv.name, members: event.members ?? conv.members });
       case "msg":
         if (event.cseq > conv.head + 1) return this.#behind(conv, event.cseq, 0);
         return this.#merge(conv, [event], 0);
       case "head":
+        // Nothing tells any more when one of these is taken back.
+        this.#amendments = this.#amendments.filter((change) => change.k !== "react" || change.conv !== event.conv);
         if (event.cseq > conv.head || event.eseq > conv.eseq) this.#behind(conv, event.cseq, event.eseq);
         return;
       case "read":
@@ -120,16 +125,11 @@ export class Mailbox {
     const oldest = this.#archive.list(id)[0];
     // Without any message here, the head is what an introduction said: that one has not been seen.
     const newsFrom = asked.eseq ? conv.head + (oldest ? 1 : 0) : Infinity;
-    if (!since) {
-      this.#merge(conv, page.msgs, newsFrom);
-      // What is older may have changed without our knowing.
-      const first = page.msgs[0]?.cseq ?? 0;
-      this.#archive.setList(id, this.#archive.list(id).filter((message) => message.cseq >= first));
-    } else {
-      // What changed since is anywhere; of what lies before the list nothing is shown.
-      const first = oldest?.cseq ?? conv.head + 1;
-      this.#merge(conv, page.msgs.filter((message) => message.cseq >= first), newsFrom);
-    }
+    // What changed since is anywhere; of what lies before the list nothing is shown.
+    const first = since ? (oldest?.cseq ?? conv.head + 1) : (page.msgs[0]?.cseq ?? 0);
+    this.#merge(conv, page.msgs.filter((message) => message.cseq >= first), newsFrom);
+    // What is older than the newest page may have changed without our knowing.
+    if (!since) this.#archive.setList(id, this.#archive.list(id).filter((message) => message.cseq >= first));
     const after = this.#archive.get(id)!;
     const eseq = Math.max(after.eseq, since ? (page.eseq ?? 0) : asked.eseq);
     const goesOn = (since && page.more && eseq > since) || after.behind !== asked;
@@ -182,15 +182,9 @@ export class Mailbox {
       archived: !!wire.archived,
     });
     this.#archive.setOwn(nameOf(conv), wire.blocked);
-    this.#settle(conv);
+    // What the server confirmed is among the messages up to the head, or before those that are here.
+    this.#outbox.settle(nameOf(conv), conv.head);
     this.#merge(conv, last);
-  }
-
-  #conversation(wire: WireConversation): void {
-    const conv = this.#archive.get(wire.conv);
-    if (!conv) return this.#introduce(wire, this.#clock.unix());
-    // Its messages come as events of their own.
-    this.#archive.put({ ...conv, name: wire.name ?? conv.name, members: wire.members ?? conv.members });
   }
 
   /** Unread messages are news from this number on. */
@@ -210,15 +204,10 @@ export class Mailbox {
       }
     }
     const after = this.#archive.put({ ...conv, head, read, told, ts: list.at(-1)!.ts });
-    this.#settle(after);
+    this.#outbox.settle(nameOf(conv), head);
     // Who answers has read what was there; for others no event says so.
     const answer = conv.kind === "direct" ? page.filter((message) => message.from !== this.#archive.user).at(-1) : undefined;
     if (answer) this.#watermark(after, answer.from, answer.cseq, "read");
-  }
-
-  /** What the server confirmed is among the messages up to the head, or before those that are here. */
-  #settle(conv: Kept): void {
-    this.#outbox.settle(nameOf(conv), conv.head);
   }
 
   /** One's own message is in its place now, and in the outbox no more. */
@@ -254,9 +243,12 @@ export class Mailbox {
 
   #member(conv: Kept, user: string, op: string): void {
     const change = { add: 1, remove: -1, leave: -1 }[op] ?? 0;
-    const isMe = user === this.#archive.user;
-    if (isMe && change < 0) return this.#archive.remove(conv.id);
-    // Who comes is counted when the group is introduced.
-    if (!isMe && change && conv.members !== undefined) this.#archive.put({ ...conv, members: conv.members + change });
+    // One's own coming is counted when the group is introduced.
+    if (user !== this.#archive.user) {
+      if (change && conv.members !== undefined) this.#archive.put({ ...conv, members: conv.members + change });
+    } else if (change < 0) {
+      this.#outbox.settle(conv.id);
+      this.#archive.remove(conv.id);
+    }
   }
 }

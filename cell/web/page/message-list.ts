@@ -47,6 +47,8 @@ export class MessageList {
   #atEnd = true;
   /** The first new message is still being fetched: nothing counts as seen before it is shown. */
   #isSearching = false;
+  /** The message that was being read is fetched again: nothing counts as seen meanwhile. */
+  #returnsTo: number | undefined;
   /** Only older messages are here yet, and the client fetches the new ones by itself: a large group only says that there is something. */
   #waits = false;
 
@@ -109,6 +111,7 @@ export class MessageList {
   }
 
   close(): void {
+    this.#returnsTo = undefined;
     this.#resized.disconnect();
   }
 
@@ -119,10 +122,33 @@ export class MessageList {
     // One has begun to read elsewhere.
     if (this.#waits) this.#waits = this.#isSearching = false;
     this.#history.refresh();
+    if (!atEnd && !this.#isSearching && this.#returnsTo === undefined) void this.#keepPlace();
     const [from, to] = this.#window();
     if (atEnd) this.#show(Math.max(from, to - WINDOW_MAX), to);
     else this.#show(from, Math.min(to, from + 2 * WINDOW_MAX));
-    if (atEnd) this.toEnd();
+    if (atEnd) this.#showEnd();
+    this.#scrolled();
+  }
+
+  /**
+   * After a snapshot, or far behind a large group, the client begins anew with the newest page. Then what was being read is fetched
+   * again, as far back as on opening.
+   */
+  async #keepPlace(): Promise<void> {
+    const first = this.#messages[0]?.cseq ?? Infinity;
+    if (first <= this.#from) return;
+    const top = this.#firstVisible();
+    const row = [...this.#shown.values()].find(({ element }) => element === top)?.row;
+    const place = row?.kind === "message" ? row.message.cseq : undefined;
+    if (place === undefined || place >= first) return;
+    this.#returnsTo = place;
+    await this.#history.loadBackTo(place);
+    // One has gone elsewhere meanwhile.
+    if (this.#returnsTo !== place) return;
+    this.#returnsTo = undefined;
+    // It may have ended.
+    const there = this.#history.firstAfter(place - 1);
+    if (this.#history.find(there)) this.#showAround(there).scrollIntoView({ block: "start" });
     this.#scrolled();
   }
 
@@ -135,6 +161,11 @@ export class MessageList {
   }
 
   toEnd(): void {
+    this.#returnsTo = undefined;
+    this.#showEnd();
+  }
+
+  #showEnd(): void {
     if (this.#to !== undefined) this.#show(this.#messages.length - STEP, this.#messages.length);
     this.element.scrollTop = this.element.scrollHeight;
     this.#atEnd = true;
@@ -142,7 +173,7 @@ export class MessageList {
 
   /** The newest message that has been on the screen as a whole, or is gone. */
   seen(): number {
-    if (this.#isSearching) return 0;
+    if (this.#isSearching || this.#returnsTo !== undefined) return 0;
     if (this.#atEnd) return this.#chat.conversation(this.#place)?.head ?? 0;
     const edge = this.element.getBoundingClientRect().bottom + END_PX;
     let seen = 0;
@@ -155,15 +186,21 @@ export class MessageList {
 
   /** False: it is too far back, or gone. */
   async jumpTo(cseq: number): Promise<boolean> {
+    this.#returnsTo = undefined;
     if (!(await this.#history.loadBackTo(cseq))) return false;
-    const index = indexOf(this.#messages, cseq);
-    this.#show(index - STEP, index + STEP);
-    const element = this.#shown.get(keyOf(this.#messages[index]!))!.element;
+    const element = this.#showAround(cseq);
     element.scrollIntoView({ block: "center" });
     element.classList.add("found");
     setTimeout(() => element.classList.remove("found"), 1_500);
     this.#roving.focus(element);
     return true;
+  }
+
+  /** Gives the row of that message, which must be here. */
+  #showAround(cseq: number): HTMLLIElement {
+    const index = indexOf(this.#messages, cseq);
+    this.#show(index - STEP, index + STEP);
+    return this.#shown.get(keyOf(this.#messages[index]!))!.element;
   }
 
   get #messages(): readonly Message[] {

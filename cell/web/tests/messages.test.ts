@@ -89,3 +89,14 @@ test("snapshots are the same objects until something changed", () => {
   assert.notEqual(view.messages(BOB), before);
   assert.equal(view.messages(BOB)[0], before[0]);
 });
+
+test("a reaction from when a group was small does not come back after it was taken back", () => {
+  const bench = new Bench();
+  bench.live();
+  const said = { ...message(1, "bob", "a"), conv: "g" };
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", members: 256, head: 1, read: 1, last: [said] });
+  bench.say({ t: "ev", u: 12, k: "react", conv: "g", cseq: 1, user: "bob", key: "x", on: true });
+  const [pull] = bench.say({ t: "ev", u: 13, k: "head", conv: "g", cseq: 1, eseq: 5 });
+  bench.say({ t: "page", id: pull!.id, conv: "g", msgs: [said], more: false, eseq: 5 });
+  assert.deepEqual(bench.state.view.messages("g")[0]?.reactions, {});
+});

@@ -128,3 +128,14 @@ test("what waited for more than 30 days is not sent again by itself", () => {
   assert.deepEqual(after.say(welcome({ resumed: true }), { t: "live", u: 10 }), []);
   assert.deepEqual(after.shown(), ["- old failed"]);
 });
+
+test("a confirmed message does not stay in the outbox of a group that one is out of", () => {
+  const bench = new Bench();
+  bench.live();
+  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", members: 300, head: 0, read: 0, last: [] });
+  bench.write("bye", "g");
+  const sent = bench.save().find((frame) => frame.t === "send");
+  bench.say({ t: "ok", id: sent!.id, conv: "g", cseq: 1, ts: 1 });
+  bench.say({ t: "ev", u: 12, k: "head", conv: "g", cseq: 1, eseq: 5 }, { t: "ev", u: 13, k: "member", conv: "g", user: "alice", op: "leave", by: "alice", ts: 2 });
+  assert.deepEqual(bench.shown("g"), []);
+});

@@ -1,5 +1,6 @@
 /** What the page counts as unread. */
 import { test } from "node:test";
+import type { WebSocketRoute } from "playwright-core";
 import { open as openChat } from "../client/index.ts";
 import { as, open } from "./browser.ts";
 import { address, name, skip, token } from "./cluster.ts";
@@ -46,3 +47,34 @@ test("in a large group one begins to read at the first new message, and the rest
   await page.getByText("New messages").waitFor();
   await page.getByRole("link", { name: "crowd" }).getByText(/^\d+ unread/).waitFor();
 });
+
+for (const cause of ["a head that is far ahead", "a snapshot"]) {
+  test(`who reads in a large group keeps their place after ${cause}`, { skip }, async (t) => {
+    const [alice, bob] = [name("alice"), name("bob")];
+    const bot = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
+    t.after(() => bot.close());
+    const conv = await bot.makeGroup("crowd", [alice]);
+    // Each is an event: the first head is further from the last message than the client catches up.
+    for (const part of "abc") await bot.addMembers(conv, Array.from({ length: 256 }, (_, number) => `${bob}-${part}${number}`));
+    await Promise.all(Array.from({ length: 200 }, (_, number) => bot.send(conv, `new ${number}.`)));
+    const other = await openChat({ token: () => token(alice), urls: [`ws://${await address()}`], transport: "websocket" });
+    t.after(() => other.close());
+    await until(other, "her home has all", () => other.conversation(conv)?.head === 200);
+    let socket!: WebSocketRoute;
+    const neverResume = (near: WebSocketRoute) => {
+      const far = (socket = near).connectToServer();
+      near.onMessage((frames) => far.send(String(frames).replace('"resume":', '"unknown":')));
+    };
+    const page = await open(t, as(alice), { prepare: (context) => context.routeWebSocket(/\/v1\/ws/, neverResume) });
+    const [link, messages] = [page.getByRole("link", { name: "crowd" }), page.getByRole("list", { name: "Messages" })];
+    await link.click();
+    await page.getByText("New messages").waitFor();
+    await messages.getByText("new 1.").waitFor();
+
+    if (cause === "a snapshot") await socket.close({ code: 1001 });
+    await bot.send(conv, "one more");
+    await link.getByText("one more").waitFor();
+    await messages.getByText("new 1.").waitFor();
+    await page.getByRole("button", { name: /Jump to newest message.*1\d\d/ }).waitFor();
+  });
+}
