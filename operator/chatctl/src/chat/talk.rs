@@ -8,13 +8,14 @@ mod typed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cell_client::{
-    ClientEvent, ConversationId, Cseq, MessageId, MessageView, SendTarget, Sent, Snapshot, StopReason, UserId, WhyFresh,
+    Body, ClientEvent, ConversationId, Cseq, MessageId, MessageView, SendTarget, Sent, Snapshot, StopReason, UserId,
+    WhyFresh,
 };
 
 use self::groups::Groups;
 use super::lines::{Ticks, amended_line, block_line, in_group, message_line, reaction_line, tick_line, timer_line};
 
-/// Own messages whose ticks may still change; a person does not look further back.
+/// Own messages whose ticks may still change, and revisions that are remembered; a person does not look further back.
 const FOLLOWED_MAX: usize = 256;
 
 /// Of what was said before, as much as one glance takes in.
@@ -62,6 +63,10 @@ pub(super) struct Talk {
     waiting: BTreeMap<MessageId, (ConversationId, String)>,
     /// Those of them that were refused: the client tells of each once more.
     refused: BTreeSet<MessageId>,
+    /// Typed here, and not come back as an event yet.
+    unechoed: BTreeSet<MessageId>,
+    /// Revisions that were shown, the newest last.
+    revised: VecDeque<(ConversationId, Cseq, u32)>,
     /// Answered; the newest last.
     followed: VecDeque<Own>,
     /// Up to where each conversation was shown.
@@ -73,7 +78,6 @@ pub(super) struct Talk {
 
 /// A message of one's own, typed here.
 struct Own {
-    mid: MessageId,
     conversation: ConversationId,
     cseq: Cseq,
     text: String,
@@ -95,6 +99,8 @@ impl Talk {
             groups: Groups::default(),
             waiting: BTreeMap::new(),
             refused: BTreeSet::new(),
+            unechoed: BTreeSet::new(),
+            revised: VecDeque::new(),
             followed: VecDeque::new(),
             shown: BTreeMap::new(),
             counted: BTreeMap::new(),
@@ -148,6 +154,7 @@ impl Talk {
     /// The message is durable here; its handle will tell more.
     pub(super) fn in_outbox(&mut self, mid: MessageId, to: ConversationId, text: String) {
         self.waiting.insert(mid, (to, text));
+        self.unechoed.insert(mid);
     }
 
     /// No message that was typed here waits for its answer: none to this conversation, or none at all.
@@ -163,12 +170,13 @@ impl Talk {
         }
         let line = print(tick_line(Ticks::Sent, &text));
         let Sent { conversation, cseq, .. } = sent;
-        self.followed.push_back(Own { mid, conversation, cseq, text, ticks: Ticks::Sent });
+        self.followed.push_back(Own { conversation, cseq, text, ticks: Ticks::Sent });
         vec![line]
     }
 
     pub(super) fn not_sent(&mut self, mid: MessageId, why: &str) -> Vec<Do> {
         self.refused.insert(mid);
+        self.unechoed.remove(&mid);
         let text = self.waiting.remove(&mid);
         text.map(|(_, text)| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
     }
@@ -188,14 +196,13 @@ impl Talk {
             ClientEvent::Member { conversation, user, change, role, by, .. } => {
                 self.member(conversation, &user, change, role, &by)
             }
-            ClientEvent::Edited { conversation, cseq, body, .. } => {
-                self.amended(conversation, amended_line(cseq, Some(&body)))
+            ClientEvent::Edited { conversation, cseq, rev, body, .. } => {
+                self.revision(conversation, cseq, rev, Some(&body))
             }
-            ClientEvent::Deleted { conversation, cseq, .. } => self.amended(conversation, amended_line(cseq, None)),
+            ClientEvent::Deleted { conversation, cseq, rev, .. } => self.revision(conversation, cseq, rev, None),
             // What has changed is not said, so of reactions nothing is shown.
-            ClientEvent::Changed(message) if message.rev == 0 => Vec::new(),
             ClientEvent::Changed(message) => {
-                self.amended(message.conversation, amended_line(message.cseq, message.body.as_ref()))
+                self.revision(message.conversation, message.cseq, message.rev, message.body.as_ref())
             }
             ClientEvent::Reacted { conversation, cseq, user, reaction, on } => {
                 self.amended(conversation, reaction_line(&user, (&reaction, on), cseq))
@@ -244,6 +251,7 @@ impl Talk {
         if matches!(why, WhyFresh::Epoch | WhyFresh::Ahead) {
             self.shown.clear();
             self.followed.clear();
+            self.revised.clear();
         }
         self.counted.clear();
         self.groups.are_some_unheard = snapshot.next.is_some();
@@ -280,9 +288,8 @@ impl Talk {
             return Vec::new();
         }
         *shown = message.cseq;
-        let typed_here =
-            |mid: &MessageId| self.waiting.contains_key(mid) || self.followed.iter().any(|own| own.mid == *mid);
-        if message.from == self.me && message.mid.as_ref().is_some_and(typed_here) {
+        self.note_revision(message.conversation, message.cseq, message.rev);
+        if message.from == self.me && message.mid.is_some_and(|mid| self.unechoed.remove(&mid)) {
             return Vec::new();
         }
         let line = message_line(message);
@@ -294,6 +301,24 @@ impl Talk {
             wants.push(Do::MarkRead { conversation: message.conversation, upto: message.cseq });
         }
         wants
+    }
+
+    /// A message was edited or deleted. A large group tells of that again with each reaction to it.
+    fn revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32, body: Option<&Body>) -> Vec<Do> {
+        if rev == 0 || self.revised.contains(&(conversation, cseq, rev)) {
+            return Vec::new();
+        }
+        self.note_revision(conversation, cseq, rev);
+        self.amended(conversation, amended_line(cseq, body))
+    }
+
+    fn note_revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32) {
+        if rev > 0 {
+            if self.revised.len() == FOLLOWED_MAX {
+                self.revised.pop_front();
+            }
+            self.revised.push_back((conversation, cseq, rev));
+        }
     }
 
     /// Of another conversation it would mean nothing here.

@@ -118,6 +118,23 @@ fn what_was_typed_here_is_not_shown_again_and_what_another_device_sent_is() {
     assert_eq!(printed(talk.heard(ClientEvent::Message(message("alice", 3, "phone")))), ["alice: phone"]);
 }
 
+#[test]
+fn what_was_typed_here_is_not_shown_again_however_late_it_comes_back() {
+    let mut talk = alice_with_bob();
+    (1..=FOLLOWED_MAX as u64 + 1).for_each(|number| drop(sent(&mut talk, number, "hi")));
+    assert_eq!(printed(talk.heard(ClientEvent::Message(message("alice", 1, "hi")))), [""; 0]);
+}
+
+/// A large group gives the whole message again for each reaction to it.
+#[test]
+fn an_edit_is_shown_once_however_often_its_message_changes_otherwise() {
+    let mut talk = alice_with_bob();
+    let revised = |rev| MessageView { rev, ..message("bob", 7, "new") };
+    talk.heard(ClientEvent::Message(revised(1)));
+    let lines = [1, 2, 2, 3].map(|rev| printed(talk.heard(ClientEvent::Changed(revised(rev)))).len());
+    assert_eq!(lines, [0, 1, 0, 1]);
+}
+
 fn two_unread_from_bob() -> Snapshot {
     Snapshot {
         at: Default::default(),
