@@ -14,6 +14,7 @@ mod killed_cell;
 mod killed_replica;
 mod lost_quorum;
 mod lost_volume;
+mod moved_groups;
 mod other_transports;
 mod partitioned;
 mod range_size;

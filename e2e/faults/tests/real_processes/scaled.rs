@@ -33,7 +33,7 @@ async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cells_of_three_become_four_and_then_two_though_leaders_die_on_both_ways() -> anyhow::Result<()> {
+async fn cells_of_three_become_four_and_then_two_though_leaders_and_planner_die_on_both_ways() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { is_alone: true, ..Options::default() }).await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let mut chat = Chat::start(&mut cluster).await?;
@@ -41,6 +41,9 @@ async fn cells_of_three_become_four_and_then_two_though_leaders_die_on_both_ways
     for cells in [4, 2] {
         cluster.begin_to_scale(cells).await?;
         cluster.kill_both_ends().await?;
+        cluster.wait_copying().await?;
+        cluster.kill_up().await?;
+        cluster.up_again().await?;
         cluster.scale(cells).await?;
         assert_eq!(cluster.wait_whole(HEAL_LIMIT).await?.cells.len(), cells as usize);
         chat.goes_on().await?;

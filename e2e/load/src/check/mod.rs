@@ -1,5 +1,6 @@
 //! The checker, sans-I/O: every acked message reaches every device of both users once, in order, without gaps.
 
+pub mod group;
 pub mod history;
 pub mod ledger;
 pub mod mailbox;
@@ -7,6 +8,7 @@ pub mod pair;
 pub mod view;
 pub mod violation;
 
+pub use group::Hearing;
 pub use history::HistoryCheck;
 pub use ledger::Ledger;
 pub use mailbox::{Cursor, Mailbox};

@@ -51,7 +51,7 @@ pub(super) async fn group(arguments: &GroupArguments) -> anyhow::Result<Verdict>
         group::Config { target, run, members: *members, rate_per_s: *rate, seconds: *seconds, answer_limit_ms };
     let report = Box::pin(group::run(&config)).await?;
     print(&report, common.json)?;
-    Ok(if report.unheard == 0 { Verdict::Kept } else { Verdict::Broken })
+    Ok(Verdict::of(&report.violations))
 }
 
 /// `load idle`.

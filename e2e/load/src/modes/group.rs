@@ -1,4 +1,4 @@
-//! A large group in which somebody writes: how long it takes until the last member knows.
+//! A group in which somebody writes: how long it takes until the last member knows, and whether each hears all in order.
 //!
 //! Members of a large group get its head instead of each message, and one head may stand for several: a member knows of a
 //! message when it hears of that number or a later one.
@@ -12,8 +12,9 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
+use crate::check::{Hearing, Violations};
 use crate::clock::{Clock, Nanos, SECOND, unix_ms};
 use crate::measure::{Histogram, Quantiles};
 use crate::net::session::{self, Opening};
@@ -25,8 +26,8 @@ const USERS_MAX: usize = 256;
 /// Openings at a time.
 const OPENINGS_MAX: usize = 64;
 
-/// After the last message, until everybody knows of it.
-const TAIL: Duration = Duration::from_secs(2);
+/// Before the first message, so that what the group's growing has stirred up is not measured.
+const WARM_UP: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -55,10 +56,17 @@ pub struct Report {
     pub unheard: u64,
     pub send_to_ack: Quantiles,
     pub send_to_last_member: Quantiles,
+    pub violations: Violations,
 }
 
-/// When a member first heard of a number.
-type Heard = Vec<(u64, Nanos)>;
+/// Nothing more is written.
+#[derive(Clone, Copy)]
+struct End {
+    /// The number of the last message.
+    last: u64,
+    /// Who has not heard of it by then never does.
+    deadline: Instant,
+}
 
 /// Makes the group, writes to it, and asks everybody when they heard.
 pub async fn run(config: &Config) -> Result<Report, Error> {
@@ -67,7 +75,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
     let mut writer = open(config, name(config.members), config.members).await?;
     let sessions: Vec<Session> = stream::iter(0..config.members)
         .map(|index| Box::pin(open(config, name(index), index)))
-        .buffer_unordered(OPENINGS_MAX)
+        .buffered(OPENINGS_MAX)
         .try_collect()
         .await?;
     let users: Vec<UserId> =
@@ -75,17 +83,17 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
     let (first, others) = users.split_at(users.len().min(USERS_MAX));
     let group = make(&mut writer, first).await?;
 
-    let (stop, stopped) = watch::channel(false);
+    let (tell_end, end) = watch::channel(None);
     let mut listening = JoinSet::new();
-    for session in sessions {
-        listening.spawn(listen(session, group, clock, stopped.clone()));
+    for member in users.iter().cloned().zip(sessions) {
+        listening.spawn(listen(member, group, clock, end.clone()));
     }
     // While all listen: else the first messages would wait behind what they have not read of its growing.
     add(&mut writer, group, others).await?;
-    let mut ticks = interval_at(Instant::now() + TAIL, Duration::from_secs_f64(1.0 / config.rate_per_s));
+    let mut ticks = interval_at(Instant::now() + WARM_UP, Duration::from_secs_f64(1.0 / config.rate_per_s));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut sent, mut to_ack) = (Vec::new(), Histogram::default());
-    let until = clock.now() + TAIL.as_nanos() as Nanos + (config.seconds * SECOND as f64) as Nanos;
+    let until = clock.now() + WARM_UP.as_nanos() as Nanos + (config.seconds * SECOND as f64) as Nanos;
     while clock.now() < until {
         ticks.tick().await;
         let at = clock.now();
@@ -97,16 +105,17 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
         }
         to_ack.record_nanos(clock.now() - at);
     }
-    sleep(TAIL).await;
-    stop.send_replace(true);
-    let mut heard = Vec::new();
+    let deadline = Instant::now() + Duration::from_millis(config.answer_limit_ms);
+    tell_end.send_replace(Some(End { last: sent.last().map_or(0, |(cseq, _)| *cseq), deadline }));
+    let (mut heard, mut violations) = (Vec::new(), Violations::default());
     while let Some(member) = listening.join_next().await {
-        heard.push(member.expect("a listener does not panic")?);
+        let mut hearing = member.expect("a listener does not panic")?;
+        violations.add(std::mem::take(&mut hearing.violations));
+        heard.push(hearing);
     }
     let (mut to_last, mut unheard) = (Histogram::default(), 0);
     for (cseq, at) in &sent {
-        let first = |member: &Heard| member.get(member.partition_point(|(known, _)| known < cseq)).map(|(_, at)| *at);
-        match heard.iter().map(first).collect::<Option<Vec<_>>>() {
+        match heard.iter().map(|member| member.knew(*cseq)).collect::<Option<Vec<_>>>() {
             Some(times) => to_last.record_nanos(times.into_iter().max().unwrap_or(*at).saturating_sub(*at)),
             None => unheard += 1,
         }
@@ -117,6 +126,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
         unheard,
         send_to_ack: to_ack.quantiles(),
         send_to_last_member: to_last.quantiles(),
+        violations,
     })
 }
 
@@ -154,27 +164,40 @@ fn mid(number: u64) -> MessageId {
     MessageId::from_u128(u128::from(unix_ms()) << 64 | u128::from(number))
 }
 
+/// Until the member knows of the last message, or it is too late for that.
 async fn listen(
-    mut session: Session,
+    (member, mut session): (UserId, Session),
     group: ConversationId,
     clock: Clock,
-    mut stopped: watch::Receiver<bool>,
-) -> Result<Heard, Error> {
-    let mut heard = Heard::new();
+    mut end: watch::Receiver<Option<End>>,
+) -> Result<Hearing, Error> {
+    let mut hearing = Hearing::of(member);
     loop {
+        let newest = hearing.newest();
+        let is_over = async {
+            // Nobody tells the end only when the run has failed.
+            let End { last, deadline } = (*end.wait_for(Option::is_some).await.ok()?)?;
+            if newest < last {
+                sleep_until(deadline).await;
+            }
+            Some(last)
+        };
         let events = tokio::select! {
             events = session.events() => events?,
-            // Nobody stops it only when the run has failed.
-            _ = stopped.wait_for(|stopped| *stopped) => return Ok(heard),
+            last = is_over => {
+                hearing.end(last.unwrap_or(newest));
+                return Ok(hearing);
+            }
         };
         for event in events {
-            let cseq = match event.kind {
-                EventKind::Message(message) if message.conversation == group => message.cseq,
-                EventKind::Head { conversation, cseq, .. } if conversation == group => cseq,
-                _ => continue,
-            };
-            if heard.last().is_none_or(|(last, _)| *last < cseq.get()) {
-                heard.push((cseq.get(), clock.now()));
+            match event.kind {
+                EventKind::Message(message) if message.conversation == group => {
+                    hearing.message(message.cseq.get(), clock.now());
+                }
+                EventKind::Head { conversation, cseq, .. } if conversation == group => {
+                    hearing.head(cseq.get(), clock.now());
+                }
+                _ => {}
             }
         }
     }
@@ -187,6 +210,7 @@ impl fmt::Display for Report {
             let Quantiles { p50_ms, p99_ms, max_ms, .. } = q;
             writeln!(f, "{name}, ms: p50 {p50_ms:.2}  p99 {p99_ms:.2}  max {max_ms:.2}")?;
         }
-        Ok(())
+        writeln!(f, "violations: {}", self.violations.total())?;
+        self.violations.examples.iter().try_for_each(|violation| writeln!(f, "  {violation}"))
     }
 }

@@ -1,0 +1,102 @@
+//! What one member hears of a group: every message once and in order, or heads that only rise.
+
+use cell_types::UserId;
+
+use super::{Kind, Violations};
+use crate::clock::Nanos;
+
+/// A member who was there before the first message.
+#[derive(Debug)]
+pub struct Hearing {
+    member: UserId,
+    /// Each number that was higher than all before it, and when it came.
+    news: Vec<(u64, Nanos)>,
+    /// The numbers that came as messages, ascending.
+    shown: Vec<u64>,
+    pub violations: Violations,
+}
+
+impl Hearing {
+    pub fn of(member: UserId) -> Self {
+        Self { member, news: Vec::new(), shown: Vec::new(), violations: Violations::default() }
+    }
+
+    /// The highest number that was heard of; 0 before the first.
+    pub fn newest(&self) -> u64 {
+        self.news.last().map_or(0, |(cseq, _)| *cseq)
+    }
+
+    /// When this number or a later one was first heard of.
+    pub fn knew(&self, cseq: u64) -> Option<Nanos> {
+        self.news.get(self.news.partition_point(|(known, _)| *known < cseq)).map(|(_, at)| *at)
+    }
+
+    pub fn message(&mut self, cseq: u64, at: Nanos) {
+        let newest = self.newest();
+        if cseq > newest {
+            self.shown.push(cseq);
+            self.news.push((cseq, at));
+        }
+        let kind = match cseq {
+            _ if cseq == newest + 1 => return,
+            _ if cseq > newest => Kind::CseqGap,
+            _ if self.shown.binary_search(&cseq).is_ok() => Kind::Duplicated,
+            _ => Kind::Reordered,
+        };
+        self.violations.push(kind, &self.member, format_args!("message {cseq} after {newest}"));
+    }
+
+    /// A head comes again with the same number when members have changed.
+    pub fn head(&mut self, cseq: u64, at: Nanos) {
+        let newest = self.newest();
+        if cseq > newest {
+            self.news.push((cseq, at));
+        } else if cseq < newest {
+            self.violations.push(Kind::HeadTooLow, &self.member, format_args!("head {cseq} after {newest}"));
+        }
+    }
+
+    /// Nothing more is waited for, and `last` was acknowledged.
+    pub fn end(&mut self, last: u64) {
+        let newest = self.newest();
+        if newest != last {
+            let kind = if newest < last { Kind::Undelivered } else { Kind::CseqMismatch };
+            self.violations.push(kind, &self.member, format_args!("heard of {newest} messages, and {last} were acked"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn heard(hear: fn(&mut Hearing, u64, Nanos), numbers: &[u64], last: u64) -> Hearing {
+        let mut hearing = Hearing::of("bob".parse().unwrap());
+        numbers.iter().zip(1..).for_each(|(cseq, at)| hear(&mut hearing, *cseq, at));
+        hearing.end(last);
+        hearing
+    }
+
+    fn kinds(hearing: &Hearing) -> Vec<Kind> {
+        hearing.violations.examples.iter().map(|violation| violation.kind).collect()
+    }
+
+    #[test]
+    fn messages_come_once_in_order_and_all() {
+        let found = |numbers: &[u64]| kinds(&heard(Hearing::message, numbers, 3));
+        assert_eq!(found(&[1, 2, 3]), []);
+        assert_eq!(found(&[1, 2, 2, 3]), [Kind::Duplicated]);
+        assert_eq!(found(&[1, 3]), [Kind::CseqGap]);
+        assert_eq!(found(&[1, 3, 2]), [Kind::CseqGap, Kind::Reordered]);
+        assert_eq!(found(&[1, 2]), [Kind::Undelivered]);
+        assert_eq!(found(&[1, 2, 3, 4]), [Kind::CseqMismatch]);
+    }
+
+    #[test]
+    fn a_head_stands_for_all_before_it_and_never_falls() {
+        let hearing = heard(Hearing::head, &[0, 2, 2, 5], 5);
+        assert_eq!(kinds(&hearing), []);
+        assert_eq!([1, 2, 3, 6].map(|cseq| hearing.knew(cseq)), [Some(2), Some(2), Some(4), None]);
+        assert_eq!(kinds(&heard(Hearing::head, &[4, 3, 5], 5)), [Kind::HeadTooLow]);
+    }
+}
