@@ -403,6 +403,11 @@ pub enum Setting {
     GroupKeepMillis(u64),
 }
 
+impl Setting {
+    /// The least for [`Self::MailboxKeepEntries`]: fewer than one reading page would cut off live sessions.
+    pub const KEEP_ENTRIES_MIN: u64 = 16;
+}
+
 /// All replicated settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {

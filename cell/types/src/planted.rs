@@ -122,6 +122,12 @@ planted! {
     EarlySendRefused = "early-send-refused",
     /// A copy lacks the message ids that make a repeat harmless, and its target compares it with its source as it should.
     CopyLacksRows = "copy-lacks-rows",
+    /// A full page of what is new says to go on after the first message that did not fit.
+    PagePassesOver = "page-passes-over",
+    /// A snapshot lacks the conversation of the mailbox's last entry, and says to go on after that entry.
+    SnapshotPassesOver = "snapshot-passes-over",
+    /// Adding somebody who was a member before is answered, and changes nothing.
+    FormerMemberStaysOut = "former-member-stays-out",
 }
 
 thread_local! {

@@ -9,7 +9,7 @@ const WORLDS_MAX: u64 = 200;
 
 /// Where the hunt for a bug that shows rarely begins: at the world that found it last, so that this test takes minutes. The table
 /// in docs/simulation.md counts from seed 1 on.
-const FIRST_SEEDS: [(Planted, u64); 18] = [
+const FIRST_SEEDS: [(Planted, u64); 20] = [
     (Planted::DeposedLeaderReads, 52),
     (Planted::WipedReplicaKeepsId, 15),
     (Planted::AfterIgnored, 82),
@@ -28,6 +28,8 @@ const FIRST_SEEDS: [(Planted, u64); 18] = [
     (Planted::WatchersStay, 10),
     (Planted::EarlySendRefused, 75),
     (Planted::DeletionSkipsWhoLeft, 230),
+    (Planted::PagePassesOver, 50),
+    (Planted::FormerMemberStaysOut, 54),
 ];
 
 #[test]

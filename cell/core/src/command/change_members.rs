@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Eseq, MemberChange, MemberRole, MessageId, Timestamp, UserId, UserKey};
 use sha2::{Digest, Sha256};
 
@@ -213,6 +214,7 @@ fn apply(
     let key = user.key();
     let mut heir = None;
     let role = match change.change {
+        MemberChange::Add if is_planted(Planted::FormerMemberStaysOut) && group.known(key).is_some() => return Ok(()),
         MemberChange::Add => {
             // All may have left since the first part.
             let role = if group.present().next().is_some() { MemberRole::Member } else { MemberRole::Owner };

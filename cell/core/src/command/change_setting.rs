@@ -9,8 +9,7 @@ use crate::{Effect, Rejection, Reply};
 const MINUTE_MILLIS: u64 = 60 * 1_000;
 const YEAR_MILLIS: u64 = 365 * 24 * 60 * MINUTE_MILLIS;
 
-/// One reading page at most is asked for at once, so fewer than this many entries would cut off live sessions.
-const KEEP_ENTRIES: RangeInclusive<u64> = 16..=1_000_000;
+const KEEP_ENTRIES: RangeInclusive<u64> = Setting::KEEP_ENTRIES_MIN..=1_000_000;
 /// Up to a year; zero trusts acks alone.
 const KEEP_MILLIS: RangeInclusive<u64> = 0..=YEAR_MILLIS;
 /// A minute at least, so that nothing expires between two heartbeats of a device.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, UserId};
 
 use super::former::EndedStay;
@@ -180,7 +181,12 @@ impl<'a> Pager<'a> {
                 && cseq > self.floor
                 && changed.insert(cseq)
             {
-                let Some(message) = self.take(cseq)? else { break };
+                let Some(message) = self.take(cseq)? else {
+                    if is_planted(Planted::PagePassesOver) {
+                        eseq = eseq.next();
+                    }
+                    break;
+                };
                 messages.push(message);
             }
             eseq = eseq.next();

@@ -1,5 +1,6 @@
 //! How a device's session starts: from its cursor if that can be honoured, else from a snapshot.
 
+use cell_types::planted::{Planted, is_planted};
 use cell_types::{Audience, Cursor, Useq, UserId};
 
 use crate::view::{Opening, Why};
@@ -30,7 +31,8 @@ impl State {
             Some(cursor) if cursor.useq < floor => Why::Trimmed,
             Some(_) => return Ok(Ok(Opening::Resumed { ep, head })),
         };
-        let snapshot = self.conversation_page(key, None, SNAPSHOT_CONVERSATIONS, SNAPSHOT_BYTES_MAX)?;
+        let after = is_planted(Planted::SnapshotPassesOver).then_some(head);
+        let snapshot = self.conversation_page(key, after, SNAPSHOT_CONVERSATIONS, SNAPSHOT_BYTES_MAX)?;
         Ok(Ok(Opening::Fresh { ep, head, why, snapshot, at: head, shown_to }))
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cell_core::record::Sweep;
 use cell_core::view::Setting;
-use cell_core::{Command, Reply};
+use cell_core::{Command, Rejection, Reply};
 use cell_raft::{FoundingRecord, Role, Status};
 use cell_types::{Epoch, Incarnation, KeyRange};
 use tokio::sync::watch;
@@ -99,8 +99,14 @@ impl Cell {
     /// Sets how much mailboxes keep, and trims them now and then while people chat.
     pub(super) async fn look_after(self, mood: watch::Receiver<Mood>) {
         for setting in [Setting::MailboxKeepEntries(self.sizes.keep_entries), Setting::MailboxKeepMillis(KEEP_MILLIS)] {
-            while !matches!(self.propose(Command::ChangeSetting(setting)).await, Some(Reply::Done)) {
-                sleep(LOOK).await;
+            loop {
+                match self.propose(Command::ChangeSetting(setting)).await {
+                    Some(Reply::Done) => break,
+                    Some(Reply::Rejected(Rejection::BadSetting)) => {
+                        panic!("no cell takes {setting:?}: change the plan")
+                    }
+                    _ => sleep(LOOK).await,
+                }
             }
         }
         let mut from = Vec::new();

@@ -1,8 +1,8 @@
 //! Worlds in which a planted bug can show.
 
+use cell_core::view::Setting;
 use cell_types::planted::Planted;
 
-use super::sizes::KEEP_ENTRIES_MIN;
 use super::{Aim, Customs, Fault, Moves, Plan, Sizes, Step, Upon, What};
 
 /// Mistakes that a single cell cannot make.
@@ -107,7 +107,7 @@ impl Plan {
     /// Cells are far apart and die before they hear that a delivery was taken. Until they are back, mailboxes are trimmed.
     fn with_deliveries_that_come_again(self) -> Self {
         let moves = Some(Moves { wishes_ms: 1_000, rate_kib: Some(20_000) });
-        let mut sizes = Sizes { moves, keep_entries: KEEP_ENTRIES_MIN, sends_ms: 200, ..busy_pair() };
+        let mut sizes = Sizes { moves, keep_entries: Setting::KEEP_ENTRIES_MIN, sends_ms: 200, ..busy_pair() };
         sizes.weather.latency_us = (40_000, 50_000);
         let what = What::Kill(Aim::Leader);
         let kill = |turn: u32| Fault {

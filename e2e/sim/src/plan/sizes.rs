@@ -1,5 +1,6 @@
 //! How large a world is, and how its machines are set up.
 
+use cell_core::view::Setting;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -7,9 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Customs, Errand, Rates, Scale};
 use crate::network::Weather;
-
-/// The least that a cell lets itself be set to.
-pub(super) const KEEP_ENTRIES_MIN: u64 = 16;
 
 /// Everything about a world but its faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -171,7 +169,7 @@ impl Sizes {
             disk_us: (20, random.random_range(100..=3_000)),
             checkpoint_kib: random.random_range(4..=512),
             log_tail_kib: random.random_range(1..=256),
-            keep_entries: random.random_range(5..=200).max(KEEP_ENTRIES_MIN),
+            keep_entries: random.random_range(5..=200).max(Setting::KEEP_ENTRIES_MIN),
             late_ms: if random.random_bool(0.2) { random.random_range(0..=5_000) } else { 0 },
         }
     }
