@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use operator_plan::Observed;
+use operator_plan::asked::{owned, unowned};
 use operator_show::amount::{bar, bytes, counted, percent, share, thousandths};
 use operator_show::screen::Screen;
 use operator_show::table::align;
@@ -16,7 +17,6 @@ use super::EXIT_NOTHING_RUNS;
 use crate::cli::Data;
 use crate::local::view::View;
 use crate::show::moves;
-use operator_plan::asked::owned;
 
 const PERIOD: Duration = Duration::from_secs(1);
 
@@ -92,7 +92,7 @@ fn table(observed: &Observed) -> Vec<String> {
     };
     let loads: Vec<Load> = observed.cells.keys().map(load).collect();
     let all: u128 = loads.iter().map(|load| u128::from(load.millimessages)).sum();
-    let is_all_known = loads.iter().map(|load| load.keys).sum::<u128>() >= 1 << 64;
+    let is_all_known = unowned(&owned).is_empty();
     let rows = observed.cells.values().zip(observed.cells.keys()).zip(&loads).map(|((seen, cell), load)| {
         let Some((leader, _)) = seen.leader() else {
             return [cell.as_str(), "-", UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN].map(str::to_owned);
