@@ -63,8 +63,10 @@ impl<'a> Cells<'a> {
 
     /// Nobody will ask this cell any more what became of a range that was sent to it. Only it could tell, so a cell that has
     /// ended stays until then.
-    pub(crate) fn nobody_asks(&self, cell: &CellName) -> bool {
-        self.all_heard && self.all_know && !self.is_target(cell)
+    pub(crate) fn nobody_asks(&self, cell: &Cell<'_>) -> bool {
+        // One that never began was sent nothing, and its processes may have the room that a silent cell waits for.
+        let never_began = !cell.seen.has_begun() && !cell.seen.has_ended();
+        (never_began || (self.all_heard && self.all_know)) && !self.is_target(&cell.name)
     }
 
     /// Another cell is known to wait for its word on a range.

@@ -26,7 +26,7 @@ pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
 /// be taken for one that has lost everything.
 pub(crate) fn remember(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
     // The second follows from what others own, so each of them must have a leader that is sure of it.
-    let is_sure = cell.seen.has_ended() || (cell.seen.has_begun() && cells.nobody_asks(&cell.name));
+    let is_sure = cell.seen.has_ended() || (cell.seen.has_begun() && cells.nobody_asks(cell));
     let is_news = is_sure && !cell.seen.end_confirmed;
     let why = || match cell.seen.has_ended() {
         true => format!("a replica of {} says that it has ended", cell.name),

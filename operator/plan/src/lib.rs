@@ -106,9 +106,7 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
         if let Some(first) = ending::remember(cells, cell) {
             return vec![first];
         }
-        // One that never began was sent nothing, and its processes may have the room that a silent cell waits for.
-        let never_began = !cell.seen.has_begun() && !cell.seen.has_ended() && !cells.is_target(&cell.name);
-        return if never_began || cells.nobody_asks(&cell.name) {
+        return if cells.nobody_asks(cell) {
             ending::clear_away(cell)
         } else {
             ending::stay(cell, cells.is_target(&cell.name))

@@ -107,13 +107,17 @@ fn the_first_cell_may_end_like_any_other() {
 }
 
 /// Of two cells one owns everything. The other one is not recorded, and its replica says this.
-fn planned_beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>, cells: u32) -> Vec<Verb> {
+fn beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>) -> Observed {
     let owned = |cell| if cell == unrecorded { &[][..] } else { &["0-10000000000000000"] };
     let mut observed = example::observed(&[("c0", owned(0)), ("c1", owned(1))]);
     let seen = observed.cells.get_mut(&name(unrecorded)).unwrap();
     seen.founding_confirmed = false;
     seen.slots.values_mut().for_each(|slot| slot.status = lifecycle.map(|lifecycle| support::status(0, lifecycle)));
-    plan(&wish(cells, 1), &observed).into_iter().map(|action| action.verb).collect()
+    observed
+}
+
+fn planned_beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>, cells: u32) -> Vec<Verb> {
+    plan(&wish(cells, 1), &beside_unrecorded(unrecorded, lifecycle)).into_iter().map(|action| action.verb).collect()
 }
 
 #[test]
@@ -127,12 +131,9 @@ fn a_cell_too_many_whose_record_is_lost_keeps_its_volume_unless_that_is_empty() 
 /// Its processes may have the room that the silent cell waits for.
 #[test]
 fn a_cell_that_never_began_is_taken_back_though_another_is_silent() {
-    let is_set_aside = |lifecycle: Option<Lifecycle>| {
-        let mut observed = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
+    let is_set_aside = |lifecycle| {
+        let mut observed = beside_unrecorded(1, lifecycle);
         observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
-        let seen = observed.cells.get_mut(&name(1)).unwrap();
-        seen.founding_confirmed = false;
-        seen.slots.values_mut().for_each(|slot| slot.status = lifecycle.map(|lifecycle| support::status(0, lifecycle)));
         plan(&wish(1, 1), &observed).iter().any(|action| matches!(action.verb, Verb::SetVolumeAside { .. }))
     };
     assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);

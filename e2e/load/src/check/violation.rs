@@ -75,6 +75,14 @@ pub struct Violations {
     pub examples: Vec<Violation>,
 }
 
+/// A line with their number, and one for each example.
+impl fmt::Display for Violations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "violations: {}", self.total())?;
+        self.examples.iter().try_for_each(|violation| writeln!(f, "  {violation}"))
+    }
+}
+
 impl Violations {
     pub fn is_empty(&self) -> bool {
         self.counts.is_empty()

@@ -192,8 +192,7 @@ impl fmt::Display for Report {
         )?;
         let Quantiles { p50_ms, p99_ms, p999_ms, max_ms, .. } = self.time;
         writeln!(f, "a page, ms: p50 {p50_ms:.2}  p99 {p99_ms:.2}  p99.9 {p999_ms:.2}  max {max_ms:.2}")?;
-        writeln!(f, "violations: {}", self.violations.total())?;
-        self.violations.examples.iter().try_for_each(|violation| writeln!(f, "  {violation}"))
+        write!(f, "{}", self.violations)
     }
 }
 

@@ -232,7 +232,6 @@ impl fmt::Display for Report {
             writeln!(f, "servers: {:.2} CPU-seconds, {per_core:.0} resumes per core and second", self.server_cpu_s)?;
         }
         writeln!(f, "generator: {:.2} CPU-seconds", self.generator_cpu_s)?;
-        writeln!(f, "violations: {}", self.violations.total())?;
-        self.violations.examples.iter().try_for_each(|violation| writeln!(f, "  {violation}"))
+        write!(f, "{}", self.violations)
     }
 }

@@ -73,7 +73,7 @@ pub struct Sizes {
     pub disk_us: (u64, u64),
     pub checkpoint_kib: u64,
     pub log_tail_kib: u64,
-    /// Mailbox entries that stay, acked or not. Cells refuse fewer than 16, and then nothing is trimmed.
+    /// Mailbox entries that stay, acked or not. With fewer than [`Setting::KEEP_ENTRIES_MIN`] the world panics.
     pub keep_entries: u64,
     /// The last replica of each cell starts so much later than the others.
     pub late_ms: u64,
