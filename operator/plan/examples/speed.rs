@@ -88,7 +88,12 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
         voters: ReplicaCount::Three,
         ranges: Vec::new(),
     };
-    ObservedCell { founding: Some(founding), founding_confirmed: true, end_confirmed: false, slots: slots.collect() }
+    ObservedCell {
+        founding: Some(founding),
+        founding_confirmed: true,
+        slots: slots.collect(),
+        ..ObservedCell::default()
+    }
 }
 
 /// Each cell owns a piece out of each tenth of the key space.

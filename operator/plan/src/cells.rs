@@ -1,7 +1,7 @@
 //! Which cells there are, which more there are to be, and what each of them is for.
 //!
 //! Names come from a counter and are never used again. Of too many cells the last ones leave; a cell that has ended does not
-//! count any more, whatever is left of it.
+//! count any more, whatever is left of it. Nor does one that is forgotten, until a volume says that it holds a part of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +11,13 @@ use crate::cell::{Cell, Purpose};
 use crate::{Desired, Observed, ObservedCell, ownership};
 
 /// What is seen of a cell that is only wanted.
-static NOTHING: ObservedCell =
-    ObservedCell { founding: None, founding_confirmed: false, end_confirmed: false, slots: BTreeMap::new() };
+static NOTHING: ObservedCell = ObservedCell {
+    founding: None,
+    founding_confirmed: false,
+    end_confirmed: false,
+    forgotten: false,
+    slots: BTreeMap::new(),
+};
 
 pub(crate) struct Cells<'a> {
     /// By number.
@@ -36,13 +41,14 @@ impl<'a> Cells<'a> {
         let wanted = usize::try_from(desired.cells()).expect("a few cells");
         let (mut all, mut count, mut all_heard) = (Vec::new(), 0, true);
         for (_, name, seen) in &known {
-            let purpose = if ended.contains(name) {
+            let exists = seen.has_begun() || seen.answers().any(|(_, status)| status.holds_a_part());
+            let purpose = if ended.contains(name) || (seen.forgotten && !exists) {
                 Purpose::Over
             } else if count < wanted {
                 count += 1;
                 all_heard &= seen.answers().next().is_some() || !seen.has_begun();
                 wanted_for(desired, name)
-            } else if seen.has_begun() || seen.answers().any(|(_, status)| status.holds_a_part()) {
+            } else if exists {
                 Purpose::Leaves
             } else {
                 Purpose::Over

@@ -31,6 +31,8 @@ pub struct ObservedCell {
     pub founding_confirmed: bool,
     /// The cell is known to have ended. Never goes back to false.
     pub end_confirmed: bool,
+    /// Its name was given out, and nothing is on record of it: it was cleared away and something has come back, or the record is lost.
+    pub forgotten: bool,
     /// Every slot that has a process or a volume.
     pub slots: BTreeMap<ReplicaName, Slot>,
 }

@@ -142,3 +142,41 @@ fn whatever_a_quota_refuses_the_cluster_says_so_and_is_not_ready() {
         });
     }
 }
+
+/// From a backup, or by the late write of a deposed process.
+#[test]
+fn objects_of_a_forgotten_cell_that_come_back_take_no_other_cells_place() {
+    for (kind, name) in [("statefulsets", "demo-c1"), ("persistentvolumeclaims", "data-demo-c1-0")] {
+        in_its_time(async {
+            let mut operator = Operator::settled(r#"{"cells":2}"#).await;
+            let saved = operator.server.way().kubernetes.api.get(kind, name).cloned().unwrap();
+            for spec in [r#"{"cells":1}"#, r#"{"cells":2}"#] {
+                operator.wish(spec);
+                operator.settle().await.unwrap();
+            }
+            operator.server.way().kubernetes.api.put(kind, name, saved);
+            operator.look().await;
+            assert_settles_unharmed(&mut operator).await;
+            let sets = names(&operator.server.way().kubernetes.api, "statefulsets", |_| true);
+            assert_eq!(sets, ["demo-c0", "demo-c2"], "{kind}");
+        });
+    }
+}
+
+#[test]
+fn a_cell_of_which_only_volumes_are_left_comes_back_though_the_record_is_lost() {
+    in_its_time(async {
+        let mut operator = Operator::settled(r#"{"cells":3}"#).await;
+        {
+            let api = &mut operator.server.way().kubernetes.api;
+            api.remove("configmaps", "demo-cells");
+            api.remove("statefulsets", "demo-c1");
+            (0..3).for_each(|ordinal| api.remove("pods", &format!("demo-c1-{ordinal}")));
+        }
+        operator.restart();
+        operator.look().await;
+        assert_settles_unharmed(&mut operator).await;
+        let sets = names(&operator.server.way().kubernetes.api, "statefulsets", |_| true);
+        assert_eq!(sets, ["demo-c0", "demo-c1", "demo-c2"]);
+    });
+}

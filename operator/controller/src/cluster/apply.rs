@@ -12,7 +12,8 @@ use kube::{Api, Client, ResourceExt};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::build::{Delete, Kind, Steps};
+use super::build::Steps;
+use super::deletable::{Delete, Kind};
 use super::dereference::Found;
 use super::drift::{is_so, mark};
 use super::growth::{Cause, Growth};

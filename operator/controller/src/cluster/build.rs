@@ -1,18 +1,18 @@
 //! The third step: what the planner's actions mean on Kubernetes. Pure: from actions and what was found to steps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cell_types::{CellName, ReplicaName};
 use crds::pods::WhenScaled;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use operator_adapter::{Call, number_after};
 use operator_plan::{Action, Observed, ObservedCell, Restart, Verb};
 use serde_json::Value;
 
 use super::chat_cells::Recoveries;
+use super::deletable::{Deletable, Delete, Kind};
 use super::dereference::Found;
 use super::growth::Growth;
-use super::names::{CELL_LABEL, Names};
+use super::names::Names;
 use super::objects::{self, CellSet, Owner};
 use super::observe::{cell_of, pods_of};
 use super::record::Record;
@@ -34,28 +34,6 @@ pub(crate) struct Steps {
     pub(crate) calls: Vec<(ReplicaName, Call)>,
 }
 
-/// An object to delete, and no other of its name.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Delete {
-    pub(crate) kind: Kind,
-    pub(crate) name: String,
-    pub(crate) uid: String,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    Pod,
-    /// It goes when the disruption budget of its cell lets it.
-    SparedPod,
-    /// Whose node does not answer: nobody waits for its end.
-    LostPod,
-    Claim,
-    Set,
-    Service,
-    Budget,
-    ChatCell,
-}
-
 pub(crate) fn build(
     (names, owner, wish): (&Names, &Owner, &Wish),
     (found, observed): (&Found, &Observed),
@@ -68,6 +46,7 @@ pub(crate) fn build(
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
     let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), recovery.clone().ok()?)));
     steps.record.recoveries.extend(possible);
+    let there = Deletable::of(names, found);
     let mut pods = orphans(names, found, record);
     pods.extend(found.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set)))));
     for Action { verb, .. } in actions {
@@ -75,53 +54,61 @@ pub(crate) fn build(
             Verb::StartReplica { replica } => {
                 let (Some(cell), Some(ordinal)) = (replica.cell(), replica.ordinal()) else { continue };
                 steps.record.next_cell = steps.record.next_cell.max(number_after([&cell]));
-                steps.record.known.insert(cell.clone());
+                // A forgotten one is only asked what it holds.
+                steps.record.known.extend(Some(cell.clone()).filter(|cell| !record.has_forgotten(cell)));
                 let count = pods.entry(cell).or_default();
                 *count = (*count).max(ordinal + 1);
             }
             Verb::StopReplica { replica } => {
                 stop(&mut pods, replica);
-                steps.deletes.extend(pod(names, found, replica, Kind::LostPod).filter(|_| is_lost(replica)));
+                steps.deletes.extend(there.pod(replica, Kind::LostPod).filter(|_| is_lost(replica)));
             }
             Verb::SetVolumeAside { replica } => {
                 stop(&mut pods, replica);
-                steps.deletes.extend(pod(names, found, replica, Kind::LostPod).filter(|_| is_lost(replica)));
+                steps.deletes.extend(there.pod(replica, Kind::LostPod).filter(|_| is_lost(replica)));
                 // In a cell that goes on, the claim's name may be needed again.
                 let has_ended = seen(replica).is_some_and(ObservedCell::has_ended);
                 let stays = has_ended && wish.when_scaled == WhenScaled::Retain;
                 let list = if stays { &mut steps.retained } else { &mut steps.deletes };
-                list.extend(claim(names, found, replica));
+                list.extend(there.claim(replica));
             }
             Verb::RestartReplica { replica, restart } => {
                 let kind = if *restart == Restart::Now { Kind::Pod } else { Kind::SparedPod };
-                steps.deletes.extend(pod(names, found, replica, kind));
+                steps.deletes.extend(there.pod(replica, kind));
             }
             Verb::ReplaceReplica { replica } => {
                 // The pod only once the claim is going: a new pod on the old claim would wait for the lost node for ever.
-                let next = claim(names, found, replica).or_else(|| pod(names, found, replica, Kind::LostPod));
+                let next = there.claim(replica).or_else(|| there.pod(replica, Kind::LostPod));
                 steps.deletes.extend(next);
             }
             Verb::RecordFounders(founders) => {
                 steps.record.founders.entry(founders.cell.clone()).or_insert_with(|| founders.clone());
             }
-            Verb::ConfirmFounding { cell } => drop(steps.record.founded.insert(cell.clone())),
-            Verb::ConfirmEnd { cell } => drop(steps.record.ended.insert(cell.clone())),
+            Verb::ConfirmFounding { cell } => {
+                steps.record.known.insert(cell.clone());
+                steps.record.founded.insert(cell.clone());
+            }
+            Verb::ConfirmEnd { cell } => {
+                steps.record.known.insert(cell.clone());
+                steps.record.ended.insert(cell.clone());
+            }
             Verb::ForgetCell { cell } => {
                 pods.remove(cell);
-                steps.deletes.extend(cell_objects(names, found, cell));
+                let left = there.of_cell(cell);
                 // The record goes last: with it the cell would be unknown, and its objects stay for ever.
-                if !steps.deletes.iter().any(|delete| delete.name == names.cell(cell)) {
+                if left.is_empty() {
                     steps.record.known.remove(cell);
                     steps.record.founders.remove(cell);
                     steps.record.founded.remove(cell);
                     steps.record.ended.remove(cell);
                     steps.record.recoveries.remove(cell);
                 }
+                steps.deletes.extend(left);
             }
             _ => steps.calls.extend(Call::of(verb).map(|(replica, call)| (replica.clone(), call))),
         }
     }
-    steps.deletes.extend(strays(names, found, |cell| record.known.contains(cell) || pods.contains_key(cell)));
+    steps.deletes.extend(there.strays(|cell| record.known.contains(cell) || pods.contains_key(cell)));
     let wanted = wish.desired.replicas.get();
     // Not one less with each replica that leaves: every change means a restart of all.
     let peers = |pods: u32| [1, 3, 5].into_iter().find(|size| *size >= pods.max(wanted)).unwrap_or(pods);
@@ -170,41 +157,4 @@ fn seeds(names: &Names, sets: &[CellSet]) -> String {
         .take(SEED_CELLS_MAX)
         .flat_map(|set| (0..set.pods).map(|ordinal| objects::peer_address(names, &set.cell, ordinal)));
     addresses.collect::<Vec<String>>().join(",")
-}
-
-fn claim(names: &Names, found: &Found, replica: &ReplicaName) -> Option<Delete> {
-    delete(Kind::Claim, names.claim(replica), found.claims.iter().map(|claim| &claim.metadata))
-}
-
-fn pod(names: &Names, found: &Found, replica: &ReplicaName, kind: Kind) -> Option<Delete> {
-    delete(kind, names.pod(replica), found.pods.iter().map(|pod| &pod.metadata))
-}
-
-/// What the late write of a deposed process has made again, for a cell that is forgotten.
-fn strays(names: &Names, found: &Found, is_known: impl Fn(&CellName) -> bool) -> Vec<Delete> {
-    let cells =
-        found.others.iter().filter_map(|object| object["metadata"]["labels"][CELL_LABEL].as_str()?.parse().ok());
-    let forgotten: BTreeSet<CellName> = cells.filter(|cell| !is_known(cell)).collect();
-    forgotten.iter().flat_map(|cell| cell_objects(names, found, cell)).collect()
-}
-
-fn cell_objects(names: &Names, found: &Found, cell: &CellName) -> Vec<Delete> {
-    let name = names.cell(cell);
-    let set = delete(Kind::Set, name.clone(), found.sets.iter().map(|set| &set.metadata));
-    let others = found.others.iter().filter(|object| object["metadata"]["name"] == *name).filter_map(|object| {
-        let kind = match object["kind"].as_str()? {
-            "Service" => Kind::Service,
-            "PodDisruptionBudget" => Kind::Budget,
-            "ChatCell" => Kind::ChatCell,
-            _ => return None,
-        };
-        Some(Delete { kind, name: name.clone(), uid: object["metadata"]["uid"].as_str()?.to_owned() })
-    });
-    set.into_iter().chain(others).collect()
-}
-
-fn delete<'a>(kind: Kind, name: String, mut all: impl Iterator<Item = &'a ObjectMeta>) -> Option<Delete> {
-    let metadata = all.find(|metadata| metadata.name.as_ref() == Some(&name))?;
-    let is_going = metadata.deletion_timestamp.is_some() && kind != Kind::LostPod;
-    (!is_going).then(|| Delete { kind, name, uid: metadata.uid.clone().unwrap_or_default() })
 }

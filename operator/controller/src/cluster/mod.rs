@@ -5,6 +5,7 @@ mod asked;
 mod build;
 mod chat_cells;
 mod context;
+mod deletable;
 mod dereference;
 mod drift;
 mod events;

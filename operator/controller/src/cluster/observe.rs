@@ -93,7 +93,9 @@ pub(crate) fn observe(
         let runs = !may_hang && !does_not_run(pod, is_outdated);
         look.processes.insert(replica, if runs { Process::Running } else { Process::BackingOff });
     }
-    look.into()
+    let mut observed = Observed::from(look);
+    observed.cells.iter_mut().for_each(|(cell, seen)| seen.forgotten = record.has_forgotten(cell));
+    observed
 }
 
 /// No volume is bound to the claim yet, and it asks for an empty one.

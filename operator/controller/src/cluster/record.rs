@@ -9,7 +9,7 @@ use cell_types::{CellName, Incarnation};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
-use operator_adapter::{WrittenFounding, number_after};
+use operator_adapter::{WrittenFounding, number_after, number_of};
 use operator_plan::{FoundingRecord, Recovery};
 
 use super::observe::{cell_of, is_recovered};
@@ -97,6 +97,11 @@ impl Record {
         }
         let known: BTreeSet<CellName> = sets.iter().filter_map(cell_of).collect();
         Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, founded: known.clone(), known, ..Self::default() })
+    }
+
+    /// Its name was given out, and it is not known.
+    pub(crate) fn has_forgotten(&self, cell: &CellName) -> bool {
+        !self.known.contains(cell) && number_of(cell).is_some_and(|number| number < self.next_cell)
     }
 
     pub(crate) fn incarnation(&self, cell: &CellName) -> Incarnation {

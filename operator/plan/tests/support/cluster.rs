@@ -413,6 +413,7 @@ impl ModelCell {
             founding: self.founding.clone(),
             founding_confirmed: self.confirmed,
             end_confirmed: self.end_confirmed,
+            forgotten: false,
             slots: self.volumes.iter().enumerate().map(slot).collect(),
         }
     }

@@ -1,0 +1,96 @@
+//! What there is to delete, by name: a plan may clear thousands of cells away.
+
+use std::collections::{BTreeSet, HashMap};
+
+use cell_types::{CellName, ReplicaName};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::Value;
+
+use super::dereference::Found;
+use super::names::{CELL_LABEL, Names};
+
+/// An object to delete, and no other of its name.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Delete {
+    pub(crate) kind: Kind,
+    pub(crate) name: String,
+    pub(crate) uid: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Pod,
+    /// It goes when the disruption budget of its cell lets it.
+    SparedPod,
+    /// Whose node does not answer: nobody waits for its end.
+    LostPod,
+    Claim,
+    Set,
+    Service,
+    Budget,
+    ChatCell,
+}
+
+/// The objects of one cluster.
+pub(super) struct Deletable<'a> {
+    names: &'a Names,
+    pods: HashMap<&'a str, &'a ObjectMeta>,
+    claims: HashMap<&'a str, &'a ObjectMeta>,
+    sets: HashMap<&'a str, &'a ObjectMeta>,
+    /// Of several kinds.
+    others: HashMap<&'a str, Vec<&'a Value>>,
+}
+
+impl<'a> Deletable<'a> {
+    pub(super) fn of(names: &'a Names, found: &'a Found) -> Self {
+        let named = |metadata: &'a ObjectMeta| Some((metadata.name.as_deref()?, metadata));
+        let mut others = HashMap::<_, Vec<_>>::new();
+        for object in &found.others {
+            others.entry(object["metadata"]["name"].as_str().unwrap_or_default()).or_default().push(object);
+        }
+        Self {
+            names,
+            pods: found.pods.iter().filter_map(|pod| named(&pod.metadata)).collect(),
+            claims: found.claims.iter().filter_map(|claim| named(&claim.metadata)).collect(),
+            sets: found.sets.iter().filter_map(|set| named(&set.metadata)).collect(),
+            others,
+        }
+    }
+
+    pub(super) fn claim(&self, replica: &ReplicaName) -> Option<Delete> {
+        delete(Kind::Claim, self.names.claim(replica), &self.claims)
+    }
+
+    pub(super) fn pod(&self, replica: &ReplicaName, kind: Kind) -> Option<Delete> {
+        delete(kind, self.names.pod(replica), &self.pods)
+    }
+
+    /// All that bears the cell's name.
+    pub(super) fn of_cell(&self, cell: &CellName) -> Vec<Delete> {
+        let name = self.names.cell(cell);
+        let others = self.others.get(&*name).into_iter().flatten().filter_map(|object| {
+            let kind = match object["kind"].as_str()? {
+                "Service" => Kind::Service,
+                "PodDisruptionBudget" => Kind::Budget,
+                "ChatCell" => Kind::ChatCell,
+                _ => return None,
+            };
+            Some(Delete { kind, name: name.clone(), uid: object["metadata"]["uid"].as_str()?.to_owned() })
+        });
+        delete(Kind::Set, name.clone(), &self.sets).into_iter().chain(others).collect()
+    }
+
+    /// What the late write of a deposed process has made again, for a cell that is forgotten.
+    pub(super) fn strays(&self, is_known: impl Fn(&CellName) -> bool) -> Vec<Delete> {
+        let others = self.others.values().flatten();
+        let cells = others.filter_map(|object| object["metadata"]["labels"][CELL_LABEL].as_str()?.parse().ok());
+        let forgotten: BTreeSet<CellName> = cells.filter(|cell| !is_known(cell)).collect();
+        forgotten.iter().flat_map(|cell| self.of_cell(cell)).collect()
+    }
+}
+
+fn delete(kind: Kind, name: String, all: &HashMap<&str, &ObjectMeta>) -> Option<Delete> {
+    let metadata = all.get(&*name)?;
+    let is_going = metadata.deletion_timestamp.is_some() && kind != Kind::LostPod;
+    (!is_going).then(|| Delete { kind, name, uid: metadata.uid.clone().unwrap_or_default() })
+}
