@@ -127,9 +127,10 @@ impl<'a> Cell<'a> {
         slots
     }
 
-    /// Not wanted any more, and the leader says that it is no voter and will not become one.
+    /// Not wanted any more, and the leader says that it is no voter and will not become one. One that serves: the cell may have
+    /// grown without one that was deposed.
     pub(crate) fn has_left(&self, replica: &ReplicaName) -> bool {
-        let Some((leader, status)) = self.leader() else { return false };
+        let Some((leader, status)) = self.serving_leader() else { return false };
         let beyond = |count: ReplicaCount| !self.slots_of(count).contains(replica);
         beyond(self.desired.replicas)
             && status.voters_wanted.is_some_and(beyond)

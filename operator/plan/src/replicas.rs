@@ -31,7 +31,9 @@ pub(crate) fn start(cell: &Cell<'_>) -> Vec<Action> {
 /// The highest ordinal goes first, and the next one only when nothing is left of it.
 pub(crate) fn stop(cell: &Cell<'_>) -> Vec<Action> {
     let removed = cell.answers().find(|(_, status)| status.lifecycle == Lifecycle::Removed);
-    if let Some((replica, _)) = removed.filter(|(replica, _)| cell.leader().is_some() && !cell.has_left(replica)) {
+    if let Some((replica, _)) =
+        removed.filter(|(replica, _)| cell.serving_leader().is_some() && !cell.has_left(replica))
+    {
         let why = format!("the cell has removed the replica on this volume for ever; {replica} joins on an empty one");
         return vec![Action { verb: Verb::SetVolumeAside { replica: replica.clone() }, why }];
     }

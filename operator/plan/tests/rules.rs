@@ -307,6 +307,17 @@ fn a_slot_that_left_is_stopped_only_on_the_leaders_word() {
 }
 
 #[test]
+fn no_voter_is_stopped_on_the_word_of_a_leader_that_was_deposed() {
+    // The cell has grown to five without it, and its successor does not answer.
+    let mut seen = Seen::serving(5).silent(1);
+    (2..5).for_each(|ordinal| seen.status(ordinal).raft_term = 2);
+    let deposed = seen.status(0);
+    (deposed.voters, deposed.voters_wanted) = ((0..3).map(replica).collect(), Some(support::count(3)));
+    let planned = seen.planned(3);
+    assert!(planned.iter().all(|verb| verb.starts_with("wait")), "{planned:?}");
+}
+
+#[test]
 fn of_two_leaders_of_one_term_the_one_with_the_higher_node_id_is_believed() {
     let mut seen = Seen::serving(3);
     seen.status(2).role = Role::Leader;
