@@ -176,15 +176,13 @@ fn next(cell: &Cell<'_>) -> Option<Action> {
         return Some(restart(follower, when, why));
     }
     let why = format!("{leader} leads, and its settings or its image are older than wished");
-    match cell.slots_of(cell.desired.replicas).into_iter().find(|replica| replica != leader) {
-        // Nobody can take over yet: see `at_once`.
-        Some(_) if status.voters.len() == 1 => None,
-        Some(to) => {
-            let verb = Verb::HandOver { cell: cell.name.clone(), leader: leader.clone(), to };
-            Some(Action { verb, why })
-        }
-        None => Some(restart(leader, when, why)),
+    let wanted = cell.slots_of(cell.desired.replicas);
+    if wanted.iter().all(|replica| replica == leader) {
+        return Some(restart(leader, when, why));
     }
+    // None if nobody can take over yet: see `at_once`.
+    let to = status.voters.iter().filter(|voter| *voter != leader).min_by_key(|voter| !wanted.contains(*voter))?;
+    Some(Action { verb: Verb::HandOver { cell: cell.name.clone(), leader: leader.clone(), to: to.clone() }, why })
 }
 
 fn restart(replica: &ReplicaName, restart: Restart, why: String) -> Action {

@@ -43,6 +43,12 @@ fn the_leader_hands_over_before_it_is_renewed() {
 }
 
 #[test]
+fn the_leader_hands_over_to_a_voter() {
+    let planned = seen(5, &[0]).backing_off(1).led(0, [0, 2, 3, 4], 5).planned(5);
+    assert!(planned.contains(&"hand over from c0-0 to c0-2".to_owned()), "{planned:?}");
+}
+
+#[test]
 fn what_does_not_run_is_renewed_at_once() {
     let mut broken = seen(3, &[0, 1, 2]).backing_off(2);
     slot(&mut broken, 2).outdated = true;
