@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use cell_types::moves::RANGES_MAX;
 use cell_types::{
-    ArrivedMove, CellName, Claim, Directory, Epoch, KeyRange, MovePhase, PlacementKey, RangeLoad, ReplicaName,
+    ArrivedMove, CellName, Claim, Directory, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad,
+    ReplicaName,
 };
 use serde::{Deserialize, Serialize};
 
@@ -167,8 +168,12 @@ impl ByHand {
         self.wanted.extend(wanted.iter().cloned());
     }
 
-    /// For a move of which nothing more is to begin: neither the planner nor a later move takes back what is under way.
+    /// For a move of which nothing more is to begin: neither the planner nor a later move takes back what is under way,
+    /// unless its target's volumes cannot keep it.
     pub fn hold(&mut self, wanted: &WantedMove, observed: &Observed) {
+        if observed.cells.get(&wanted.to).and_then(room::stops_copy).is_some() {
+            return;
+        }
         let under_way = wanted.under_way(&owned(observed));
         self.wanted.extend(under_way.iter().map(|range| WantedMove { range: *range, to: wanted.to.clone() }));
         self.under_way.extend(under_way);
@@ -215,13 +220,19 @@ impl WantedMove {
 
     fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, turns: &mut Turns) -> Vec<Action> {
         let (mut actions, target) = (Vec::new(), observed.cells.get(&self.to));
-        for owned in owned.iter().filter(|owned| owned.range.overlaps(self.range)) {
-            if *owned.cell == self.to {
+        let pieces = || owned.iter().filter(|owned| owned.range.overlaps(self.range));
+        if let Some((copied, why)) = pieces().find(|owned| self.is_copied(owned)).zip(target.and_then(room::stops_copy))
+        {
+            let verb = Verb::TakeBack { cell: copied.cell.clone(), leader: copied.leader.clone(), range: copied.range };
+            return vec![Action { verb, why }];
+        }
+        for owned in pieces() {
+            if !self.can_arrive(observed) && *owned.cell == self.to {
+                // A leader that was deposed, or has just started, may not know that it is on its way out.
+                let why = format!("it has no leader that serves, so nobody knows whether it keeps {}", owned.range);
+                return vec![Action { verb: Verb::Wait { object: Object::Cell(self.to.clone()) }, why }];
+            } else if *owned.cell == self.to {
                 actions.extend(stay(owned));
-            } else if let Some(why) = target.filter(|_| self.is_copied(owned)).and_then(room::stops_copy) {
-                let verb =
-                    Verb::TakeBack { cell: owned.cell.clone(), leader: owned.leader.clone(), range: owned.range };
-                return vec![Action { verb, why }];
             } else if let Some(unfit) = target.and_then(ObservedCell::unfit) {
                 return vec![room::blocked(unfit, &format!("{} does not go there", self.range))];
             } else if !self.can_arrive(observed) {
@@ -229,7 +240,7 @@ impl WantedMove {
                 let why = format!("it has no leader that serves, and {} is to go there", self.range);
                 return vec![Action { verb: Verb::Wait { object: Object::Cell(self.to.clone()) }, why }];
             } else if observed.serves(owned.cell) {
-                actions.extend(self.next_of(owned, turns));
+                actions.extend(self.next_of(owned, observed, turns));
             } else {
                 // It takes no turn: the target could take nothing from others meanwhile.
                 actions.push(wait(&owned.range, format!("{} has no leader that serves", owned.cell)));
@@ -241,7 +252,7 @@ impl WantedMove {
         actions
     }
 
-    fn next_of(&self, owned: &Owned<'_>, turns: &mut Turns) -> Vec<Action> {
+    fn next_of(&self, owned: &Owned<'_>, observed: &Observed, turns: &mut Turns) -> Vec<Action> {
         let Owned { cell, leader, status, range, .. } = *owned;
         let (cell, leader) = (cell.clone(), leader.clone());
         if let Some(under_way) = status.moves.iter().find(|under_way| under_way.range.overlaps(range)) {
@@ -267,6 +278,11 @@ impl WantedMove {
                  light neighbours, or move whole ranges away"
             );
             return vec![wait(&range, why)];
+        }
+        // That lasts as long as the outage, so it takes no turn.
+        let is_stuck = |one: &&MoveStatus| one.phase == MovePhase::HandingOver && !observed.serves(&one.to);
+        if let Some(MoveStatus { range: frozen, to, .. }) = status.moves.iter().find(is_stuck) {
+            return vec![wait(&range, format!("{cell} hands {frozen} over to {to}, which has no leader that serves"))];
         }
         let why_not = turns.why_not(&cell, &self.to);
         turns.add(&cell, &self.to);

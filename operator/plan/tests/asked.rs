@@ -297,3 +297,25 @@ fn a_move_by_hand_goes_on_though_it_makes_the_load_uneven_also_when_it_is_held()
     let health = operator_plan::assess(&wish(2, 1), &seen);
     assert!(health.conditions.iter().all(|condition| !condition.message.contains("come back")), "{health:?}");
 }
+
+#[test]
+fn a_range_has_not_arrived_by_the_word_of_a_leader_that_does_not_serve() {
+    // Just restarted, it knows only its last checkpoint: its log may have a move of this range.
+    let mut seen = observed(&[("c0", &[LOW, HIGH]), ("c1", &[])]);
+    status(&mut seen, "c0").serving = false;
+    assert_eq!(next(&wanted(LOW, "c0"), &seen), ["wait for c0"]);
+}
+
+#[test]
+fn a_move_that_waits_behind_a_range_frozen_for_a_cell_that_is_down_leaves_its_target_to_others() {
+    let source = ["0-10", "10-20", "30-10000000000000000"];
+    let mut seen = observed(&[("c0", &source), ("c1", &[]), ("c2", &[]), ("c3", &["20-30"])]);
+    status(&mut seen, "c0").moves = vec![under_way("10-20", "c2", MovePhase::HandingOver, 1_000)];
+    let second = |seen: &Observed| verbs(&asked::next(&[wanted("0-10", "c1"), wanted("20-30", "c1")], seen));
+    assert_eq!(second(&seen), ["0-10", "20-30"].map(|text| format!("wait for {}", range(text))));
+    status(&mut seen, "c2").serving = false;
+    assert_eq!(
+        second(&seen),
+        [format!("wait for {}", range("0-10")), format!("move {} from c3 to c1", range("20-30"))]
+    );
+}

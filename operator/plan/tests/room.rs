@@ -77,3 +77,18 @@ fn nothing_moves_to_a_cell_whose_only_volume_is_being_deleted() {
     status(&mut seen, "c1").moves = vec![under_way(HIGH, "c0", MovePhase::Copying, 100)];
     assert!(plan(&wish(1, 1), &seen).iter().any(|action| matches!(action.verb, Verb::TakeBack { .. })));
 }
+
+#[test]
+fn a_copy_is_taken_back_also_if_it_is_held_or_a_later_piece_of_its_move() {
+    let mut seen = observed(&[("c0", &["0-10", "10-20", "20-10000000000000000"]), ("c1", &[])]);
+    status(&mut seen, "c0").moves = vec![under_way("10-20", "c1", MovePhase::Copying, 100)];
+    seen.cells.get_mut(&cell("c1")).unwrap().slots.values_mut().for_each(|slot| slot.volume_ending = true);
+    let (wanted, [mut asked, mut held]) =
+        (WantedMove { range: range("0-20"), to: cell("c1") }, [(); 2].map(|()| ByHand::default()));
+    held.hold(&wanted, &seen);
+    asked.add(&[wanted], &seen);
+    let take_backs = |by_hand: ByHand| {
+        by_hand.over(plan(&wish(2, 1), &seen)).iter().filter(|one| matches!(one.verb, Verb::TakeBack { .. })).count()
+    };
+    assert_eq!([asked, held].map(take_backs), [1, 1]);
+}
