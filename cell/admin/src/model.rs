@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cell_types::{
-    ArrivedMove, CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, RangeLoad,
+    ArrivedMove, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, RangeLoad,
     ReplicaCount, ReplicaName, Role, Space, VolumeId,
 };
 
@@ -80,6 +80,8 @@ pub struct Status {
     pub arrived: Vec<ArrivedMove>,
     /// From the leader: ranges that could not be handed over in time lately, and are to be cut before they move.
     pub took_too_long: Vec<KeyRange>,
+    /// From the leader: what it has heard of other cells that own some of its ranges by a later epoch.
+    pub outranked: Vec<Claim>,
     /// Ranges that other cells are sending here.
     pub receives: Vec<KeyRange>,
     /// The cell has ended: it owns nothing and never will again.

@@ -1,6 +1,6 @@
 //! Ranges, how heavy they are and where they go: wire values to typed ones and back.
 
-use cell_types::{ArrivedMove, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
+use cell_types::{ArrivedMove, Claim, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
 
 use crate::field::{self, Error};
 use crate::model::{MoveRange, OwnedRange};
@@ -105,6 +105,24 @@ impl TryFrom<wire::ArrivedMove> for ArrivedMove {
     fn try_from(arrived: wire::ArrivedMove) -> Result<Self, Error> {
         let wire::ArrivedMove { range, epoch, bytes, pause_ms } = arrived;
         Ok(Self { range: parse(range)?, epoch: Epoch::new(epoch), bytes, pause_ms })
+    }
+}
+
+impl From<&Claim> for wire::Claim {
+    fn from(claim: &Claim) -> Self {
+        Self { range: Some(claim.range.into()), cell: claim.cell.to_string(), epoch: claim.epoch.get() }
+    }
+}
+
+impl TryFrom<wire::Claim> for Claim {
+    type Error = Error;
+
+    fn try_from(claim: wire::Claim) -> Result<Self, Error> {
+        Ok(Self {
+            range: parse(claim.range)?,
+            cell: field::parse("cell", &claim.cell)?,
+            epoch: Epoch::new(claim.epoch),
+        })
     }
 }
 

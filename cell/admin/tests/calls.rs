@@ -97,6 +97,7 @@ fn status() -> Status {
             .to_vec(),
         arrived: vec![ArrivedMove { range: KeyRange::ALL, epoch: Epoch::new(7), bytes: 1 << 40, pause_ms: 12 }],
         took_too_long: vec!["20-30".parse().unwrap()],
+        outranked: vec!["20-28=c7@3".parse().unwrap()],
         receives: vec!["10-20".parse().unwrap()],
         retired: true,
         voters: BTreeSet::from(["c0-0".parse().unwrap(), "c0-1".parse().unwrap()]),

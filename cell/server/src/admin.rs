@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::assembly::Assembly;
+use crate::gossip::Board;
 use crate::health::ReplicaHealth;
 use crate::home::Home;
 use crate::mover::Progress;
@@ -17,7 +18,7 @@ use cell_core::{Command, Rejection, Reply};
 use cell_gateway::token::JwtKeys;
 use cell_raft::seams::Volume;
 use cell_raft::{FoundingRecord, Replica, Unavailable};
-use cell_types::{KeyRange, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId};
+use cell_types::{Claim, KeyRange, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId};
 
 const NO_TOKEN_KEYS: &str =
     "nobody can sign in here: the keys of the identity provider were not read yet; the log says why";
@@ -32,6 +33,7 @@ pub struct ReplicaAdmin {
     replica: Replica,
     health: Arc<ReplicaHealth>,
     home: Arc<Home>,
+    board: Arc<Board>,
     ranges: Ranges,
     moves: Arc<Progress>,
     volume: Arc<dyn Volume>,
@@ -41,14 +43,19 @@ pub struct ReplicaAdmin {
 impl ReplicaAdmin {
     /// For the replica of this name, which `assembly` runs.
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
-        let Assembly { replica, health, home, ranges, moves, volume, token_keys, .. } = assembly.clone();
-        Self { identity, replica_name, replica, health, home, ranges, moves, volume, token_keys }
+        let Assembly { replica, health, home, board, ranges, moves, volume, token_keys, .. } = assembly.clone();
+        Self { identity, replica_name, replica, health, home, board, ranges, moves, volume, token_keys }
     }
 
     fn loads(&self, ranges: &[cell_core::view::OwnedRange]) -> Vec<RangeLoad> {
         let mut loads = self.home.loads(ranges);
         self.replica.read(|state| loads.iter_mut().for_each(|load| load.bytes = state.bytes(load.range)));
         loads
+    }
+
+    fn outranked(&self, ranges: &[cell_core::view::OwnedRange]) -> Vec<Claim> {
+        let own = ranges.iter().map(|&(range, epoch)| Claim { range, cell: self.identity.cell.clone(), epoch });
+        own.flat_map(|own| self.board.rivals(&own)).collect()
     }
 }
 
@@ -81,6 +88,7 @@ impl Admin for ReplicaAdmin {
             moves: self.moves.of(&transfers),
             arrived: if leads { self.moves.arrived() } else { Vec::new() },
             took_too_long: if leads { self.moves.took_too_long() } else { Vec::new() },
+            outranked: if contested.is_some() { self.outranked(&ranges) } else { Vec::new() },
             receives: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
             retired: transfers.is_retired,
             ranges: ranges.into_iter().map(|(range, epoch)| OwnedRange { range, epoch }).collect(),

@@ -207,6 +207,7 @@ impl Cells {
             moves: Vec::new(),
             arrived: Vec::new(),
             took_too_long: Vec::new(),
+            outranked: Vec::new(),
             measuring: false,
             receives: Vec::new(),
             retired: is_voter && cell.retired,

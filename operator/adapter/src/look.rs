@@ -115,6 +115,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         moves: status.moves,
         arrived: status.arrived,
         took_too_long: status.took_too_long,
+        outranked: status.outranked,
         receives: status.receives,
         retired: status.retired,
         serving: status.serving && !status.catching_up,

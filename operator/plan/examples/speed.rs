@@ -66,6 +66,7 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             moves: Vec::new(),
             arrived: Vec::new(),
             took_too_long: Vec::new(),
+            outranked: Vec::new(),
             lacks_token_keys: false,
             damaged: false,
             lacks_room: false,

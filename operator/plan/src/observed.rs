@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{
-    ArrivedMove, CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, RangeLoad,
+    ArrivedMove, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, RangeLoad,
     ReplicaCount, ReplicaName, Role, VolumeId,
 };
 
@@ -187,6 +187,8 @@ pub struct ReplicaStatus {
     pub arrived: Vec<ArrivedMove>,
     /// From the leader: ranges that could not be handed over in time lately.
     pub took_too_long: Vec<KeyRange>,
+    /// From the leader: what it has heard of other cells that own some of its ranges by a later epoch.
+    pub outranked: Vec<Claim>,
     /// Ranges that other cells are sending here.
     pub receives: Vec<KeyRange>,
     /// The cell has ended: it owns nothing and never will again.

@@ -116,10 +116,11 @@ pub fn recover(
     now_s: u64,
 ) -> Result<Recovery, Refusal> {
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
-    let mut stranded = Vec::new();
+    let (mut stranded, mut orphans) = (Vec::new(), Vec::new());
     if let Some((leader, status)) = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters)) {
         stranded = status.moves.iter().filter(|of| is_stranded(observed, name, of)).collect();
-        check_serving(observed, (name, order), (leader, status), &stranded)?;
+        orphans = orphaned(observed, name, status);
+        check_serving(observed, (name, order), (leader, status), (&stranded, &orphans))?;
     }
     let status = what_is_left(seen, name, order.from.as_ref())?;
     let is_source = |slot: &crate::Slot| slot.status.as_ref().is_some_and(|other| other.volume == status.volume);
@@ -132,6 +133,7 @@ pub fn recover(
     let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch: Epoch::new(now_s) };
     claims.extend(lost_ranges(observed, name, status, &order.empty)?.iter().map(begun));
     claims.extend(stranded.iter().map(|of| begun(&of.range)));
+    claims.extend(orphans.iter().map(begun));
     let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
     Ok(Recovery { incarnation, from: status.volume, claims })
 }
@@ -178,19 +180,45 @@ fn is_stranded(observed: &Observed, name: &CellName, of: &MoveStatus) -> bool {
         && !is_passed_on()
 }
 
+/// Whether a range is frozen for a cell that has to be recovered, and may then have lost that it took and served it. What devices and
+/// other cells were told there counts no more only if the source is recovered first.
+fn is_in_doubt(observed: &Observed, of: &MoveStatus) -> bool {
+    let has_it = |(_, left): (_, &ReplicaStatus)| left.ranges.iter().any(|(range, _)| range.overlaps(of.range));
+    of.phase == MovePhase::HandingOver
+        && observed.cells.get(&of.to).is_some_and(|target| target.has_lost_most() && !target.answers().any(has_it))
+}
+
+/// Ranges of a leader whose users are sent to cells that have ended: it has lost that they were there, and came back.
+fn orphaned(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Vec<KeyRange> {
+    let has_ended = |rival: &Claim| observed.cells.get(&rival.cell).is_none_or(ObservedCell::has_ended);
+    let has_none_of = |seen: &ObservedCell, own: KeyRange| {
+        seen.serving_leader().is_some_and(|(_, other)| {
+            !other.ranges.iter().map(|(range, _)| range).chain(&other.receives).any(|range| range.overlaps(own))
+        })
+    };
+    let is_orphaned = |own: &KeyRange| {
+        let rivals = || status.outranked.iter().filter(|rival| rival.range.overlaps(*own));
+        rivals().next().is_some()
+            && rivals().all(has_ended)
+            && others(observed, name).all(|(_, seen)| has_none_of(seen, *own))
+    };
+    status.ranges.iter().map(|(range, _)| *range).filter(is_orphaned).collect()
+}
+
 /// A cell that serves owns too much or too little only if volumes have gone back, or are gone. Then a recovery is the way out, for who names its
 /// leader: a follower may lack what was acknowledged, or whole ranges.
 fn check_serving(
     observed: &Observed,
     (name, order): (&CellName, &Order),
     (leader, status): (&ReplicaName, &ReplicaStatus),
-    stranded: &[&MoveStatus],
+    (stranded, orphans): (&[&MoveStatus], &[KeyRange]),
 ) -> Result<(), Refusal> {
     if let Some(of) = stranded.first().filter(|_| order.from.as_ref() != Some(leader)) {
         return Err(Refusal::Stranded { range: of.range, to: of.to.clone(), leader: leader.clone() });
     }
     let serves = || Refusal::Serves { cell: name.clone(), leader: leader.clone() };
-    let is_going = |of: &MoveStatus| of.phase == MovePhase::HandingOver && !stranded.contains(&of);
+    let is_stuck = |of: &MoveStatus| stranded.contains(&of) || is_in_doubt(observed, of);
+    let is_going = |of: &MoveStatus| of.phase == MovePhase::HandingOver && !is_stuck(of);
     let changes_hands = !status.receives.is_empty() || status.moves.iter().any(is_going);
     if changes_hands || order.from.as_ref() != Some(leader) {
         return Err(serves());
@@ -198,7 +226,11 @@ fn check_serving(
     let directory = ownership::directory(others(observed, name));
     let is_contested = status.ranges.iter().any(|(range, epoch)| directory.highest_epoch(*range) >= Some(*epoch));
     let has_gap = !lost_ranges(observed, name, status, &order.empty)?.is_empty();
-    if is_contested || has_gap || !stranded.is_empty() { Ok(()) } else { Err(serves()) }
+    if is_contested || has_gap || !orphans.is_empty() || status.moves.iter().any(is_stuck) {
+        Ok(())
+    } else {
+        Err(serves())
+    }
 }
 
 /// A target that gives a copy up says that the range is its source's at the next epoch. If the source has forgotten that move, it may

@@ -150,6 +150,31 @@ fn a_range_that_is_frozen_for_a_cell_of_which_nothing_is_left_stays_if_a_person_
 }
 
 #[test]
+fn the_source_of_a_range_that_a_lost_cell_may_have_served_can_be_recovered_first_and_keeps_it_frozen() {
+    let (mut seen, mut target) = (observed(&[("c0", &[UPPER]), ("c1", &[])]), lost());
+    target.status(1).ranges = vec![(range("0-80"), Epoch::new(1))];
+    seen.cells.insert(cell("c1"), target.0);
+    status(&mut seen, "c0").moves = vec![under_way(UPPER, "c1", MovePhase::HandingOver, 1_000)];
+    assert_eq!(claims(&seen, Some(replica(0)), &[]), Ok(vec![claim("0-80", "c1", 1)]));
+    assert!(matches!(claims(&seen, None, &[]), Err(Refusal::Serves { .. })));
+}
+
+#[test]
+fn a_range_is_raised_above_later_owners_only_if_they_have_ended_and_nobody_else_has_it() {
+    let outranked = |by: &str, change: fn(&mut Observed)| {
+        let mut seen = observed(&[("c0", &[UPPER]), ("c1", &["0-80"])]);
+        status(&mut seen, "c0").outranked = vec![claim("90-a0", by, 3)];
+        change(&mut seen);
+        claims(&seen, Some(replica(0)), &[]).is_ok_and(|claims| claims.contains(&claim(UPPER, "c0", NOW_S)))
+    };
+    assert!(outranked("c2", |_| ()));
+    assert!(!outranked("c1", |_| ()));
+    assert!(!outranked("c2", |seen| status(seen, "c1").serving = false));
+    assert!(!outranked("c2", |seen| status(seen, "c1").receives = vec![range("b0-c0")]));
+    assert!(!outranked("c2", |seen| status(seen, "c1").ranges.push((range("90-a0"), Epoch::new(4)))));
+}
+
+#[test]
 fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
     let mut seen = lost();
     seen.0.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);

@@ -78,6 +78,16 @@ pub struct ArrivedMove {
     #[prost(uint32, tag = "4")]
     pub pause_ms: u32,
 }
+/// A cell owns a range, or did.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Claim {
+    #[prost(message, optional, tag = "1")]
+    pub range: ::core::option::Option<Range>,
+    #[prost(string, tag = "2")]
+    pub cell: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "3")]
+    pub epoch: u64,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StatusRequest {
     #[prost(message, optional, tag = "1")]
@@ -172,6 +182,9 @@ pub struct StatusResponse {
     /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
     #[prost(bool, tag = "34")]
     pub damaged: bool,
+    /// From the leader: what it has heard of other cells that own some of its ranges by a later epoch.
+    #[prost(message, repeated, tag = "35")]
+    pub outranked: ::prost::alloc::vec::Vec<Claim>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Founder {

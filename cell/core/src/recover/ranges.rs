@@ -15,6 +15,7 @@ impl State {
     pub(super) fn abide_by(&mut self, claim: &Claim) -> Result<(), Error> {
         if self.identity().is_some_and(|own| own.cell == claim.cell) {
             self.keep_frozen(claim);
+            self.outrank(claim);
             return self.begin_empty(claim);
         }
         self.give_up(claim);
@@ -45,6 +46,22 @@ impl State {
         end_move(tables, attempt);
         for (_, epoch) in tables.cell.ranges.iter_mut().filter(|(range, _)| *range == claim.range) {
             *epoch = claim.epoch;
+        }
+    }
+
+    /// Others may know of later owners of what is here, which have ended. A copy that is under way would bring the old epoch back.
+    fn outrank(&mut self, claim: &Claim) {
+        let tables = &mut self.tables;
+        for (place, (range, epoch)) in tables.cell.ranges.clone().into_iter().enumerate() {
+            let outgoing = tables.transfers.outgoing.iter().find(|of| of.range == range);
+            let is_meant = range.intersection(claim.range) == Some(range) && epoch < claim.epoch;
+            if !is_meant || outgoing.is_some_and(|of| of.is_frozen) {
+                continue;
+            }
+            if let Some(attempt) = outgoing.map(|of| of.attempt) {
+                end_move(tables, attempt);
+            }
+            tables.cell.ranges[place].1 = claim.epoch;
         }
     }
 

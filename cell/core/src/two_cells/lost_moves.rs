@@ -77,6 +77,36 @@ fn a_range_that_is_frozen_for_a_lost_cell_stays_with_all_that_it_had() {
 }
 
 #[test]
+fn a_range_whose_later_owners_have_ended_outranks_them_and_no_other_range_does() {
+    let mut cell = TestCell::named("c0", &["0-40", "40-80"]);
+    cell.start_move("0-40", "c1");
+    let entries = cell.log.len();
+    go_on(&mut cell, entries, &format!("0-40=c0@{NOW_S}"));
+    assert_eq!(cell.state.ranges().iter().map(|(_, epoch)| epoch.get()).collect::<Vec<_>>(), [NOW_S, 1]);
+    assert!(cell.state.transfers().outgoing.is_empty());
+}
+
+#[test]
+fn a_source_that_is_recovered_first_has_devices_start_over_when_the_install_is_lost() {
+    let resumes = |is_source_recovered: bool| {
+        let (mut two, [_, before]) = moved();
+        let name = NAMES.into_iter().find(|name| user(name).placement().get() < 1 << 63).unwrap();
+        // The answer is lost, and a device reads on at the target.
+        let frozen = two.cells[0].log.len() - 1;
+        two.cells[0].go_back_to(frozen);
+        let attempt = two.cells[0].state.transfers().outgoing[0].attempt;
+        let cursor = (1, two.cells[1].mailbox(name).len() as u64);
+        if is_source_recovered {
+            recover_with(&mut two.cells[0], 2, &[]);
+        }
+        recover(&mut two.cells[1], before);
+        two.cells[0].apply(TakeBack { attempt, is_refused: true });
+        !matches!(two.cells[0].open(name, Some(cursor)), Opening::Fresh { why: Why::Epoch, .. })
+    };
+    assert_eq!([false, true].map(resumes), [true, false]);
+}
+
+#[test]
 fn only_the_part_that_is_claimed_goes_and_not_to_an_earlier_owner() {
     let ranges = |claim| {
         let mut cell = TestCell::named("c0", &["0-100"]);
@@ -108,7 +138,7 @@ fn a_range_that_came_begins_empty_unless_the_log_has_all_of_it() {
         go_on(&mut two.cells[1], entries, &format!("{lower}=c1@{NOW_S}"));
         // The last entry asks for the install again.
         let is_there = entries >= last - 1;
-        assert_eq!(two.cells[1].ranges()[0], format!("{lower} {}", if is_there { 2 } else { NOW_S }), "{entries}");
+        assert_eq!(two.cells[1].ranges()[0], format!("{lower} {NOW_S}"), "{entries}");
         assert_eq!(rows(&mut two.cells[1], &lower) > 0, is_there, "{entries}");
         assert_eq!(two.hand_over(&lower, 1, |_| {}), Reply::Installed);
         all_say(&mut two, "after");

@@ -77,18 +77,30 @@ impl Board {
 
     /// Who owns a range, or some of it, by a later epoch than this claim says: perhaps the same cell.
     pub fn successors(&self, claim: &Claim) -> BTreeSet<CellName> {
+        self.later(claim).into_iter().map(|other| other.cell).collect()
+    }
+
+    /// What those claim that are other cells.
+    pub fn rivals(&self, claim: &Claim) -> Vec<Claim> {
+        self.later(claim).into_iter().filter(|other| other.cell != claim.cell).collect()
+    }
+
+    /// Whether there is one.
+    pub fn contests(&self, claim: &Claim) -> bool {
+        !self.rivals(claim).is_empty()
+    }
+
+    fn later(&self, claim: &Claim) -> Vec<Claim> {
         let known = self.known();
         // Mostly there is none, and that is quickly seen.
         if known.directory.highest_epoch(claim.range) <= Some(claim.epoch) {
-            return BTreeSet::new();
+            return Vec::new();
         }
-        let later = known.directory.claims().filter(|other| other.epoch > claim.epoch);
-        later.filter(|other| other.range.overlaps(claim.range)).map(|other| other.cell).collect()
-    }
-
-    /// Whether another cell is one of those.
-    pub fn contests(&self, claim: &Claim) -> bool {
-        self.successors(claim).iter().any(|cell| *cell != claim.cell)
+        known
+            .directory
+            .claims()
+            .filter(|other| other.epoch > claim.epoch && other.range.overlaps(claim.range))
+            .collect()
     }
 
     /// The replica of a cell to ask, and the cell's incarnation: the leader that was heard of last, then the others in turn.

@@ -8,6 +8,7 @@ use e2e_faults::status::Status;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, metrics};
 
 use crate::documented_example::say_hello;
+use crate::moved_groups::BY_HAND;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()> {
@@ -127,6 +128,39 @@ async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when
     assert!(refused.contains("another change of that range"), "{refused}");
     cluster.recover("c1 --from c1-0").await?;
     owns_only_what_is_its_own(&mut cluster, "c1").await?;
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recovery() -> anyhow::Result<()> {
+    let spec = tempfile::NamedTempFile::new()?;
+    std::fs::write(&spec, BY_HAND)?;
+    let arguments = vec!["-f".to_owned(), spec.path().display().to_string()];
+    let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
+    cluster.scale(3).await?;
+    // A cell that has nothing would be filled.
+    bring(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
+    cluster.move_range("2-10000000000000000", "c0").await?;
+    say_hello(&mut cluster).await?;
+    let copy = tempfile::tempdir()?;
+    cluster.save("c0-0", copy.path()).await?;
+    let key = ConversationId::direct(&"alice".parse()?, &"bob".parse()?).home();
+    bring(&mut cluster, [(key, "c1"), (key, "c2"), (key, "c0")]).await?;
+    cluster.scale(2).await?;
+
+    // Now c1 is the only one that knows of the round trip, and only of its first two moves.
+    cluster.restore("c0-0", copy.path()).await?;
+    cluster.down().await?;
+    cluster.up_again().await?;
+    let leader = cluster.leader_of("c0").await?;
+    await_condition("c0 hears of a later owner", HEAL_LIMIT, async || {
+        let contested = metrics::value(&leader.metrics, "chatcells_ranges_contested").await;
+        if matches!(contested, Ok(1..)) { Ok(()) } else { Err(format!("{contested:?}")) }
+    })
+    .await?;
+    cluster.recover("c0 --from c0-0").await?;
+    let said = say_hello(&mut cluster).await?;
+    assert!(said.contains("durable as number 2 of "), "{said}");
     cluster.finish().await
 }
 

@@ -8,7 +8,7 @@ use e2e_load::modes::group;
 /// With the writer: messages themselves reach the members of the one, and heads those of the other.
 const MEMBERS: [u32; 2] = [40, 300];
 
-const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
+pub(crate) const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
 kind: ChatCluster
 metadata: { name: local }
 spec: { cells: 1, balance: manual }";

@@ -30,6 +30,7 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
         moves: Vec::new(),
         arrived: Vec::new(),
         took_too_long: Vec::new(),
+        outranked: Vec::new(),
         lacks_token_keys: false,
         damaged: false,
         lacks_room: false,

@@ -52,6 +52,7 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
         moves: Vec::new(),
         arrived: Vec::new(),
         took_too_long: Vec::new(),
+        outranked: Vec::new(),
         lacks_token_keys: false,
         damaged: false,
         lacks_room: false,
