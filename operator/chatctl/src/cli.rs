@@ -175,6 +175,9 @@ pub(crate) struct RebalanceArgs {
     /// Only shows what would be done, and why
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Ends the one that is under way; a range that is on its way still arrives
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(crate) cancel: bool,
     #[command(flatten)]
     pub(crate) data: Data,
 }

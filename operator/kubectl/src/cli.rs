@@ -119,6 +119,9 @@ pub(crate) struct RebalanceArgs {
     /// Only shows what would be done
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Ends the one that is under way; a range that is on its way still arrives
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(crate) cancel: bool,
     /// Does not wait for the end
     #[arg(long)]
     pub(crate) no_wait: bool,

@@ -115,6 +115,11 @@ async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
         let asked = answer["asked"].as_str().unwrap_or_default();
         ensure!(answer["done"] == true && asked.starts_with("dry-run") != options.is_empty(), "{answer}");
     }
+    tell(cluster.chatctl("rebalance --cancel").await?);
+    until("the operator has forgotten the rebalance", HEAL_LIMIT, async || {
+        Ok(cluster.get("chatcluster demo").await?["status"]["rebalance"].is_null())
+    })
+    .await?;
     crate::wish(cluster, r#"{"balance":null}"#).await?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `chatctl rebalance`: evens out the load once, or shows what that would do.
+//! `chatctl rebalance`: evens out the load once, shows what that would do, or ends it.
 
 use std::process::ExitCode;
 
@@ -11,7 +11,16 @@ use crate::local::control::Request;
 use crate::local::view::View;
 
 pub(crate) fn run(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
-    super::runtime()?.block_on(run_rebalance(args))
+    let runtime = super::runtime()?;
+    if args.cancel { runtime.block_on(cancel(args)) } else { runtime.block_on(run_rebalance(args)) }
+}
+
+async fn cancel(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
+    if asking::ask(&args.data, &Request::CancelRebalance, "").await?.is_none() {
+        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+    }
+    say("no rebalance is under way any more; a range that is on its way still arrives")?;
+    Ok(ExitCode::SUCCESS)
 }
 
 async fn run_rebalance(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {

@@ -303,6 +303,14 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_rebalance_that_is_cancelled_stays_so() {
+        let (_temp, mut up) = asked_to_rebalance();
+        assert!(is_rebalancing_at(&mut up, Instant::now()));
+        assert!(matches!(up.answer(Request::CancelRebalance), Answer::Accepted { .. }));
+        assert!(!is_rebalancing_at(&mut up, Instant::now()));
+    }
+
+    #[tokio::test]
     async fn a_rebalance_outlasts_one_failover_after_another() {
         let (_temp, mut up) = asked_to_rebalance();
         let start = Instant::now();

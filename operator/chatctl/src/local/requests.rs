@@ -50,6 +50,7 @@ fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Resul
             executor.write(|cluster| cluster.rebalancing = !actions.is_empty())?;
             return Ok(executor.cluster.moves.over(actions, &desired, observed));
         }
+        Request::CancelRebalance => executor.write(|cluster| cluster.rebalancing = false)?,
     }
     Ok(Vec::new())
 }

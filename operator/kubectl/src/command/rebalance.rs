@@ -1,4 +1,4 @@
-//! `kubectl chat rebalance`: evens out the load once, or shows what that would do.
+//! `kubectl chat rebalance`: evens out the load once, shows what that would do, or ends it.
 
 use std::process::ExitCode;
 
@@ -16,6 +16,11 @@ use crate::cli::RebalanceArgs;
 use crate::place::Place;
 
 pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
+    if args.cancel {
+        annotate(place, None).await.context("failed to end the rebalance")?;
+        say("the rebalance ends with the operator's next look; a range that is on its way still arrives")?;
+        return Ok(ExitCode::SUCCESS);
+    }
     // To ask would end it.
     if args.dry_run
         && let Some(Rebalance { steps, done: false, .. }) =
@@ -27,9 +32,7 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
     // Only a new value asks anew.
     let now = Timestamp::now();
     let asked = if args.dry_run { format!("{REBALANCE_DRY_RUN} {now}") } else { now.to_string() };
-    let patch = Patch::Merge(json!({ "metadata": { "annotations": { REBALANCE: asked } } }));
-    let api = place.api::<ChatClusterObject>();
-    api.patch(&place.name, &PatchParams::default(), &patch).await.context("failed to ask for an even load")?;
+    annotate(place, Some(&asked)).await.context("failed to ask for an even load")?;
     wait_unless_stuck(place, async |cluster| {
         let answer = cluster.status.as_ref().and_then(|status| status.rebalance.clone());
         Ok(match answer.filter(|answer| answer.asked == asked) {
@@ -50,4 +53,10 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
         })
     })
     .await
+}
+
+/// None takes the wish back.
+async fn annotate(place: &Place, asked: Option<&str>) -> kube::Result<ChatClusterObject> {
+    let patch = Patch::Merge(json!({ "metadata": { "annotations": { REBALANCE: asked } } }));
+    place.api::<ChatClusterObject>().patch(&place.name, &PatchParams::default(), &patch).await
 }

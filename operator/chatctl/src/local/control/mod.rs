@@ -39,6 +39,8 @@ pub(crate) enum Request {
     },
     /// Evens out the load once.
     Rebalance,
+    /// Ends that.
+    CancelRebalance,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
