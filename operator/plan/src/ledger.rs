@@ -1,14 +1,15 @@
 //! Which cell carries what. A range on its way counts where it will be, so that nobody is relieved or filled twice.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use cell_types::{CellName, KeyRange, MovePhase, PlacementKey, RangeLoad, ReplicaName};
 
-use crate::ReplicaStatus;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::pieces::{Piece, share_bytes};
 use crate::weight::Weight;
+use crate::{ReplicaStatus, ownership};
 
 /// Of this many cells, one may send a range at one time: a move costs both ends disk and network, and most of a cluster is to
 /// serve undisturbed.
@@ -53,9 +54,14 @@ pub(crate) struct Ledger<'a> {
 
 impl<'a> Ledger<'a> {
     pub(crate) fn of(cells: &'a Cells<'a>) -> Self {
-        // A cell that is not founded yet will soon carry its part. One that has no leader keeps what it has, whatever that is.
+        // A cell that has nothing yet will soon carry its part. One that has no leader keeps what it has, whatever that is.
+        let others_own_all = LazyCell::new(|| {
+            let led = cells.all.iter().filter(|cell| cell.serving_leader().is_some());
+            ownership::first_gap(&ownership::directory(led.map(|cell| (&cell.name, cell.seen)))).is_none()
+        });
         let serves = |cell: &&Cell<'_>| {
-            cell.purpose == Purpose::Serves && (!cell.is_founded() || cell.serving_leader().is_some())
+            cell.purpose == Purpose::Serves
+                && (!cell.is_founded() || cell.serving_leader().is_some() || *others_own_all)
         };
         let serving = cells.all.iter().filter(serves).count().max(1);
         let living = cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);

@@ -428,3 +428,15 @@ fn a_cell_that_was_added_with_a_bad_image_is_renewed_so_that_it_can_be_taken_bac
     assert!(!planned(true, true).contains(&"restart c1-0".to_owned()), "nobody knows yet what its volume holds");
     assert_eq!(planned(false, false), ["wait for c1-0"], "it would come back as it is");
 }
+
+#[test]
+fn a_new_cell_that_is_a_moment_late_gets_its_part_all_the_same() {
+    let mut seen = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[]), ("c2", &[])]);
+    let cuts = |seen: &Observed| -> Vec<_> {
+        let cut = |verb| if let Verb::Split { at, .. } = verb { Some(at) } else { None };
+        plan(&wish(3, 1), seen).into_iter().filter_map(|action| cut(action.verb)).collect()
+    };
+    let for_three = cuts(&seen);
+    example::status(&mut seen, "c1").serving = false;
+    assert_eq!((cuts(&seen), 1), (for_three.clone(), for_three.len()));
+}
