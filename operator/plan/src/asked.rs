@@ -257,7 +257,7 @@ impl WantedMove {
         let (cell, leader) = (cell.clone(), leader.clone());
         if let Some(under_way) = status.moves.iter().find(|under_way| under_way.range.overlaps(range)) {
             if under_way.phase == MovePhase::Copying && under_way.to != self.to {
-                let why = format!("it was on its way to {}, and is to go to {}", under_way.to, self.to);
+                let why = format!("it was on its way to {}, and {} is to go to {}", under_way.to, self.range, self.to);
                 return vec![Action { verb: Verb::TakeBack { cell, leader, range: under_way.range }, why }];
             }
             return vec![wait(&range, format!("it is on its way from {cell} to {}", under_way.to))];

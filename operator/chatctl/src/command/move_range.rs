@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use operator_plan::asked::{WantedMove, owners};
-use operator_plan::{Action, Observed, Policy, Verb};
+use operator_plan::asked::{WantedMove, keeps_ranges, owners};
+use operator_plan::{Action, Desired, Observed, Policy, Verb};
 use operator_show::amount::{bar, percent};
 use operator_show::output::say;
 
@@ -36,7 +36,7 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return goes_on();
     }
-    let judge = |view: &View| match judge(&wanted, &view.cluster.moves, &view.observed) {
+    let judge = |view: &View| match judge(&wanted, &view.cluster.moves, (&view.desired, &view.observed)) {
         State::Done(done) if view.desired.balance == Policy::Automatic => State::Done(format!(
             "{done}; it may be moved again when the load is evened out, unless `balance` is `manual`"
         )),
@@ -59,7 +59,7 @@ fn is_elsewhere(action: &Action, wanted: &WantedMove, observed: &Observed) -> bo
 }
 
 /// `moves` were read before the cells were asked.
-fn judge(wanted: &WantedMove, moves: &MoveList, observed: &Observed) -> State {
+fn judge(wanted: &WantedMove, moves: &MoveList, (desired, observed): (&Desired, &Observed)) -> State {
     let WantedMove { range, to } = wanted;
     let next = wanted.next(observed);
     let Some(first) = next.first().filter(|_| !moves.has_arrived(wanted)) else {
@@ -69,14 +69,17 @@ fn judge(wanted: &WantedMove, moves: &MoveList, observed: &Observed) -> State {
         return State::GivenUp(format!("it does not go on by itself: {first}"));
     }
     if !moves.wanted().iter().any(|move_on| move_on.to == *to && move_on.range.overlaps(*range)) {
-        let why = "another request for the same range came later, or the cell is to go";
-        return State::GivenUp(format!("{range} does not go to {to} any more: {why}; look at `chatctl status`"));
+        let why = match keeps_ranges(desired, observed, to) {
+            true => "a later request wants some of it elsewhere".to_owned(),
+            false => format!("{to} is to be empty"),
+        };
+        return State::GivenUp(format!("not all of {range} goes to {to}: {why}; look at `chatctl status`"));
     }
     let under_way = observed.cells.iter().find_map(|(from, seen)| {
         let moves = &seen.leader()?.1.moves;
         moves
             .iter()
-            .find(|under_way| under_way.range.overlaps(*range))
+            .find(|under_way| under_way.range.overlaps(*range) && under_way.to == *to)
             .map(|under_way| moves::in_words(from, under_way))
     });
     let under_way = under_way.filter(|_| wanted.can_arrive(observed));
@@ -96,6 +99,16 @@ mod tests {
     use crate::local::example::{cell, observed, range, status, under_way};
 
     const ALL: &str = "0-10000000000000000";
+
+    /// While two cells are wished.
+    fn judge(wanted: &WantedMove, moves: &MoveList, seen: &Observed) -> State {
+        judge_for(2, wanted, moves, seen)
+    }
+
+    fn judge_for(cells: u32, wanted: &WantedMove, moves: &MoveList, seen: &Observed) -> State {
+        let spec = crds::chat_cluster::Spec { cells: Some(cells), ..Default::default() };
+        super::judge(wanted, moves, (&spec.over(&View::example().desired).unwrap(), seen))
+    }
 
     #[test]
     fn a_move_is_followed_from_the_first_split_to_the_new_owner() {
@@ -136,7 +149,19 @@ mod tests {
         let mut moves = MoveList::default();
         moves.add(wanted.clone()).unwrap();
         moves.add(WantedMove { range: range("0-10"), to: cell("c2") }).unwrap();
-        assert!(matches!(judge(&wanted, &moves, &seen), State::GivenUp(_)));
+        for (cells, words) in [(2, "a later request"), (1, "c1 is to be empty")] {
+            assert!(matches!(judge_for(cells, &wanted, &moves, &seen), State::GivenUp(why) if why.contains(words)));
+        }
+    }
+
+    #[test]
+    fn a_copy_that_is_taken_back_is_not_shown_as_complete() {
+        let (wanted, mut moves) = (WantedMove { range: range(ALL), to: cell("c0") }, MoveList::default());
+        moves.add(wanted.clone()).unwrap();
+        let mut seen = observed(&[("c0", &[ALL]), ("c1", &[])]);
+        status(&mut seen, "c0").moves = vec![under_way(ALL, "c1", MovePhase::Copying, 150)];
+        let State::GoesOn { line, .. } = judge(&wanted, &moves, &seen) else { panic!("it goes on") };
+        assert!(line.contains("% keep "), "{line}");
     }
 
     #[test]

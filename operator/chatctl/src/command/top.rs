@@ -71,7 +71,8 @@ async fn q_is_pressed(keys: &Keys) -> io::Result<()> {
 fn parts(view: &View) -> [Vec<String>; 3] {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let cells = counted(view.observed.cells.len(), "cell");
-    let head = vec![format!("cluster {}: {ready}, {cells}", view.cluster.cluster), String::new()];
+    let first = format!("cluster {}: {ready}, {cells}", view.cluster.cluster);
+    let head = [first].into_iter().chain(view.drained()).chain([String::new()]).collect();
     [head, table(&view.observed), moves::lines(view).collect()]
 }
 

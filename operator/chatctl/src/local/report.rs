@@ -91,12 +91,9 @@ impl<W: Write> Report<W> {
             | Verb::Move { .. }
             | Verb::TakeBack { .. }
             | Verb::Retire { .. }
-            | Verb::ForgetCell { .. } => self.action_once(action),
-            Verb::Found { .. }
-            | Verb::ConfirmFounding { .. }
             | Verb::ConfirmEnd { .. }
-            | Verb::Wait { .. }
-            | Verb::Blocked { .. } => {}
+            | Verb::ForgetCell { .. } => self.action_once(action),
+            Verb::Found { .. } | Verb::ConfirmFounding { .. } | Verb::Wait { .. } | Verb::Blocked { .. } => {}
         }
     }
 

@@ -36,6 +36,9 @@ struct CellForm {
     leader: Option<ReplicaName>,
     ranges: Vec<RangeForm>,
     replicas: Vec<ReplicaForm>,
+    /// Only if it is drained.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    offline: bool,
 }
 
 #[derive(Serialize)]
@@ -125,6 +128,7 @@ impl CellForm {
         let replicas = view.cluster.replicas.iter().filter(|(replica, _)| replica.cell().as_ref() == Some(name));
         Self {
             name: name.clone(),
+            offline: view.desired.offline.contains(name),
             leader: leader.map(|(replica, _)| replica.clone()),
             ranges: ranges
                 .map(|owned| RangeForm { ends: EndsForm::from(owned.range), epoch: owned.epoch.get() })

@@ -23,6 +23,7 @@ pub(super) fn of(view: &View) -> Vec<Vec<String>> {
     if view.cluster.rebalancing {
         lines.push("  a rebalance is under way".to_owned());
     }
+    lines.extend(view.drained().map(|line| format!("  {line}")));
     let heads = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNECTIONS", "COMMITTED", "APPLIED"];
     let mut rows = vec![heads.map(str::to_owned)];
     rows.extend(
@@ -87,6 +88,13 @@ mod tests {
         assert!(!is_shown(&view));
         view.cluster.rebalancing = true;
         assert!(is_shown(&view));
+    }
+
+    #[test]
+    fn a_drained_cell_has_a_line() {
+        let mut view = View::example();
+        view.desired.offline.insert("c0".parse().unwrap());
+        assert_eq!(of(&view)[0].last().unwrap(), "  c0 is offline: it takes no ranges until `chatctl drain c0 --undo`");
     }
 
     #[test]
