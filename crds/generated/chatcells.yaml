@@ -704,13 +704,18 @@ spec:
             description: What is so.
             nullable: true
             properties:
+              arriving:
+                default: 0
+                description: How many more are on their way to it.
+                format: int32
+                type: integer
               incarnation:
                 description: Raised when the cell goes on without most of its volumes.
                 format: int32
                 nullable: true
                 type: integer
               leader:
-                description: The replica that leads.
+                description: The replica that leads, while it serves.
                 nullable: true
                 type: string
               load:

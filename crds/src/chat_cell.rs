@@ -61,10 +61,13 @@ pub struct Recovery {
 pub struct Status {
     /// Replicas that serve, of those that there are to be, for example `3/3`.
     pub replicas: String,
-    /// The replica that leads.
+    /// The replica that leads, while it serves.
     pub leader: Option<String>,
     /// How many ranges of the key space it owns.
     pub ranges: i32,
+    /// How many more are on their way to it.
+    #[serde(default)]
+    pub arriving: i32,
     /// Raised when the cell goes on without most of its volumes.
     #[schemars(with = "Option<i32>")]
     pub incarnation: Option<u32>,

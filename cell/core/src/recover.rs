@@ -26,7 +26,7 @@ pub struct Recovery<'a> {
     /// Never used before.
     pub history_epoch: HistoryEpoch,
     /// What lost entries may have changed. What another cell claims at no lower epoch is given up; what is claimed for this one and
-    /// is not there begins empty, and what is there stays, frozen or not, at the claim's epoch.
+    /// is not there begins empty, and what is there stays. A range that it covers gets its epoch; a frozen one only if it is just that range.
     pub claims: &'a [Claim],
 }
 

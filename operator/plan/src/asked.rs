@@ -71,10 +71,10 @@ pub fn keeps_ranges(desired: &Desired, observed: &Observed, cell: &CellName) -> 
     !desired.offline.contains(cell) && cells(desired, observed).contains(cell)
 }
 
-/// Who has which part of a range; none while a cell that owns some of it does not answer.
+/// Who has which part of a range; none while a cell that owns some of it has no leader that serves.
 pub fn owners(observed: &Observed, range: KeyRange) -> Option<Vec<WantedMove>> {
     let part = |owned: Owned<'_>| Some(WantedMove { range: owned.range.intersection(range)?, to: owned.cell.clone() });
-    let owned = owned(observed);
+    let owned = owned_by(observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.serving_leader()?))));
     covers(&owned, range).then(|| owned.into_iter().filter_map(part).collect())
 }
 

@@ -1,7 +1,7 @@
 //! Which cells there are, which more there are to be, and what each of them is for.
 //!
 //! Names come from a counter and are never used again. Of too many cells the last ones leave; a cell that has ended does not
-//! count any more, whatever is left of it. Nor does one that is forgotten, until a volume says that it holds a part of it.
+//! count any more, whatever is left of it. Nor does one that is forgotten, until a replica of it runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,14 +41,13 @@ impl<'a> Cells<'a> {
         let wanted = usize::try_from(desired.cells()).expect("a few cells");
         let (mut all, mut count, mut all_heard) = (Vec::new(), 0, true);
         for (_, name, seen) in &known {
-            let exists = seen.has_begun() || seen.answers().any(|(_, status)| status.holds_a_part());
-            let purpose = if ended.contains(name) || (seen.forgotten && !exists) {
+            let purpose = if ended.contains(name) || seen.may_have_ended() {
                 Purpose::Over
             } else if count < wanted {
                 count += 1;
                 all_heard &= seen.answers().next().is_some() || !seen.has_begun();
                 wanted_for(desired, name)
-            } else if exists {
+            } else if seen.has_begun() || seen.answers().any(|(_, status)| status.holds_a_part()) {
                 Purpose::Leaves
             } else {
                 Purpose::Over
@@ -96,7 +95,9 @@ fn ended(observed: &Observed) -> BTreeSet<&CellName> {
         }
     }
     // Rare, and worth a look at the whole key space: what nobody else owns may come back with the volumes.
-    if !lost.is_empty() && ownership::first_gap(&ownership::directory(observed.cells.iter())).is_none() {
+    // A leader that was deposed before its cell ended still names what that had.
+    let living = observed.cells.iter().filter(|(name, _)| !ended.contains(name));
+    if !lost.is_empty() && ownership::first_gap(&ownership::directory(living)).is_none() {
         let targets = targets(observed);
         ended.extend(lost.into_iter().filter(|name| !targets.contains(name)));
     }

@@ -1,11 +1,11 @@
 //! How a cell ends: by an entry in its own log, once it has nothing. Only then its volumes are set aside.
 
-use cell_types::ReplicaName;
+use cell_types::{Lifecycle, ReplicaName};
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Object, Process, Restart, Slot, Verb};
+use crate::{Action, Object, Process, ReplicaStatus, Restart, Slot, Verb};
 
 /// Cells that are too many and own nothing, send nothing and receive nothing.
 pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
@@ -35,6 +35,31 @@ pub(crate) fn remember(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
     is_news.then(|| Action { verb: Verb::ConfirmEnd { cell: cell.name.clone() }, why: why() })
 }
 
+/// All volumes of a forgotten cell are asked whether it lives, for that takes a majority. None if they are empty, or have told.
+pub(crate) fn find_out(cell: &Cell<'_>) -> Option<Vec<Action>> {
+    if !cell.seen.may_have_ended() {
+        return None;
+    }
+    let asked: Vec<_> =
+        cell.seen.slots.iter().filter(|(_, slot)| is_silent(slot)).map(|(replica, slot)| ask(replica, slot)).collect();
+    if !asked.is_empty() {
+        return Some(asked);
+    }
+    let why = format!(
+        "it is not on record, and too few of its volumes are there to say whether it has ended. Bring the others back; or, if \
+         other cells own everything, delete the claims of {}, and then its pods",
+        cell.name
+    );
+    let may_hold_a_part = |status: &ReplicaStatus| status.holds_a_part() || status.lifecycle == Lifecycle::Failed;
+    let wait = Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why };
+    cell.answers().any(|(_, status)| may_hold_a_part(status)).then(|| vec![wait])
+}
+
+/// A process that nothing has room for would never answer.
+fn is_silent(slot: &Slot) -> bool {
+    slot.status.is_none() && slot.volume_exists && !slot.volume_unreadable
+}
+
 /// What is left of a cell that has ended, or that never began.
 pub(crate) fn clear_away(cell: &Cell<'_>) -> Vec<Action> {
     let is_left = |slot: &Slot| slot.volume_exists || slot.process != Process::Absent;
@@ -45,8 +70,7 @@ pub(crate) fn clear_away(cell: &Cell<'_>) -> Vec<Action> {
         let why = format!("nothing is left of {} but its records", cell.name);
         return vec![Action { verb: Verb::ForgetCell { cell: cell.name.clone() }, why }];
     }
-    // A process that nothing has room for would never answer.
-    let silent = others.iter().find(|(_, slot)| slot.status.is_none() && slot.volume_exists && !slot.volume_unreadable);
+    let silent = others.iter().find(|(_, slot)| is_silent(slot));
     match silent {
         // Nobody said that the cell has ended: every volume is asked what it is.
         Some((replica, slot)) if told.is_empty() && !cell.seen.end_confirmed => vec![ask(replica, slot)],

@@ -55,10 +55,8 @@ pub(crate) struct Ledger<'a> {
 impl<'a> Ledger<'a> {
     pub(crate) fn of(cells: &'a Cells<'a>) -> Self {
         // A cell that has nothing yet will soon carry its part. One that has no leader keeps what it has, whatever that is.
-        let others_own_all = LazyCell::new(|| {
-            let led = cells.all.iter().filter(|cell| cell.serving_leader().is_some());
-            ownership::first_gap(&ownership::directory(led.map(|cell| (&cell.name, cell.seen)))).is_none()
-        });
+        let others_own_all =
+            LazyCell::new(|| ownership::is_all_served(cells.all.iter().map(|cell| (&cell.name, cell.seen))));
         let serves = |cell: &&Cell<'_>| {
             cell.purpose == Purpose::Serves
                 && (!cell.is_founded() || cell.serving_leader().is_some() || *others_own_all)

@@ -73,7 +73,7 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
         why: "it has no leader that serves, and so nobody knows what it carries".to_owned(),
     };
     // One that is to be emptied counts too, unless others are known to own everything.
-    let has_gap = LazyCell::new(|| ownership::first_gap(&ownership::directory(observed.cells.iter())).is_some());
+    let has_gap = LazyCell::new(|| !ownership::is_all_served(observed.cells.iter()));
     let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && *has_gap;
     let mut actions: Vec<Action> =
         cells.all.iter().filter(|cell| cell.is_silent() || may_carry(cell)).map(wait).collect();
@@ -103,6 +103,9 @@ pub fn cells(desired: &Desired, observed: &Observed) -> Vec<CellName> {
 /// A cell by itself: its processes, its founding, its voters.
 fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
     if cell.purpose == Purpose::Over {
+        if let Some(questions) = ending::find_out(cell) {
+            return questions;
+        }
         if let Some(first) = ending::remember(cells, cell) {
             return vec![first];
         }

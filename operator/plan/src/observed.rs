@@ -96,6 +96,11 @@ impl ObservedCell {
         self.end_confirmed || self.answers().any(|(_, status)| status.retired)
     }
 
+    /// It is forgotten, and no replica can tell: one knows of its cell's end only when its peers have confirmed its start.
+    pub(crate) fn may_have_ended(&self) -> bool {
+        self.forgotten && !self.has_ended() && !self.answers().any(|(_, status)| status.lifecycle == Lifecycle::Running)
+    }
+
     /// Founders are recorded, so the cell exists or will.
     pub(crate) fn has_begun(&self) -> bool {
         self.founding.is_some() || self.is_founded()

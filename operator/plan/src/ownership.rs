@@ -15,6 +15,11 @@ pub(crate) fn directory<'a>(cells: impl Iterator<Item = (&'a CellName, &'a Obser
     directory
 }
 
+/// Whether every key has an owner by the word of leaders that serve: others may name what has long gone.
+pub(crate) fn is_all_served<'a>(cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>) -> bool {
+    first_gap(&directory(cells.filter(|(_, seen)| seen.serving_leader().is_some()))).is_none()
+}
+
 /// A range between two cells is owned by one of them. Asked one after the other, both may say that it is the other.
 pub(crate) fn add_moving<'a>(
     directory: &mut Directory,

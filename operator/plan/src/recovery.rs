@@ -8,6 +8,7 @@ use cell_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::cell::Cell;
+use crate::cells::number;
 use crate::{Action, Observed, ObservedCell, Process, ReplicaStatus, Restart, Verb, ownership, range_text};
 
 /// Of a cell that was never recovered.
@@ -69,6 +70,8 @@ pub enum Refusal {
         "{range} is frozen for {to}, of which nothing is left. Put back the files of a replica of {to}. Or add `--from {leader}`: the range then stays, without what {to} may have stored for it, and all devices of this cell's users start over"
     )]
     Stranded { range: KeyRange, to: CellName, leader: ReplicaName },
+    #[error("most replicas answer, and know of a later leader than {0}: ask again when that one serves")]
+    Deposed(ReplicaName),
     #[error("no replica of {0} that answers has a part of the cell: put back the files of one")]
     NothingIsLeft(CellName),
     #[error("{0} does not answer, or its volume is empty: name one that is left")]
@@ -118,6 +121,9 @@ pub fn recover(
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
     let (mut stranded, mut orphans) = (Vec::new(), Vec::new());
     if let Some((leader, status)) = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters)) {
+        if !seen.most_run(&status.voters, |voter| voter.raft_term <= status.raft_term) {
+            return Err(Refusal::Deposed(leader.clone()));
+        }
         stranded = status.moves.iter().filter(|of| is_stranded(observed, name, of)).collect();
         orphans = orphaned(observed, name, status);
         check_serving(observed, (name, order), (leader, status), (&stranded, &orphans))?;
@@ -190,7 +196,9 @@ fn is_in_doubt(observed: &Observed, of: &MoveStatus) -> bool {
 
 /// Ranges of a leader whose users are sent to cells that have ended: it has lost that they were there, and came back.
 fn orphaned(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> Vec<KeyRange> {
-    let has_ended = |rival: &Claim| observed.cells.get(&rival.cell).is_none_or(ObservedCell::has_ended);
+    let has_ended = |rival: &Claim| {
+        observed.cells.get(&rival.cell).map_or(number(&rival.cell) < observed.next_cell, ObservedCell::has_ended)
+    };
     let has_none_of = |seen: &ObservedCell, own: KeyRange| {
         seen.serving_leader().is_some_and(|(_, other)| {
             !other.ranges.iter().map(|(range, _)| range).chain(&other.receives).any(|range| range.overlaps(own))

@@ -30,7 +30,11 @@ pub(crate) fn change(cell: &Cell<'_>, is_target: bool) -> Vec<Action> {
     let few = u32::try_from(voters.len()).is_ok_and(|count| count < wanted.get());
     let many = u32::try_from(voters.len()).is_ok_and(|count| count > wanted.get());
     let action = if *voters == target && wanted == cell.desired.replicas {
-        if status.serving { None } else { wait(format!("{leader} leads and does not serve yet")) }
+        match cell.serving_leader() {
+            Some(_) => None,
+            None if status.serving => wait(format!("{leader} says that it leads, and no majority follows it")),
+            None => wait(format!("{leader} leads and does not serve yet")),
+        }
     } else if many || (few && !voters.is_superset(&target)) {
         wait(format!("{} has {} of {wanted} voters: {}", cell.name, voters.len(), list(voters)))
     } else if !voters.is_superset(&target) {

@@ -163,12 +163,13 @@ fn the_source_of_a_range_that_a_lost_cell_may_have_served_can_be_recovered_first
 fn a_range_is_raised_above_later_owners_only_if_they_have_ended_and_nobody_else_has_it() {
     let outranked = |by: &str, change: fn(&mut Observed)| {
         let mut seen = observed(&[("c0", &[UPPER]), ("c1", &["0-80"])]);
-        status(&mut seen, "c0").outranked = vec![claim("90-a0", by, 3)];
+        (status(&mut seen, "c0").outranked, seen.next_cell) = (vec![claim("90-a0", by, 3)], 3);
         change(&mut seen);
         claims(&seen, Some(replica(0)), &[]).is_ok_and(|claims| claims.contains(&claim(UPPER, "c0", NOW_S)))
     };
     assert!(outranked("c2", |_| ()));
     assert!(!outranked("c1", |_| ()));
+    assert!(!outranked("c3", |_| ()), "an older record does not know it");
     assert!(!outranked("c2", |seen| status(seen, "c1").serving = false));
     assert!(!outranked("c2", |seen| status(seen, "c1").receives = vec![range("b0-c0")]));
     assert!(!outranked("c2", |seen| status(seen, "c1").ranges.push((range("90-a0"), Epoch::new(4)))));

@@ -19,7 +19,9 @@ async fn cancel(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     if asking::ask(&args.data, &Request::CancelRebalance, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     }
-    say("no rebalance is under way any more; a range that is on its way still arrives")?;
+    say(
+        "no rebalance is under way any more; a range that is on its way still arrives, and `balance: automatic` goes on",
+    )?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -46,6 +46,8 @@ pub(crate) fn build(
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
     let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), recovery.clone().ok()?)));
     steps.record.recoveries.extend(possible);
+    // Also those that an older record lacks: else they would pass for forgotten once the counter is beyond them.
+    steps.record.known.extend(observed.cells.iter().filter(|(_, seen)| !seen.forgotten).map(|(cell, _)| cell.clone()));
     let there = Deletable::of(names, found);
     let mut pods = orphans(names, found, record);
     pods.extend(found.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set)))));

@@ -103,10 +103,12 @@ async fn tell_one(api: &Api<ChatCellObject>, cell: &mut ChatCellObject, status: 
 
 fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: Timestamp) -> Status {
     let serving = seen.answers().filter(|(_, status)| status.serving).count();
-    let leader = seen.leader();
+    // Any other may not know of all its ranges, and `drain` would end on its word.
+    let leader = seen.serving_leader();
     // One that does not know of a recovery leads a cell that is no more.
     let is_current = |replica: &&ReplicaName| seen.slots.get(*replica).is_some_and(|slot| !slot.of_earlier_incarnation);
-    let ranges = leader.map_or(0, |(_, status)| i32::try_from(status.ranges.len()).unwrap_or(i32::MAX));
+    let count = |len: usize| i32::try_from(len).unwrap_or(i32::MAX);
+    let ranges = leader.map_or(0, |(_, status)| count(status.ranges.len()));
     // With other ranges the load is another one, and the status is written anyway.
     let before =
         before.filter(|before| leader.is_none() || before.ranges == ranges).and_then(|before| before.load.as_ref());
@@ -125,6 +127,7 @@ fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: 
         replicas: format!("{serving}/{}", desired.replicas.get()),
         leader: leader.map(|(replica, _)| replica).filter(is_current).map(ToString::to_string),
         ranges,
+        arriving: leader.map_or(0, |(_, status)| count(status.receives.len())),
         load: load.filter(|load| before.is_none_or(|before| is_news(before, load))).or_else(|| before.cloned()),
         ..Status::default()
     }

@@ -49,6 +49,7 @@ fn judge(cell: &ChatCellObject, is_named: bool) -> State {
     }
     let status = cell.status.clone().unwrap_or_default();
     match status.ranges {
+        0 if status.arriving > 0 => State::GoesOn(format!("a range is still on its way to {name}")),
         // A cell without a leader does not say what it has.
         0 if status.leader.is_some() => State::Done(format!("{name} is offline, and may stay so")),
         0 => State::GoesOn(format!("{name} has no leader")),
@@ -67,6 +68,8 @@ mod tests {
             cell("c1", &json!(offline), &json!({ "replicas": "3/3", "leader": leader, "ranges": ranges }))
         };
         assert!(matches!(judge(&c1(true, Some("c1-0"), 0), false), State::Done(_)));
+        let status = json!({ "replicas": "3/3", "leader": "c1-0", "ranges": 0, "arriving": 1 });
+        assert!(matches!(judge(&cell("c1", &json!(true), &status), false), State::GoesOn(_)));
         assert_eq!(judge(&c1(true, None, 0), false), State::GoesOn("c1 has no leader".into()));
         assert!(matches!(judge(&c1(false, Some("c1-0"), 2), true), State::GoesOn(_)));
         assert!(matches!(judge(&c1(false, Some("c1-0"), 2), false), State::GivenUp(_)));

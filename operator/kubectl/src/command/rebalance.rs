@@ -18,7 +18,9 @@ use crate::place::Place;
 pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     if args.cancel {
         annotate(place, None).await.context("failed to end the rebalance")?;
-        say("the rebalance ends with the operator's next look; a range that is on its way still arrives")?;
+        say(
+            "the rebalance ends with the operator's next look; a range that is on its way still arrives, and `balance: automatic` goes on",
+        )?;
         return Ok(ExitCode::SUCCESS);
     }
     // To ask would end it.
