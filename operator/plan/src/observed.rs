@@ -33,6 +33,8 @@ pub struct ObservedCell {
     pub end_confirmed: bool,
     /// Its name was given out, and nothing is on record of it: it was cleared away and something has come back, or the record is lost.
     pub forgotten: bool,
+    /// [`crate::Recovery::leader`] of its last recovery.
+    pub recovered_from: Option<ReplicaName>,
     /// Every slot that has a process or a volume.
     pub slots: BTreeMap<ReplicaName, Slot>,
 }

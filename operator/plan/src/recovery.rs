@@ -25,6 +25,9 @@ pub struct Recovery {
     pub incarnation: Incarnation,
     /// The volume that it went on from.
     pub from: VolumeId,
+    /// The replica with that volume, if it led a majority: the others could go on without it, so it is restarted last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<ReplicaName>,
     /// Ranges whose moves that volume may not know of. Those of other cells it gives up; its own begin empty unless it has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "range_text::list")]
     pub claims: Vec<Claim>,
@@ -120,7 +123,8 @@ pub fn recover(
 ) -> Result<Recovery, Refusal> {
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
     let (mut stranded, mut orphans) = (Vec::new(), Vec::new());
-    if let Some((leader, status)) = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters)) {
+    let leading = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters));
+    if let Some((leader, status)) = leading {
         if !seen.most_run(&status.voters, |voter| voter.raft_term <= status.raft_term) {
             return Err(Refusal::Deposed(leader.clone()));
         }
@@ -141,7 +145,7 @@ pub fn recover(
     claims.extend(stranded.iter().map(|of| begun(&of.range)));
     claims.extend(orphans.iter().map(begun));
     let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
-    Ok(Recovery { incarnation, from: status.volume, claims })
+    Ok(Recovery { incarnation, from: status.volume, leader: leading.map(|(leader, _)| leader.clone()), claims })
 }
 
 fn what_is_left<'a>(
@@ -325,12 +329,13 @@ fn may_have_gone(source: &ReplicaStatus, target: &ReplicaStatus) -> Option<KeyRa
 
 /// Processes that do not know of the recovery belong to a cell that is no more.
 pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
-    let is_of_before =
-        |slot: &crate::Slot| slot.of_earlier_incarnation && !slot.ending && slot.process != Process::Absent;
-    // A leader that serves is what the cell goes on from. If it went first, the others would go on and acknowledge what it never gets.
-    let answering = cell.seen.slots.values().filter(|slot| slot.of_earlier_incarnation && slot.status.is_some());
-    let last = cell.serving_leader().filter(|_| answering.count() > 1).map(|(leader, _)| leader);
-    let of_before = cell.seen.slots.iter().filter(|(replica, slot)| is_of_before(slot) && Some(*replica) != last);
+    let of_before =
+        || cell.seen.slots.iter().filter(|(_, slot)| slot.of_earlier_incarnation && slot.process != Process::Absent);
+    // If the leader went first, two others could go on and acknowledge what it never gets. None of them answers a planner any more.
+    let leader = cell.seen.recovered_from.as_ref();
+    let others = of_before().filter(|(replica, slot)| Some(*replica) != leader && !slot.lost);
+    let last = leader.filter(|_| others.count() > 1);
+    let of_before = of_before().filter(|(replica, slot)| !slot.ending && Some(*replica) != last);
     let restart = |(replica, _): (&ReplicaName, _)| Action {
         verb: Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
         why: format!("{} goes on without most of its volumes, and {replica} does not know", cell.name),

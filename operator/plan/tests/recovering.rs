@@ -6,7 +6,7 @@ mod support;
 use cell_types::Lifecycle::Empty;
 use cell_types::{Claim, Epoch, Incarnation, KeyRange, MovePhase, ReplicaName};
 use operator_plan::recovery::{Order, Refusal};
-use operator_plan::{Observed, ObservedCell, Recovery, recover};
+use operator_plan::{Observed, ObservedCell, Recovery, Slot, recover};
 use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
 use support::{Seen, replica, volume};
@@ -50,7 +50,7 @@ fn beside(own: &str, other: &str) -> Observed {
 
 #[test]
 fn the_volume_that_is_left_is_gone_on_from_as_the_next_incarnation() {
-    let first = Recovery { incarnation: Incarnation::new(2), from: volume(1), claims: Vec::new() };
+    let first = Recovery { incarnation: Incarnation::new(2), from: volume(1), leader: None, claims: Vec::new() };
     assert_eq!(recovered(lost(), None), Ok(first.clone()));
     assert_eq!(recovered(lost(), Some(replica(1))), Ok(first.clone()));
     let next = recover(&alone(lost()), (&cell("c0"), &Order::default()), Some(&first), NOW_S);
@@ -185,13 +185,20 @@ fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
 
 #[test]
 fn a_leader_that_serves_is_restarted_when_nobody_could_go_on_without_it() {
-    let restarts = |mut seen: Seen| {
+    let contested = observed(&[("c0", &[UPPER]), ("c1", &["0-90"])]);
+    let order = Order { from: Some(replica(0)), empty: Vec::new() };
+    let leader = recover(&contested, (&cell("c0"), &order), None, NOW_S).unwrap().leader;
+    // Processes of before refuse whoever asks for the next incarnation.
+    let restarts = |change: fn(&mut Slot)| {
+        let mut seen = Seen::serving(3).silent(0).silent(1).silent(2);
+        seen.0.recovered_from.clone_from(&leader);
         seen.0.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);
+        change(seen.0.slots.get_mut(&replica(1)).unwrap());
         seen.planned(3).into_iter().filter(|verb| verb.starts_with("restart")).collect::<Vec<_>>()
     };
-    assert_eq!(restarts(Seen::serving(3)), ["restart c0-1", "restart c0-2"]);
-    assert_eq!(restarts(Seen::serving(3).silent(1)), ["restart c0-1", "restart c0-2"]);
-    assert_eq!(restarts(Seen::serving(3).silent(1).silent(2))[0], "restart c0-0");
+    assert_eq!(restarts(|_| ()), ["restart c0-1", "restart c0-2"]);
+    assert_eq!(restarts(|slot| slot.ending = true), ["restart c0-2"]);
+    assert_eq!(restarts(|slot| slot.of_earlier_incarnation = false), ["restart c0-0", "restart c0-2"]);
 }
 
 #[test]

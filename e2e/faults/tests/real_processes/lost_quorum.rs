@@ -1,11 +1,14 @@
 //! Two of three volumes are gone for good. A person has the cell go on from the third one.
 
+use std::cell::Cell;
 use std::path::Path;
 
 use anyhow::Context;
 use cell_types::{ConversationId, PlacementKey, UserId};
 use e2e_faults::status::Status;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, metrics};
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
+use tempfile::NamedTempFile;
+use tokio::time::timeout;
 
 use crate::documented_example::say_hello;
 use crate::moved_groups::BY_HAND;
@@ -133,10 +136,7 @@ async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recovery() -> anyhow::Result<()> {
-    let spec = tempfile::NamedTempFile::new()?;
-    std::fs::write(&spec, BY_HAND)?;
-    let arguments = vec!["-f".to_owned(), spec.path().display().to_string()];
-    let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
+    let (mut cluster, _spec) = balanced_by_hand(1).await?;
     cluster.scale(3).await?;
     // A cell that has nothing would be filled.
     bring(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
@@ -162,6 +162,66 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     let said = say_hello(&mut cluster).await?;
     assert!(said.contains("durable as number 2 of "), "{said}");
     cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> anyhow::Result<()> {
+    let (mut cluster, _spec) = balanced_by_hand(3).await?;
+    cluster.scale(2).await?;
+    let (alice, bob, contested): (UserId, UserId, _) = ("alice".parse()?, "bob".parse()?, PlacementKey::new(0));
+    bring(&mut cluster, [(alice.placement(), "c1"), (bob.placement(), "c1"), (contested, "c1")]).await?;
+    let copies = tempfile::tempdir()?;
+    let folders = ["c1-0", "c1-1", "c1-2"].map(|replica| (cluster.folder_of(replica), copies.path().join(replica)));
+    cluster.down().await?;
+    for (volume, copy) in &folders {
+        std::fs::create_dir(copy)?;
+        folder::copy(volume, copy)?;
+    }
+    cluster.up_again().await?;
+    bring(&mut cluster, [(contested, "c0")]).await?;
+    cluster.down().await?;
+    for (volume, copy) in &folders {
+        folder::empty(volume)?;
+        folder::copy(copy, volume)?;
+    }
+    let status = cluster.up_again().await?;
+
+    // A replica ends when it has sent its clients away: so the leader, which has none, would be the first.
+    let (leader, mut clients) = (cluster.leader_of("c1").await?.name, Vec::new());
+    let replicas = status.cells.iter().filter(|cell| cell.name == "c1").flat_map(|cell| &cell.replicas);
+    for (number, follower) in replicas.filter(|replica| replica.name != leader).cycle().take(40).enumerate() {
+        clients.push(cluster.connect(&format!("idle{number}").parse()?, follower).await?);
+    }
+    let elsewhere = cluster.leader_of("c0").await?;
+    let (client, mut events) = cluster.connect(&alice, &elsewhere).await?;
+    tokio::spawn(async move { while events.next().await.is_some() {} });
+    let is_over = Cell::new(false);
+    let recover = async {
+        let recovered = cluster.recover(&format!("c1 --from {leader}")).await;
+        is_over.set(true);
+        recovered
+    };
+    let write = async {
+        let (mut numbers, mut was_over) = (Vec::new(), false);
+        while !was_over {
+            was_over = is_over.get();
+            let acked = timeout(HEAL_LIMIT, client.send(bob.clone(), "still here").await?).await??;
+            numbers.push(acked.cseq.get());
+        }
+        anyhow::Ok(numbers)
+    };
+    let ((), numbers) = tokio::try_join!(recover, write)?;
+    let again = numbers.windows(2).find(|pair| pair[1] != pair[0] + 1);
+    assert_eq!(again, None, "a number is given again when its message is lost");
+    cluster.finish().await
+}
+
+/// With the file that says so, which every `up` reads.
+async fn balanced_by_hand(replicas: u8) -> anyhow::Result<(LocalCluster, NamedTempFile)> {
+    let spec = NamedTempFile::new()?;
+    std::fs::write(&spec, BY_HAND)?;
+    let arguments = vec!["-f".to_owned(), spec.path().display().to_string()];
+    Ok((LocalCluster::start(Options { replicas, arguments, ..Options::default() }).await?, spec))
 }
 
 /// The status leaves out a range that another cell owns by a later epoch; the cell's own metrics count it.

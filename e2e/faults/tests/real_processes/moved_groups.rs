@@ -11,7 +11,7 @@ const MEMBERS: [u32; 2] = [40, 300];
 pub(crate) const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
 kind: ChatCluster
 metadata: { name: local }
-spec: { cells: 1, balance: manual }";
+spec: { balance: manual }";
 
 const QUARTERS: [&str; 4] = [
     "0-4000000000000000",

@@ -8,7 +8,7 @@ use cell_types::{CellName, ReplicaName};
 
 use super::data_dir::DataDir;
 use super::execute::{Error, Executor};
-use super::{clock, file};
+use super::{clock, file, founding};
 
 /// Moves a file or folder of this cluster aside under a name of its own. None if there is nothing at the path.
 fn set_aside(dir: &DataDir, from: &Path, name: &str) -> Result<Option<PathBuf>, file::Error> {
@@ -45,10 +45,12 @@ impl Executor {
         for replica in &slots {
             self.set_volume_aside(replica).await?;
         }
+        // It stays: a volume that turns up later is set aside, and takes no other cell's place.
+        founding::confirm_end(&self.dir, cell)?;
         // The record of the founders goes after everything that makes the cell known: a cell that is known and not recorded
         // would be founded again.
         self.write(|cluster| cluster.forget(cell))?;
-        for path in [self.dir.founding(cell), self.dir.founded(cell), self.dir.ended(cell)] {
+        for path in [self.dir.founding(cell), self.dir.founded(cell)] {
             let name = path.file_name().expect("records have names").to_string_lossy().into_owned();
             set_aside(&self.dir, &path, &name)?;
         }
@@ -97,5 +99,10 @@ mod tests {
         assert_eq!((left, observed.next_cell), (vec!["c0".to_owned()], 2));
         assert_eq!(std::fs::read_dir(dir.set_aside()).unwrap().count(), 3, "the volume, the record, the mark");
         assert!(executor.asker.client(&"c1-0".parse().unwrap()).is_none());
+
+        std::fs::create_dir(dir.root().join("c1-0")).unwrap();
+        std::fs::write(dir.root().join("c1-0").join("state"), "from a backup").unwrap();
+        let observed = observe::observe(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap();
+        assert_eq!(operator_plan::cells(&executor.desired, &observed), ["c0", "c2"].map(|name| name.parse().unwrap()));
     }
 }

@@ -108,8 +108,11 @@ impl Executor {
         replica.cell().map(|cell| self.cluster.incarnation(&cell))
     }
 
-    /// Marks the slots whose process does not know that its cell was recovered.
+    /// Marks the slots whose process does not know that its cell was recovered, and which of them is to go last.
     pub(crate) fn mark_earlier(&self, observed: &mut Observed) {
+        for (cell, seen) in &mut observed.cells {
+            seen.recovered_from = self.cluster.recoveries.get(cell).and_then(|recovery| recovery.leader.clone());
+        }
         for (replica, slot) in observed.cells.values_mut().flat_map(|cell| &mut cell.slots) {
             let started = self.started_as.get(replica).copied();
             slot.of_earlier_incarnation = started.is_some() && started < self.incarnation(replica);

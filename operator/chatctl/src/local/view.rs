@@ -38,7 +38,7 @@ impl View {
     /// A line for each cell that is to own nothing: beside the others it looks idle.
     pub(crate) fn drained(&self) -> impl Iterator<Item = String> {
         let line = |cell| format!("{cell} is offline: it takes no ranges until `chatctl drain {cell} --undo`");
-        self.desired.offline.iter().map(line)
+        self.desired.offline.iter().filter(|cell| self.observed.cells.contains_key(*cell)).map(line)
     }
 
     /// The target of a move has answered before it had the range, and the source after it had let go.

@@ -94,7 +94,10 @@ pub(crate) fn observe(
         look.processes.insert(replica, if runs { Process::Running } else { Process::BackingOff });
     }
     let mut observed = Observed::from(look);
-    observed.cells.iter_mut().for_each(|(cell, seen)| seen.forgotten = record.has_forgotten(cell));
+    for (cell, seen) in &mut observed.cells {
+        seen.forgotten = record.has_forgotten(cell);
+        seen.recovered_from = record.recoveries.get(cell).and_then(|recovery| recovery.leader.clone());
+    }
     observed
 }
 

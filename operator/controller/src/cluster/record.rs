@@ -162,6 +162,7 @@ mod tests {
                 Recovery {
                     incarnation: Incarnation::new(2),
                     from: VolumeId::new(7),
+                    leader: "c0-0".parse().ok(),
                     claims: vec!["80-10000000000000000=c1@2".parse().unwrap()],
                 },
             )]
