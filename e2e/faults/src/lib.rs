@@ -13,6 +13,7 @@ pub mod metrics;
 pub mod namespace;
 pub mod network;
 pub mod notes;
+pub mod pauses;
 pub mod process;
 pub mod scattered;
 pub mod status;
