@@ -46,11 +46,14 @@ pub(crate) fn find_out(cell: &Cell<'_>) -> Option<Vec<Action>> {
         return Some(asked);
     }
     let why = format!(
-        "it is not on record, and too few of its volumes are there to say whether it has ended. Bring the others back; or, if \
-         other cells own everything, delete the claims of {}, and then its pods",
+        "it is not on record, and too few of its volumes are there to say whether it has ended. Bring the others back, or \
+         `recover` it if they are lost; or, if other cells own everything, delete the claims of {}, and then its pods",
         cell.name
     );
-    let may_hold_a_part = |status: &ReplicaStatus| status.holds_a_part() || status.lifecycle == Lifecycle::Failed;
+    // One that is starting may have read its founding, and not yet which node it is.
+    let may_hold_a_part = |status: &ReplicaStatus| {
+        status.holds_a_part() || status.has_seen_founding() || status.lifecycle == Lifecycle::Failed
+    };
     let wait = Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why };
     cell.answers().any(|(_, status)| may_hold_a_part(status)).then(|| vec![wait])
 }

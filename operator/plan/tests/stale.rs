@@ -78,7 +78,9 @@ fn a_forgotten_cell_whose_volume_cannot_say_whether_it_has_ended_neither_counts_
         (Some(cell_types::NodeId::new(1)), Some(ReplicaCount::Three));
     let mut failed = Seen::nothing().answering(0, Failed);
     (failed.status(0).node, failed.status(0).voters_wanted) = (None, None);
-    for seen in [unconfirmed, failed].map(beside_forgotten) {
+    let mut starting = Seen::nothing().answering(0, Empty);
+    (starting.status(0).node, starting.status(0).voters_wanted) = (None, Some(ReplicaCount::One));
+    for seen in [unconfirmed, failed, starting].map(beside_forgotten) {
         assert_eq!((cells(&wish(1, 1), &seen), verbs(&seen)), (vec![cell("c1")], vec!["wait for c0".to_owned()]));
     }
 }

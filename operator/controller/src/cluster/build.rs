@@ -44,8 +44,8 @@ pub(crate) fn build(
     let is_lost =
         |replica: &ReplicaName| seen(replica).and_then(|seen| seen.slots.get(replica)).is_some_and(|slot| slot.lost);
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
-    let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell.clone(), recovery.clone().ok()?)));
-    steps.record.recoveries.extend(possible);
+    let possible = recoveries.iter().filter_map(|(cell, recovery)| Some((cell, recovery.as_ref().ok()?)));
+    possible.for_each(|(cell, recovery)| steps.record.note_recovery(cell, recovery));
     // Also those that an older record lacks: else they would pass for forgotten once the counter is beyond them.
     steps.record.known.extend(observed.cells.iter().filter(|(_, seen)| !seen.forgotten).map(|(cell, _)| cell.clone()));
     let there = Deletable::of(names, found);

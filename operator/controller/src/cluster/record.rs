@@ -99,9 +99,17 @@ impl Record {
         Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, founded: known.clone(), known, ..Self::default() })
     }
 
-    /// Its name was given out, and it is not known.
+    /// Its name was given out, and nothing is on record of it. Older operators noted a founding of cells that were not known.
     pub(crate) fn has_forgotten(&self, cell: &CellName) -> bool {
-        !self.known.contains(cell) && number_of(cell).is_some_and(|number| number < self.next_cell)
+        let is_on_record = self.known.contains(cell) || self.founded.contains(cell) || self.founders.contains_key(cell);
+        !is_on_record && number_of(cell).is_some_and(|number| number < self.next_cell)
+    }
+
+    /// Whoever orders it says that the cell lives, also one that was forgotten: only such a cell's processes are restarted for it.
+    pub(crate) fn note_recovery(&mut self, cell: &CellName, recovery: &Recovery) {
+        self.known.insert(cell.clone());
+        self.founded.insert(cell.clone());
+        self.recoveries.insert(cell.clone(), recovery.clone());
     }
 
     pub(crate) fn incarnation(&self, cell: &CellName) -> Incarnation {
@@ -209,6 +217,16 @@ mod tests {
             assert_eq!(Record::read(Some(&written(&record))).unwrap(), record);
         }
         assert_eq!(Record::read(None).unwrap(), Record::default());
+    }
+
+    #[test]
+    fn a_cell_that_was_founded_or_is_recovered_is_not_forgotten() {
+        let [c0, c1, c2] = ["c0", "c1", "c2"].map(|name| name.parse::<CellName>().unwrap());
+        let mut record = example();
+        assert!(record.has_forgotten(&c1) && record.has_forgotten(&c2));
+        record.founded.insert(c1.clone());
+        record.note_recovery(&c2, &example().recoveries[&c0]);
+        assert!(!record.has_forgotten(&c1) && !record.has_forgotten(&c2));
     }
 
     #[test]
