@@ -70,7 +70,7 @@ impl Chatctl {
         command
     }
 
-    async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
         let mut command = self.command(data, arguments);
         let asked = arguments.join(" ");
         let ended =

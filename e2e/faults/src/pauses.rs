@@ -1,9 +1,20 @@
 //! What senders felt of moves, held against the hand-overs in the cells' logs: the figures of the benchmarks.
 
+use std::time::Duration;
+
 use anyhow::Context;
-use e2e_load::measure::{Gap, stalled_ms};
+use e2e_load::chat::{Config, Load, Run};
+use e2e_load::measure::{Gap, StallProbe, stalled_ms};
+use e2e_load::net::Target;
+use tokio::time::sleep;
 
 use crate::{LocalCluster, Verdict};
+
+/// Of chat before the first wish: the planner knows the load by then.
+const SECONDS_BEFORE: f64 = 5.0;
+
+/// Longer than any benchmark waits for its moves.
+const SECONDS_MAX: f64 = 3_600.0;
 
 /// Waits that begin so soon after a hand-over count for it: sessions follow their users, and what was held comes all at once.
 const AFTERMATH_MS: u64 = 250;
@@ -14,9 +25,49 @@ const PART_MS: u16 = 300;
 /// No sender is to wait so long.
 const TARGET_MS: u64 = 100;
 
-/// Errors if no range has moved during the chat.
-pub fn print(cluster: &LocalCluster, verdict: &Verdict) -> anyhow::Result<()> {
-    let hand_overs = hand_overs(cluster)?;
+/// A chat of so many messages a second in all, however late they are answered.
+pub fn steady(target: Target, run: &str, senders: u32, rate: u32) -> Config {
+    Config {
+        load: Load::Open { inflight: 32, per_sender_per_s: f64::from(rate) / f64::from(senders) },
+        warmup_seconds: SECONDS_BEFORE,
+        seconds: SECONDS_MAX,
+        ..Config::new(target, run, senders)
+    }
+}
+
+/// Does `moves` after the warm-up of a [`steady`] chat, which ends with them, and prints the figures. Errors if they fail, or no
+/// range has moved; panics if a promise was broken.
+pub async fn during(
+    cluster: &mut LocalCluster,
+    config: Config,
+    moves: impl AsyncFnOnce(&mut LocalCluster) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    config.check()?;
+    let Load::Open { per_sender_per_s, .. } = config.load else { anyhow::bail!("the chat has no fixed rate") };
+    let warm = (config.warmup_seconds * per_sender_per_s * config.senders_count() as f64) as u64;
+    let earlier = hand_overs(cluster)?.len();
+    let run = Run::connect(config).await?;
+    let probe = StallProbe::start()?;
+    run.start();
+    let (mut progress, stopper) = (run.progress(), run.stopper());
+    let moves = async {
+        progress.wait_for(|now| now.counters.acked >= warm).await?;
+        let moved = moves(cluster).await;
+        // What follows the last hand-over counts for it.
+        sleep(Duration::from_millis(AFTERMATH_MS)).await;
+        stopper.stop();
+        moved
+    };
+    let (moved, report) = tokio::join!(moves, run.finish());
+    let verdict = Verdict { report, stalls: probe.end()? };
+    print!("{}", verdict.report.summary());
+    let printed = hand_overs(cluster).and_then(|all| print(&verdict, &all[earlier..]));
+    // First: a step that takes too long, or a figure that cannot be had, must not hide a message that was lost.
+    verdict.assert_clean();
+    moved.and(printed)
+}
+
+fn print(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
     let frozen: Vec<_> = hand_overs.iter().map(|(_, frozen)| frozen).collect();
     let felt = |(end, frozen): &(u64, u64)| verdict.report.waits.longest_ms(end - frozen..=end + AFTERMATH_MS);
     let felt: Vec<_> = hand_overs.iter().filter_map(felt).collect();
@@ -26,7 +77,7 @@ pub fn print(cluster: &LocalCluster, verdict: &Verdict) -> anyhow::Result<()> {
     };
     let stalled: Vec<_> = hand_overs.iter().map(stalled).collect();
     println!("{:<34} {stalled:?}", "the machine stood still then, ms");
-    print_all_the_while(verdict, &hand_overs)?;
+    print_all_the_while(verdict, hand_overs)?;
     let longest = verdict.stalls.iter().map(|stall| stall.length_ms).max().unwrap_or(0);
     println!("{:<34} {}, the longest {longest} ms", "stalls of the machine", verdict.stalls.len());
     Ok(())
@@ -39,7 +90,9 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
     let median = longest.get(longest.len() / 2).context("nothing was acked while ranges moved")?;
     let percent = longest.iter().filter(|ms| **ms >= TARGET_MS).count() * 100 / longest.len();
     let title = format!("longest wait in each {PART_MS} ms, ms");
-    println!("{title:<34} p50 {median}; {TARGET_MS} or more in {percent} %, from the first hand-over to the last");
+    if first < last {
+        println!("{title:<34} p50 {median}; {TARGET_MS} or more in {percent} %, from the first hand-over to the last");
+    }
     let seconds = |unix_ms: u64| (unix_ms as f64 - *first as f64) / 1_000.0;
     let times: Vec<_> = hand_overs.iter().map(|(end, _)| seconds(*end)).collect();
     println!("{:<34} {times:.1?}", "hand-overs at, s");

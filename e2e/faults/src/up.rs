@@ -17,20 +17,30 @@ use crate::process::Pid;
 /// Between looks whether the process has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
+const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
+kind: ChatCluster
+metadata: { name: local }
+spec: { balance: manual }";
+
 /// A child process; whoever holds it ends it.
 #[derive(Debug)]
 pub(crate) struct Up(Child);
 
 impl Up {
-    /// Starts it; what it prints is appended to `log`.
+    /// Starts it; what it prints is appended to `log`, beside which a spec may be written.
     pub(crate) fn start(chatctl: &Chatctl, data: &Path, options: &Options, log: &Path) -> anyhow::Result<Self> {
-        let Options { replicas, listen, arguments, data: _, is_alone: _ } = options;
-        let log = File::options().create(true).append(true).open(log)?;
+        let Options { replicas, listen, arguments, is_balanced_by_hand, data: _, is_alone: _ } = options;
         let mut command = Command::new(chatctl.path());
         command.arg("up").arg("--data").arg(data);
         command
             .args(["--replicas", &replicas.to_string(), "--listen", &SocketAddr::new(*listen, 0).to_string()])
             .args(arguments);
+        if *is_balanced_by_hand {
+            let spec = log.with_file_name("cluster.yaml");
+            std::fs::write(&spec, BY_HAND)?;
+            command.arg("-f").arg(spec);
+        }
+        let log = File::options().create(true).append(true).open(log)?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         Ok(Self(command.spawn().with_context(|| format!("failed to start {}", chatctl.path().display()))?))
     }

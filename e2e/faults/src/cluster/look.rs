@@ -32,8 +32,11 @@ impl LocalCluster {
     pub async fn megabytes(&self) -> anyhow::Result<Option<f64>> {
         let table = self.chatctl.status_text(&self.data, &[]).await?.context("nothing runs here")?;
         let range = table.lines().skip_while(|line| !line.starts_with("RANGE")).nth(1);
-        let size = range.and_then(|range| range.split_once(" MB")).and_then(|(before, _)| before.rsplit(' ').next());
-        size.map(|size| size.parse().with_context(|| format!("a size that is no number: {table}"))).transpose()
+        let size_in = |(unit, megabytes)| Some((range?.split_once(unit)?.0.rsplit(' ').next()?, megabytes));
+        let Some((size, unit)) = [(" MB", 1.0), (" GB", 1_000.0)].into_iter().find_map(size_in) else {
+            return Ok(None);
+        };
+        Ok(Some(size.parse::<f64>().with_context(|| format!("a size that is no number: {table}"))? * unit))
     }
 
     /// Waits for a status that `accept` takes.

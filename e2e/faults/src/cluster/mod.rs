@@ -44,13 +44,22 @@ pub struct Options {
     pub listen: IpAddr,
     /// Further ones of `chatctl up`.
     pub arguments: Vec<String>,
+    /// Nothing moves to even out the load; a cell that is empty is filled all the same.
+    pub is_balanced_by_hand: bool,
     /// No other test has a cluster meanwhile: for limits of time that a busy neighbour would break.
     pub is_alone: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { replicas: 3, data: None, listen: Ipv4Addr::LOCALHOST.into(), arguments: Vec::new(), is_alone: false }
+        Self {
+            replicas: 3,
+            data: None,
+            listen: Ipv4Addr::LOCALHOST.into(),
+            arguments: Vec::new(),
+            is_balanced_by_hand: false,
+            is_alone: false,
+        }
     }
 }
 
@@ -106,6 +115,13 @@ impl LocalCluster {
         self.wait_whole(START_LIMIT).await
     }
 
+    /// `chatctl down`, and `up` with these further arguments from now on.
+    pub async fn restart_with(&mut self, arguments: &[&str]) -> anyhow::Result<Status> {
+        self.down().await?;
+        self.options.arguments.extend(arguments.iter().map(ToString::to_string));
+        self.up_again().await
+    }
+
     pub fn data(&self) -> &Path {
         &self.data
     }
@@ -132,7 +148,17 @@ impl LocalCluster {
 
     /// Has a range, as `chatctl move` takes it, go to a cell, and waits until it is there.
     pub async fn move_range(&self, range: &str, to: &str) -> anyhow::Result<()> {
-        self.chatctl.move_range(&self.data, range, to, SCALE_LIMIT).await
+        self.move_range_within(range, to, SCALE_LIMIT).await
+    }
+
+    /// The same for a large one.
+    pub async fn move_range_within(&self, range: &str, to: &str, limit: Duration) -> anyhow::Result<()> {
+        self.chatctl.move_range(&self.data, range, to, limit).await
+    }
+
+    /// Only asks for it; the work goes on by itself.
+    pub async fn begin_to_move(&self, range: &str, to: &str) -> anyhow::Result<()> {
+        self.chatctl.ask(&self.data, &["move", range, "--to", to, "--no-wait"], SCALE_LIMIT).await
     }
 
     /// Has a cell go on without the volumes that are lost, and waits until it serves.

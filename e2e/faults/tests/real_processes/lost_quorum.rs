@@ -7,11 +7,9 @@ use anyhow::Context;
 use cell_types::{ConversationId, PlacementKey, UserId};
 use e2e_faults::status::Status;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
-use tempfile::NamedTempFile;
 use tokio::time::timeout;
 
 use crate::documented_example::say_hello;
-use crate::moved_groups::BY_HAND;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()> {
@@ -136,7 +134,8 @@ async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recovery() -> anyhow::Result<()> {
-    let (mut cluster, _spec) = balanced_by_hand(1).await?;
+    let mut cluster =
+        LocalCluster::start(Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
     cluster.scale(3).await?;
     // A cell that has nothing would be filled.
     bring(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
@@ -166,7 +165,8 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> anyhow::Result<()> {
-    let (mut cluster, _spec) = balanced_by_hand(3).await?;
+    let mut cluster =
+        LocalCluster::start(Options { replicas: 3, is_balanced_by_hand: true, ..Options::default() }).await?;
     cluster.scale(2).await?;
     let (alice, bob, contested): (UserId, UserId, _) = ("alice".parse()?, "bob".parse()?, PlacementKey::new(0));
     bring(&mut cluster, [(alice.placement(), "c1"), (bob.placement(), "c1"), (contested, "c1")]).await?;
@@ -214,14 +214,6 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
     let again = numbers.windows(2).find(|pair| pair[1] != pair[0] + 1);
     assert_eq!(again, None, "a number is given again when its message is lost");
     cluster.finish().await
-}
-
-/// With the file that says so, which every `up` reads.
-async fn balanced_by_hand(replicas: u8) -> anyhow::Result<(LocalCluster, NamedTempFile)> {
-    let spec = NamedTempFile::new()?;
-    std::fs::write(&spec, BY_HAND)?;
-    let arguments = vec!["-f".to_owned(), spec.path().display().to_string()];
-    Ok((LocalCluster::start(Options { replicas, arguments, ..Options::default() }).await?, spec))
 }
 
 /// The status leaves out a range that another cell owns by a later epoch; the cell's own metrics count it.

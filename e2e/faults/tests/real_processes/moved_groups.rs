@@ -8,11 +8,6 @@ use e2e_load::modes::group;
 /// With the writer: messages themselves reach the members of the one, and heads those of the other.
 const MEMBERS: [u32; 2] = [40, 300];
 
-pub(crate) const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
-kind: ChatCluster
-metadata: { name: local }
-spec: { balance: manual }";
-
 const QUARTERS: [&str; 4] = [
     "0-4000000000000000",
     "4000000000000000-8000000000000000",
@@ -25,10 +20,8 @@ const SWAPS_MIN: u32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_hear_of_every_message_once_and_in_order_while_ranges_move() -> anyhow::Result<()> {
-    let spec = tempfile::NamedTempFile::new()?;
-    std::fs::write(&spec, BY_HAND)?;
-    let arguments = vec!["-f".to_owned(), spec.path().display().to_string()];
-    let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
+    let mut cluster =
+        LocalCluster::start(Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
     cluster.scale(2).await?;
     let target = cluster.target().await?;
     let (swaps, is_written) = (Cell::new(0), Cell::new(false));

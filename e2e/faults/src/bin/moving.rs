@@ -1,0 +1,156 @@
+//! What the move of a large range costs its neighbours and its own users, and how fast it can be; with the checker on.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use clap::{Parser, ValueEnum};
+use e2e_faults::{LocalCluster, Options, pauses};
+use e2e_load::chat::{self, Config};
+use tokio::time::Instant;
+
+/// The range that moves. It is the first one, whose size [`LocalCluster::megabytes`] says.
+const LARGE: &str = "0-4000000000000000";
+
+/// Each cell keeps a range of its own. The large one begins in the first of these.
+const CELLS: [(&str, &str); 2] =
+    [("c1", "4000000000000000-8000000000000000"), ("c0", "8000000000000000-10000000000000000")];
+
+/// Conversations that the stored messages are in.
+const STORED_PAIRS: u32 = 1_000;
+
+/// Who write to the range while it moves.
+const SENDERS: u32 = 200;
+
+/// A chat in another range. Of so many the median counts.
+const NEIGHBOURS: u32 = 100;
+const NEIGHBOURS_RATE: u32 = 1_000;
+const NEIGHBOURS_SECONDS: f64 = 6.0;
+const NEIGHBOURS_CHATS: usize = 3;
+
+/// For filling, a move or a removal: three gigabytes at the least rate of a copy.
+const STEP_LIMIT: Duration = Duration::from_secs(1_500);
+
+/// What the move of a large range costs, with the checker on
+#[derive(Debug, Parser)]
+struct Cli {
+    /// What to measure [default: all]
+    figures: Vec<Figure>,
+    /// Of each cell
+    #[arg(long, default_value_t = 3)]
+    replicas: u8,
+    /// Stored in the range before it moves
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(10_000..))]
+    messages: u32,
+    /// Messages per second to the range, for `pause`
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Figure {
+    /// Send to ack in other ranges of both cells, without and with a copy at the default rate
+    Neighbours,
+    /// What the range's own senders feel of a move at the default rate
+    Pause,
+    /// Megabytes per second at full speed, while nobody chats
+    Speed,
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> anyhow::Result<()> {
+    let Cli { figures, replicas, messages, rate } = Cli::parse();
+    let is_wanted = |figure| figures.is_empty() || figures.contains(&figure);
+    let mut cluster =
+        LocalCluster::start(Options { replicas, is_balanced_by_hand: true, ..Options::default() }).await?;
+    let [(owner, _), (mut other, _)] = CELLS;
+    cluster.scale(2).await?;
+    // There and back cuts it off its neighbour.
+    for (cell, range) in CELLS.into_iter().chain([(other, LARGE), (owner, LARGE)]) {
+        cluster.move_range(range, cell).await?;
+    }
+    fill(&mut cluster, messages).await?;
+    if is_wanted(Figure::Neighbours) {
+        neighbours(&mut cluster).await?;
+    }
+    if is_wanted(Figure::Pause) {
+        pause(&mut cluster, other, rate).await?;
+        other = owner;
+    }
+    if is_wanted(Figure::Speed) {
+        speed(&mut cluster, other).await?;
+    }
+    cluster.finish().await
+}
+
+async fn fill(cluster: &mut LocalCluster, messages: u32) -> anyhow::Result<()> {
+    let config = Config {
+        within: LARGE.parse()?,
+        messages_per_sender: Some(messages.div_ceil(STORED_PAIRS)),
+        seconds: STEP_LIMIT.as_secs_f64(),
+        verify: false,
+        ..Config::new(cluster.target().await?, "stored", STORED_PAIRS)
+    };
+    let report = chat::run(config).await?;
+    report.assert_clean();
+    ensure!(report.total.acked >= messages.into(), "only {} messages were stored", report.total.acked);
+    println!("{:<34} {}, {:.0} a second", "messages stored", report.total.acked, report.summary().acked_per_s);
+    Ok(())
+}
+
+/// The copy is taken back afterwards.
+async fn neighbours(cluster: &mut LocalCluster) -> anyhow::Result<()> {
+    let [(source, _), (target, _)] = CELLS;
+    let without = p99s_ms(cluster, "without").await?;
+    cluster.begin_to_move(LARGE, target).await?;
+    cluster.wait_copying().await?;
+    let with = p99s_ms(cluster, "with").await?;
+    let goes_on = cluster.status().await?.moves.iter().any(|under_way| under_way.phase == "Copying");
+    ensure!(goes_on, "the copy has ended before its neighbours were measured: give more --messages");
+    for (side, (without, with)) in ["source", "target"].into_iter().zip(without.iter().zip(&with)) {
+        let times = with[NEIGHBOURS_CHATS / 2] / without[NEIGHBOURS_CHATS / 2];
+        let title = format!("p99 of others in the {side}, ms");
+        println!("{title:<34} {without:.1?}, during a copy {with:.1?}: {times:.1} times");
+    }
+    cluster.move_range(LARGE, source).await?;
+    rest(cluster).await
+}
+
+/// Of send to ack in the chats of each cell, the lowest first.
+async fn p99s_ms(cluster: &mut LocalCluster, name: &str) -> anyhow::Result<[Vec<f64>; 2]> {
+    let mut all = [Vec::new(), Vec::new()];
+    for number in 0..NEIGHBOURS_CHATS {
+        for ((cell, range), p99s) in CELLS.into_iter().zip(&mut all) {
+            let run = format!("{name}-{cell}-{number}");
+            let steady = pauses::steady(cluster.target().await?, &run, NEIGHBOURS, NEIGHBOURS_RATE);
+            let config = Config { within: range.parse()?, warmup_seconds: 1.0, seconds: NEIGHBOURS_SECONDS, ..steady };
+            let report = chat::run(config).await?;
+            report.assert_clean();
+            p99s.push(report.to_ack.quantiles().p99_ms);
+        }
+    }
+    all.iter_mut().for_each(|p99s| p99s.sort_by(f64::total_cmp));
+    Ok(all)
+}
+
+async fn pause(cluster: &mut LocalCluster, to: &str, rate: u32) -> anyhow::Result<()> {
+    let config = Config { within: LARGE.parse()?, ..pauses::steady(cluster.target().await?, "moving", SENDERS, rate) };
+    pauses::during(cluster, config, async |cluster| cluster.move_range_within(LARGE, to, STEP_LIMIT).await).await
+}
+
+/// From the wish to the new owner. Every later move would be as fast.
+async fn speed(cluster: &mut LocalCluster, to: &str) -> anyhow::Result<()> {
+    cluster.restart_with(&["--move-rate-mb", "1000"]).await?;
+    rest(cluster).await?;
+    let megabytes = cluster.megabytes().await?.context("`chatctl status` shows no size of the range")?;
+    let began = Instant::now();
+    cluster.move_range_within(LARGE, to, STEP_LIMIT).await?;
+    let seconds = began.elapsed().as_secs_f64();
+    println!("{:<34} {:.1}: {megabytes:.0} MB in {seconds:.1} s", "copy at full speed, MB/s", megabytes / seconds);
+    Ok(())
+}
+
+/// A range comes to a cell only when what was left of it there is gone.
+async fn rest(cluster: &mut LocalCluster) -> anyhow::Result<()> {
+    let rests = |status: &e2e_faults::Status| (status.is_whole() && status.moves.is_empty()).then_some(());
+    cluster.wait_for("no rows are left of a move", STEP_LIMIT, rests).await
+}
