@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_client::{Client, ClientEvent, Cseq, Events, UserId, from_body};
 use e2e_faults::chatctl::Chatctl;
+use e2e_faults::status::Replica;
 use e2e_faults::{LocalCluster, Options};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -57,12 +58,16 @@ async fn token(cluster: &LocalCluster, user: &str) -> anyhow::Result<String> {
     Ok(String::from_utf8(token.stdout)?.trim().to_owned())
 }
 
-/// Alice says hello to Bob. What the example prints.
+/// Alice says hello to Bob, through a follower. What the example prints.
 pub(crate) async fn say_hello(cluster: &mut LocalCluster) -> anyhow::Result<String> {
-    let client = cluster.follower().await?.client;
+    let follower = cluster.follower().await?;
+    say_hello_through(cluster, &follower).await
+}
+
+pub(crate) async fn say_hello_through(cluster: &LocalCluster, gateway: &Replica) -> anyhow::Result<String> {
     let token = token(cluster, "alice").await?;
     let mut example = Command::new(env!("CARGO_BIN_EXE_hello"));
-    example.arg(format!("ws://{client}/v1/ws")).arg(token).arg("bob").kill_on_drop(true);
+    example.arg(format!("ws://{}/v1/ws", gateway.client)).arg(token).arg("bob").kill_on_drop(true);
     let output = timeout(EXAMPLE_LIMIT, example.output()).await.context("the example did not end")??;
     let said = String::from_utf8(output.stdout)?;
     anyhow::ensure!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));

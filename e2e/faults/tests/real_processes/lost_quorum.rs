@@ -9,7 +9,7 @@ use e2e_faults::status::Status;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
 use tokio::time::timeout;
 
-use crate::documented_example::say_hello;
+use crate::documented_example::{say_hello, say_hello_through};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()> {
@@ -140,7 +140,8 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     // A cell that has nothing would be filled.
     bring(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
     cluster.move_range("2-10000000000000000", "c0").await?;
-    say_hello(&mut cluster).await?;
+    let gateway = cluster.leader_of("c1").await?;
+    say_hello_through(&cluster, &gateway).await?;
     let copy = tempfile::tempdir()?;
     cluster.save("c0-0", copy.path()).await?;
     let key = ConversationId::direct(&"alice".parse()?, &"bob".parse()?).home();
@@ -158,7 +159,8 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     })
     .await?;
     cluster.recover("c0 --from c0-0").await?;
-    let said = say_hello(&mut cluster).await?;
+    let gateway = cluster.leader_of("c1").await?;
+    let said = say_hello_through(&cluster, &gateway).await?;
     assert!(said.contains("durable as number 2 of "), "{said}");
     cluster.finish().await
 }
