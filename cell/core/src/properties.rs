@@ -224,7 +224,7 @@ proptest! {
         apply(&mut state, &log[cut..]);
         drop(state);
         let mut state = State::open(memory.database()).unwrap();
-        prop_assert_eq!(state.applied().0.map_or(0, |at| at.index), cut as u64);
+        prop_assert_eq!(state.applied_index(), cut as u64);
         apply(&mut state, &log[cut..]);
         prop_assert_eq!(state.digest(), straight.digest());
         prop_assert_eq!(dump(&mut state), dump(&mut straight));

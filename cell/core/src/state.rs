@@ -116,6 +116,11 @@ impl State {
         (*applied, membership.clone())
     }
 
+    /// Index of the last entry that was applied; 0 if none was.
+    pub fn applied_index(&self) -> u64 {
+        self.tables.position.applied.map_or(0, |at| at.index)
+    }
+
     /// The same, as of the last durable checkpoint: the log may be purged up to here.
     pub fn durable(&self) -> (Option<LogPosition>, Option<(LogPosition, Bytes)>) {
         (self.durable.applied, self.durable.membership.clone())

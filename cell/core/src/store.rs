@@ -19,4 +19,4 @@ pub(crate) use codec::Row;
 pub(crate) use disk::Disk;
 pub(crate) use index::{Index, IndexKey};
 pub(crate) use key::{Entity, KeyBytes, RowKey};
-pub(crate) use table::Table;
+pub(crate) use table::{Table, Touch};

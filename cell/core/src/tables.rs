@@ -175,8 +175,9 @@ impl Tables {
     /// After an entry: brings the indexes up to date, and notes what changed in ranges that leave.
     pub(crate) fn settle(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
         let (mut changes, index, mut indexed) = (std::mem::take(&mut self.changes), self.index, Vec::new());
-        each_table!(&mut *self, table => for key in table.take_touched().iter().map(RowKey::to_bytes) {
-            changes.iter_mut().for_each(|changes| changes.note(key, index));
+        each_table!(&mut *self, table => for (key, touch) in table.take_touched() {
+            let key = RowKey::to_bytes(&key);
+            changes.iter_mut().for_each(|changes| changes.note(key, touch, index));
             indexed.extend(table.is_indexed().then_some(key));
         });
         self.changes = changes;

@@ -140,7 +140,7 @@ impl Two {
         let mut digest = RunningDigest::of(reader, range).unwrap();
         let rows = digest.change(&rows).unwrap();
         let digest = digest.digest();
-        let (as_of, log_time) = (state.applied().0.unwrap().index, state.log_time());
+        let (as_of, log_time) = (state.applied_index(), state.log_time());
         let next = CopyProgress { next: progress.next + 1, as_of, ..progress };
         self.stage(to, (&source, attempt), rows, next);
         let install = InstallRange { source, attempt, range, epoch, term: 1, digest, log_time, load: 0 };

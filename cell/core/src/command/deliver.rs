@@ -115,7 +115,7 @@ fn note_activity(
     if let Some(before) = before {
         tables.activity.remove(&ActivityKey::new(at.user, before));
     }
-    tables.activity.insert_new(ActivityKey::new(at.user, useq), at.conversation);
+    tables.activity.insert_first(ActivityKey::new(at.user, useq), at.conversation);
     if makes_contact && expect_row(tables.users.get(&at.user)?, "user")?.shown_to == Audience::Contacts {
         effects.push(Effect::AudienceChanged { user: at.user });
     }

@@ -88,7 +88,7 @@ pub(super) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply
         let before = if is_copied { tables.row_bytes(key)? } else { None };
         match &before {
             Some(before) => incoming.digest.remove(key, before),
-            // It came and went between two rounds, as two rows of each message do: the next checkpoint need not look for it.
+            // It came and went between two rounds: the next checkpoint need not look for it.
             None if sent.is_none() && is_copied && moves_with(incoming.range, key) => continue,
             None => {}
         }

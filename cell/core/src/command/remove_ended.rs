@@ -39,7 +39,7 @@ pub(super) fn remove_ended(tables: &mut Tables) -> Result<Reply, Error> {
         ended.filter(|(_, entity)| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
     let mut budget = Budget(BLOCKS_MAX);
     // The index does not know yet what this entry has brought.
-    let brought = tables.ends.touched().iter().map(|key| key.at).min().unwrap_or(now);
+    let brought = tables.ends.touched().map(|key| key.at).min().unwrap_or(now);
     for (at, entity) in entities {
         let (first, last) = EndKey::between(entity, at.min(brought), now);
         let found = tables.ends.range(first, last)?.take(budget.0 as usize).map(|row| row.map(|(key, _)| key));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Disk;
 use super::codec::{self, Row};
-use super::disk::Part;
+use super::disk::{Part, RowChange};
 use super::key::{KeyBytes, RowKey};
 use super::table::{Freeze, Generation};
 use crate::Error;
@@ -65,16 +65,13 @@ impl Checkpoint {
     pub fn write_in_steps(self, between: impl Fn()) -> Result<WrittenCheckpoint, Error> {
         self.old.into_iter().flatten().for_each(|()| between());
         let disk = self.disk.write(|writer| {
-            let mut value = Vec::new();
             let mut tables: Vec<_> = self.frozen.iter().map(|table| table.rows().peekable()).collect();
-            while let Some((key, write)) = next_row(&mut tables) {
+            writer.change_rows(|value| {
                 between();
-                if write(&mut value) {
-                    writer.put(Part::Rows, key.as_slice(), &value)?;
-                } else {
-                    writer.delete(Part::Rows, key.as_slice())?;
-                }
-            }
+                let (key, write) = next_row(&mut tables)?;
+                Some(if write(value) { RowChange::Put(key) } else { RowChange::Delete(key) })
+            })?;
+            let mut value = Vec::new();
             codec::encode(Cell::KEY, &self.cell, &mut value);
             writer.put(Part::Cell, Cell::KEY, &value)?;
             codec::encode(Transfers::KEY, &self.transfers, &mut value);

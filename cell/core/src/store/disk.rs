@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use cell_types::KeyRange;
 use cell_types::planted::{Planted, is_planted};
-use redb::{Database, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition};
+use redb::{
+    CursorError, Database, Durability, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition,
+};
 
 use super::codec::{self, Row};
 use super::guarded::{Found, Guarded, storage};
-use super::key::{RowKey, hex};
+use super::key::{KeyBytes, RowKey, hex};
 use super::sizes::{Growth, Sizes};
 use crate::Error;
 use crate::cell::Position;
@@ -32,6 +34,12 @@ const FORMAT_KEY: &[u8] = b"format";
 
 /// Present while a snapshot is being received: such a file is no state yet.
 const PROGRESS_KEY: &[u8] = b"receiving";
+
+/// Few such rows share a page, so nearly each new one splits a leaf and has its branch made anew.
+const LARGE_ROW_LEN: usize = 1 << 10;
+
+/// Of rows that go into the tree together: that takes a fraction of a millisecond, in which a checkpoint cannot rest.
+const RUN_LEN_MAX: usize = 128 << 10;
 
 type Bytes = &'static [u8];
 
@@ -208,6 +216,13 @@ fn commit(mut write: redb::WriteTransaction) -> Result<(), Error> {
     write.commit().map_err(storage)
 }
 
+/// What becomes of the row with this key.
+#[derive(Clone, Copy)]
+pub(crate) enum RowChange {
+    Put(KeyBytes),
+    Delete(KeyBytes),
+}
+
 /// The tables inside a transaction.
 pub(crate) struct Writer<'t> {
     rows: redb::Table<'t, Bytes, Bytes>,
@@ -225,10 +240,43 @@ impl<'t> Writer<'t> {
     pub(crate) fn put(&mut self, part: Part, key: &[u8], value: &[u8]) -> Result<(), Error> {
         match part {
             Part::Cell => drop(self.cell.insert(key, value).map_err(storage)?),
-            Part::Rows => {
-                let before = self.rows.insert(key, value).map_err(storage)?;
-                self.growth.note(key, before.map(|value| value.value().len()), Some(value.len()));
+            Part::Rows => drop(self.put_row(key, value)?),
+        }
+        Ok(())
+    }
+
+    /// Whether it is new.
+    fn put_row(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Error> {
+        let before = self.rows.insert(key, value).map_err(storage)?.map(|value| value.value().len());
+        self.growth.note(key, before, Some(value.len()));
+        Ok(before.is_none())
+    }
+
+    /// Changes [`Part::Rows`] as `next` says, which leaves each value in the buffer. New rows that follow a large one without a stored
+    /// row in between go in together, as do nearly all of a range that comes.
+    pub(crate) fn change_rows(&mut self, mut next: impl FnMut(&mut Vec<u8>) -> Option<RowChange>) -> Result<(), Error> {
+        let mut value = Vec::new();
+        let mut change = next(&mut value);
+        while let Some(first) = change {
+            let run_after = match first {
+                RowChange::Put(key) => {
+                    (self.put_row(key.as_slice(), &value)? && value.len() >= LARGE_ROW_LEN).then_some(key)
+                }
+                RowChange::Delete(key) => self.delete(Part::Rows, key.as_slice()).map(|()| None)?,
+            };
+            change = next(&mut value);
+            let Some(after) = run_after else { continue };
+            let (mut cursor, mut len) = (self.rows.lower_bound_mut(Excluded(after.as_slice())).map_err(storage)?, 0);
+            while let Some(RowChange::Put(key)) = change.filter(|_| len < RUN_LEN_MAX) {
+                match cursor.insert_before(key.as_slice(), value.as_slice()) {
+                    Err(CursorError::UnorderedKey) => break,
+                    inserted => inserted.map_err(storage)?,
+                }
+                self.growth.note(key.as_slice(), None, Some(value.len()));
+                len += key.as_slice().len() + value.len();
+                change = next(&mut value);
             }
+            cursor.close().map_err(storage)?;
         }
         Ok(())
     }

@@ -9,8 +9,18 @@ use crate::Error;
 /// A row in memory; deleted if it has no value.
 pub(crate) struct Slot<V> {
     pub(crate) value: Option<Value<V>>,
-    /// Nothing below has this key, so deleting the row leaves nothing to write.
-    pub(super) is_fresh: bool,
+    pub(super) origin: Origin,
+}
+
+/// What was under a key before its slot was made.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// Perhaps a row below.
+    Stored,
+    /// Nothing below, so deleting the row leaves nothing to write.
+    Free,
+    /// Nor had the key ever had a row.
+    Unused,
 }
 
 /// How a row is kept in memory.

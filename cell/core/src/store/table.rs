@@ -9,7 +9,7 @@ use super::codec::{self, Row};
 use super::key::RowKey;
 use super::long_rows::LongRows;
 use super::merge::{Found, Merged};
-use super::slot::{Slot, Value};
+use super::slot::{Origin, Slot, Value};
 use super::{Disk, Entity};
 use crate::Error;
 
@@ -20,7 +20,7 @@ pub(crate) struct Table<K, V> {
     disk: Arc<Disk>,
     long: LongRows<K, V>,
     /// Rows that may have changed since they were asked for, while somebody follows them.
-    touched: Option<Vec<K>>,
+    touched: Option<Vec<(K, Touch)>>,
     /// Keys without a row, where [`Self::remove_all`] has been: it need not pass them again, which takes as long as removing them did.
     cleared: Option<RangeInclusive<K>>,
     /// See [`Self::take_carried`].
@@ -31,6 +31,15 @@ pub(crate) struct Table<K, V> {
 const CONTENT_LEN_USUAL: usize = 4 << 10;
 
 pub(crate) type Generation<K, V> = BTreeMap<K, Slot<V>>;
+
+/// What has happened to a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Touch {
+    /// Anything, or nothing after all.
+    Changed,
+    /// It came by [`Table::insert_first`] and is gone before any checkpoint had it. That differs between replicas: `apply` must not go by it.
+    Transient,
+}
 
 /// What a table hands to a checkpoint.
 pub(crate) struct Freeze<K, V> {
@@ -58,14 +67,14 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         self.touched = (is_followed || K::IS_INDEXED).then(|| self.take_touched());
     }
 
-    /// The rows that may have changed since the last call, some of them several times.
-    pub(crate) fn take_touched(&mut self) -> Vec<K> {
+    /// The rows that may have changed since the last call, in order, some of them several times.
+    pub(crate) fn take_touched(&mut self) -> Vec<(K, Touch)> {
         self.touched.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// The same, and they stay noted.
-    pub(crate) fn touched(&self) -> &[K] {
-        self.touched.as_deref().unwrap_or_default()
+    pub(crate) fn touched(&self) -> impl Iterator<Item = &K> {
+        self.touched.iter().flatten().map(|(key, _)| key)
     }
 
     /// Bytes beyond the usual in rows that were taken up to be changed since the last call. All of such a row stays in memory, and is
@@ -81,10 +90,14 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// The row is about to change, or something about it has that it does not say itself.
     pub(crate) fn touch(&mut self, key: K) {
+        self.note(key, Touch::Changed);
+    }
+
+    fn note(&mut self, key: K, touch: Touch) {
         self.long.forget(&key);
         self.cleared.take_if(|cleared| cleared.contains(&key));
-        if let Some(touched) = self.touched.as_mut().filter(|touched| touched.last() != Some(&key)) {
-            touched.push(key);
+        if let Some(touched) = self.touched.as_mut().filter(|touched| touched.last() != Some(&(key, touch))) {
+            touched.push((key, touch));
         }
     }
 
@@ -101,7 +114,9 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let slot = match self.active.entry(*key) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(place) => match below(&self.base, &self.disk, key)? {
-                Some(value) => place.insert(Slot { value: Some(carry(value, &mut self.carried)), is_fresh: false }),
+                Some(value) => {
+                    place.insert(Slot { value: Some(carry(value, &mut self.carried)), origin: Origin::Stored })
+                }
                 None => return Ok(None),
             },
         };
@@ -115,8 +130,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(place) => {
                 let value = below(&self.base, &self.disk, key)?.map(|value| carry(value, &mut self.carried));
-                let is_fresh = value.is_none();
-                place.insert(Slot { value, is_fresh })
+                let origin = if value.is_none() { Origin::Free } else { Origin::Stored };
+                place.insert(Slot { value, origin })
             }
         };
         slot.value.get_or_insert_with(|| Value::Decoded(Arc::new(make()))).change(key)
@@ -124,20 +139,34 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// Adds a row whose key is known to be free, which saves looking for it.
     pub(crate) fn insert_new(&mut self, key: K, value: V) {
+        self.insert(key, value, Origin::Free);
+    }
+
+    /// The same if the key has never had a row, and this one stays as it is until it is removed. See [`Touch::Transient`].
+    pub(crate) fn insert_first(&mut self, key: K, value: V) {
+        self.insert(key, value, Origin::Unused);
+    }
+
+    fn insert(&mut self, key: K, value: V, origin: Origin) {
         self.touch(key);
-        let slot = self.active.entry(key).or_insert(Slot { value: None, is_fresh: true });
+        let slot = self.active.entry(key).or_insert(Slot { value: None, origin });
         debug_assert!(slot.value.is_none(), "{} row {:?} is not new", V::NAME, key.to_bytes());
         slot.value = Some(Value::Decoded(Arc::new(value)));
     }
 
     /// Deletes a row; one that is not there is no matter.
     pub(crate) fn remove(&mut self, key: &K) {
-        self.touch(*key);
+        let mut touch = Touch::Changed;
         match self.active.entry(*key) {
-            Entry::Occupied(slot) if slot.get().is_fresh => drop(slot.remove()),
-            Entry::Occupied(mut slot) => slot.get_mut().value = None,
-            Entry::Vacant(place) => drop(place.insert(Slot { value: None, is_fresh: false })),
+            Entry::Occupied(mut slot) if slot.get().origin == Origin::Stored => slot.get_mut().value = None,
+            Entry::Occupied(slot) => {
+                if slot.remove().origin == Origin::Unused {
+                    touch = Touch::Transient;
+                }
+            }
+            Entry::Vacant(place) => drop(place.insert(Slot { value: None, origin: Origin::Stored })),
         }
+        self.note(*key, touch);
     }
 
     /// Rows from `first` to `last`, both included, in key order.
@@ -184,7 +213,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         }
         self.touch(typed);
         // Whoever puts a row for the first time knows that nothing is below; who replaces one has looked at it.
-        let slot = self.active.entry(typed).or_insert(Slot { value: None, is_fresh: false });
+        let slot = self.active.entry(typed).or_insert(Slot { value: None, origin: Origin::Stored });
         slot.value = Some(Value::Encoded(value.into()));
         Some(Ok(()))
     }
@@ -252,7 +281,7 @@ fn below<K: RowKey, V: Row>(base: &Generation<K, V>, disk: &Disk, key: &K) -> Re
 mod tests {
     use std::collections::BTreeMap;
 
-    use cell_types::{ConversationId, PlacementKey, UserKey};
+    use cell_types::{ConversationId, KeyRange, PlacementKey, UserKey};
     use proptest::prelude::*;
 
     use super::*;
@@ -315,6 +344,33 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(48))]
+
+        #[test]
+        fn large_rows_are_written_and_counted_whatever_lies_between_them(
+            checkpoints in proptest::collection::vec(proptest::collection::btree_map(0..24_u8, 0..5_usize, 1..24), 1..5),
+        ) {
+            let (mut tested, mut model) = (Tested::new(), BTreeMap::new());
+            for changes in checkpoints {
+                for (n, kind) in changes {
+                    // Three of the largest end a run.
+                    if let Some(len) = [10, 2_000, 2_001, 50_000].get(kind) {
+                        *tested.table.get_mut_or(&key(n), || row(0)).unwrap() = row(*len);
+                        model.insert(key(n).to_bytes().as_slice().to_vec(), encoded(n, *len));
+                    } else {
+                        tested.table.remove(&key(n));
+                        model.remove(key(n).to_bytes().as_slice());
+                    }
+                }
+                tested.begin();
+                tested.end();
+                let disk = &tested.table.disk;
+                for key in (0..24).map(|n| key(n).to_bytes()) {
+                    prop_assert!(disk.raw(key.as_slice()).unwrap().as_ref() == model.get(key.as_slice()));
+                }
+                let bytes: usize = model.iter().map(|(key, value)| key.len() + value.len()).sum();
+                prop_assert_eq!(disk.bytes(KeyRange::ALL, [KeyRange::ALL].into_iter()), bytes as u64);
+            }
+        }
 
         #[test]
         fn a_table_reads_like_a_map_wherever_its_rows_are(

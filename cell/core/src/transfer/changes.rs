@@ -2,6 +2,9 @@
 //!
 //! A long copy leaves many keys, and people wait for whatever holds the state. So they are kept in generations: one that is
 //! sealed is shared with its reader instead of copied, is forgotten as a whole, and freed bit by bit.
+//!
+//! Most keys of a busy range are of transient rows: each message moves its conversation to the top of two lists. They are kept apart, so
+//! that a leader can pass over those which the target cannot have (ADR 0057).
 
 use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
@@ -10,6 +13,7 @@ use bytes::Bytes;
 use cell_types::small_world::Limit;
 use cell_types::{Attempt, KeyRange};
 
+use crate::store::Touch;
 use crate::store::key::{KeyBytes, moves_with};
 
 /// Rows that are followed at most, at about a hundred bytes each on every replica and forty more in the leader's digest, whose table
@@ -33,40 +37,58 @@ pub(crate) struct Changes {
     open: Generation,
     /// What is still to be freed.
     forgotten: Vec<btree_map::IntoIter<KeyBytes, u64>>,
+    forgotten_transient: Vec<btree_map::IntoIter<(u64, KeyBytes), u64>>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Generation {
     /// Keys, and the last entry that may have changed them.
     rows: BTreeMap<KeyBytes, u64>,
-    /// The last of those entries.
+    /// Rows that came and went within this generation, by the entry that made them; and the entry that removed them.
+    transient: BTreeMap<(u64, KeyBytes), u64>,
+    /// The last of all those entries.
     last: u64,
+}
+
+impl Generation {
+    fn len(&self) -> usize {
+        self.rows.len() + self.transient.len()
+    }
 }
 
 /// The rows that may have changed after an entry, as they were known at one moment; to be read without the state.
 #[derive(Debug)]
 pub struct ChangedRows {
     after: u64,
+    /// Transient rows that came after this entry are left out.
+    horizon: u64,
     generations: Vec<Arc<Generation>>,
 }
 
 impl Changes {
     pub(crate) fn new(attempt: Attempt, range: KeyRange, since: u64) -> Self {
-        let (sealed, open, forgotten) = Default::default();
-        Self { attempt, range, since, has_overflowed: false, sealed, open, forgotten }
+        let (sealed, open, forgotten, forgotten_transient) = Default::default();
+        Self { attempt, range, since, has_overflowed: false, sealed, open, forgotten, forgotten_transient }
     }
 
-    pub(crate) fn note(&mut self, key: KeyBytes, index: u64) {
+    pub(crate) fn note(&mut self, key: KeyBytes, touch: Touch, index: u64) {
         if !moves_with(self.range, key.as_slice()) {
             return;
         }
-        let followed = self.sealed.iter().map(|sealed| sealed.rows.len()).sum::<usize>() + self.open.rows.len();
+        let followed = self.sealed.iter().map(|sealed| sealed.len()).sum::<usize>() + self.open.len();
         if followed >= Limit::ChangedRows.or(ROWS_MAX) {
             self.has_overflowed = true;
             self.forget(index);
         }
         self.forgotten.pop_if(|rows| rows.nth(FREED_AT_ONCE - 1).is_none());
-        self.open.rows.insert(key, index);
+        self.forgotten_transient.pop_if(|rows| rows.nth(FREED_AT_ONCE - 1).is_none());
+        if touch == Touch::Transient
+            && let Some(came) = self.open.rows.remove(&key)
+        {
+            self.open.transient.insert((came, key), index);
+        } else {
+            self.open.rows.insert(key, index);
+        }
         self.open.last = index;
     }
 
@@ -75,7 +97,10 @@ impl Changes {
         self.since = self.since.max(upto);
         self.sealed.push(Arc::new(std::mem::take(&mut self.open)));
         let copied = self.sealed.extract_if(.., |sealed| sealed.last <= self.since).filter_map(Arc::into_inner);
-        self.forgotten.extend(copied.map(|generation| generation.rows.into_iter()).filter(|rows| rows.len() > 0));
+        for Generation { rows, transient, .. } in copied {
+            self.forgotten.extend((!rows.is_empty()).then(|| rows.into_iter()));
+            self.forgotten_transient.extend((!transient.is_empty()).then(|| transient.into_iter()));
+        }
     }
 
     /// `None` if that is not known any more. Copies the keys that are not sealed.
@@ -84,12 +109,20 @@ impl Changes {
             return None;
         }
         let all = self.sealed.iter().cloned().chain([Arc::new(self.open.clone())]);
-        Some(ChangedRows { after: index, generations: all.filter(|generation| generation.last > index).collect() })
+        let generations = all.filter(|generation| generation.last > index).collect();
+        Some(ChangedRows { after: index, horizon: u64::MAX, generations })
     }
 }
 
 impl ChangedRows {
-    /// Each key once.
+    /// Without the rows that came after the entry `horizon` and went before a checkpoint of this replica had them. Nobody may have learnt
+    /// of a later entry's rows but from those checkpoints: neither from another replica, nor by earlier [`Self::keys`].
+    #[must_use]
+    pub fn without_transient_after(self, horizon: u64) -> Self {
+        Self { horizon, ..self }
+    }
+
+    /// Each key once, unless it was a transient row's and is used again.
     pub fn keys(&self) -> Box<dyn Iterator<Item = Bytes> + Send + '_> {
         self.keys_upto(None)
     }
@@ -98,7 +131,10 @@ impl ChangedRows {
     pub fn keys_upto<'a>(&'a self, end: Option<&'a [u8]>) -> Box<dyn Iterator<Item = Bytes> + Send + 'a> {
         Box::new(self.generations.iter().enumerate().flat_map(move |(place, generation)| {
             let comes_later = move |key| self.generations[place + 1..].iter().any(|later| later.rows.contains_key(key));
-            let rows = generation.rows.iter().take_while(move |(key, _)| end.is_none_or(|end| key.as_slice() <= end));
+            let is_within = move |(key, _): &(&KeyBytes, _)| end.is_none_or(|end| key.as_slice() <= end);
+            let transient = generation.transient.iter().take_while(|((came, _), _)| *came <= self.horizon);
+            let transient = transient.map(|((_, key), went)| (key, went)).filter(is_within);
+            let rows = generation.rows.iter().take_while(is_within).chain(transient);
             let rows = rows.filter(move |(key, last)| **last > self.after && !comes_later(*key));
             rows.map(|(key, _)| Bytes::copy_from_slice(key.as_slice()))
         }))
@@ -124,7 +160,7 @@ mod tests {
     #[test]
     fn sealed_keys_are_shared_with_their_reader_and_go_when_they_are_copied() {
         let mut changes = changes();
-        changes.note(key(1), 2);
+        changes.note(key(1), Touch::Changed, 2);
         changes.forget(1);
         let read = changes.after(1).unwrap();
         assert!(matches!(&read.generations[..], [only] if Arc::ptr_eq(only, &changes.sealed[0])));
@@ -136,10 +172,10 @@ mod tests {
     #[test]
     fn forgotten_keys_are_freed_while_others_are_noted() {
         let mut changes = changes();
-        (0..100).for_each(|n| changes.note(key(n), 2));
+        (0..100).for_each(|n| changes.note(key(n), Touch::Changed, 2));
         changes.forget(2);
         let left = [0; 7].map(|n| {
-            changes.note(key(n), 3);
+            changes.note(key(n), Touch::Changed, 3);
             changes.forgotten.iter().map(ExactSizeIterator::len).sum::<usize>()
         });
         assert_eq!(left, [84, 68, 52, 36, 20, 4, 0]);
@@ -155,7 +191,7 @@ mod tests {
                     changes.forget(upto);
                     since = upto.max(since);
                 } else {
-                    changes.note(key(n), index);
+                    changes.note(key(n), Touch::Changed, index);
                     model.insert(n, index);
                 }
                 prop_assert!(changes.after(since - 1).is_none());

@@ -35,6 +35,11 @@ impl Copying {
         Self { two, offer, rows, progress }
     }
 
+    /// Index of the source's last entry.
+    fn applied(&self) -> u64 {
+        self.two.cells[0].state.applied_index()
+    }
+
     fn stage(&mut self, rows: Vec<StagedRow>) {
         let last = rows.iter().map(|(key, _)| key.to_vec()).max().unwrap_or_default();
         let after = last.max(self.progress.after.clone());
@@ -109,6 +114,50 @@ fn what_has_changed_of_the_copied_part_may_follow_before_the_rest_is_copied() {
         copying.stage(changed);
         copying.stage(rest);
         assert_eq!(copying.two.cells[1].state.transfers().incoming[0].digest, digest, "after {copied} rows");
+    }
+}
+
+#[test]
+fn a_round_is_no_longer_for_more_messages_between_two_people() {
+    let keys_after = |messages| {
+        let (mut copying, [one, other]) = (Copying::new(), lower_users());
+        let horizon = copying.applied();
+        (0..messages).for_each(|_| drop(copying.two.send(one, other, "more")));
+        let changed = || copying.two.cells[0].state.changed_rows(copying.offer.attempt, horizon).unwrap();
+        (changed().without_transient_after(horizon).keys().count(), changed().keys().count())
+    };
+    let ((few, all_of_few), (many, all_of_many)) = (keys_after(2), keys_after(5));
+    assert_eq!((many - few, all_of_many - all_of_few), (0, 2 * 3));
+}
+
+#[test]
+fn no_row_is_passed_over_that_the_target_has_from_a_checkpoint_or_a_round() {
+    const STEPS: u32 = 5;
+    for life in 0..3_u32.pow(STEPS) {
+        let (mut copying, [one, other]) = (Copying::new(), lower_users());
+        let OfferRange { attempt, range, .. } = copying.offer;
+        let (mut as_of, mut horizon, mut is_swept) = (copying.progress.as_of, copying.applied(), false);
+        for step in (0..STEPS).map(|place| life / 3_u32.pow(place) % 3).chain([2, 2]) {
+            let source = &mut copying.two.cells[0];
+            match step {
+                0 => drop(source.send(one, other, "more")),
+                1 => source.checkpoint(),
+                _ if !std::mem::replace(&mut is_swept, true) => {
+                    let (rows, _) = source.state.range_reader().rows(range, &[], usize::MAX).unwrap();
+                    copying.stage(rows);
+                }
+                _ => {
+                    let changed = source.state.changed_rows(attempt, as_of).unwrap().without_transient_after(horizon);
+                    let rows = source.state.rows(changed.keys(), usize::MAX).unwrap().unwrap();
+                    copying.stage(rows);
+                    (as_of, horizon) = (copying.applied(), copying.applied());
+                }
+            }
+        }
+        let [source, target] = &mut copying.two.cells;
+        source.checkpoint();
+        let digest = source.state.range_reader().digest(range).unwrap();
+        assert_eq!(target.state.transfers().incoming[0].digest, digest, "life {life}");
     }
 }
 

@@ -212,7 +212,7 @@ async fn get_node(
     // A leader that has ended may do so again: the others have the first chance.
     let gives_way = !inner.options.is_alone() && base.store.was_leader(node).map_err(io)?;
     let pause = if gives_way { inner.options.election.1 } else { Duration::ZERO };
-    let last_log = base.store.last_log().max(machine.read(|state| state.applied().0.map_or(0, |at| at.index)));
+    let last_log = base.store.last_log().max(machine.read(|state| state.applied_index()));
     let confirming = boot::confirm(&inner.links, base, node, (&inner.options, &voters), last_log);
     let mut waiting = pin!(async { tokio::join!(confirming, tokio::time::sleep(pause)) });
     let confirmed = loop {

@@ -73,7 +73,7 @@ fn a_replica_whose_digest_differs_stops_for_good() {
         world.send().await;
         let leader = world.leader().await;
         let compare = world.replica(leader).read(|state| cell_core::record::CompareDigest {
-            index: state.applied().0.unwrap().index,
+            index: state.applied_index(),
             digest: state.digest() ^ 1,
         });
         // A wrong comparison makes every replica the one that differs.

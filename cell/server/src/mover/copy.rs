@@ -5,9 +5,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cell_core::Command;
 use cell_core::record::{NoteCopied, OfferRange, StageRows};
 use cell_core::transfer::{ChangedRows, CopyProgress, Outgoing, RangeReader, RunningDigest, StagedRow, weigh};
+use cell_core::{Command, State};
 use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::CellName;
 use cell_types::small_world::catch_up_period;
@@ -47,6 +47,8 @@ pub(super) struct Copy<'a> {
     term: u64,
     source: CellName,
     progress: CopyProgress,
+    /// The target has nothing of a later entry but what was in this replica's checkpoints, or under the keys of an earlier one.
+    horizon: u64,
     /// How long the target took for the last message.
     took: Duration,
     /// When the next chunk may go, by the rate.
@@ -58,6 +60,8 @@ pub(super) struct Copy<'a> {
 /// Everything is at the target but what changes now.
 pub(super) struct Ready {
     pub(super) progress: CopyProgress,
+    /// See [`ChangedRows::without_transient_after`].
+    pub(super) horizon: u64,
     /// Of the range as the target has it.
     pub(super) digest: RunningDigest,
     /// Thousandths of a mailbox entry per second.
@@ -86,6 +90,7 @@ impl<'a> Copy<'a> {
             term,
             source,
             progress: CopyProgress::default(),
+            horizon: u64::MAX,
             took: Duration::ZERO,
             next_at: Instant::now(),
             hurries: false,
@@ -94,6 +99,7 @@ impl<'a> Copy<'a> {
 
     pub(super) async fn run(mut self, line: &mut Line) -> Result<Ready, Stop> {
         self.offer(line).await?;
+        self.find_horizon().await;
         // Links to the target take their time, and a light range is frozen within milliseconds of the hint below.
         self.tools.caller.board.expect(&self.outgoing.to);
         self.sweep(line).await?;
@@ -108,7 +114,7 @@ impl<'a> Copy<'a> {
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
         // Last, since those rounds may take seconds: a load that rises meanwhile would make the target seem light.
         let load = self.tools.home.rate(self.outgoing.range);
-        Ok(Ready { progress: self.progress.clone(), digest, load })
+        Ok(Ready { progress: self.progress.clone(), horizon: self.horizon, digest, load })
     }
 
     async fn offer(&mut self, line: &mut Line) -> Result<(), Stop> {
@@ -137,6 +143,14 @@ impl<'a> Copy<'a> {
             }
             self.still_on()?;
             sleep(PAUSE).await;
+        }
+    }
+
+    /// After the offer: a former leader may have sent any row that was committed before. Without an answer, no row is left out.
+    async fn find_horizon(&mut self) {
+        let replica = &self.tools.caller.replica;
+        if replica.read_index().await.is_ok() {
+            self.horizon = replica.read(State::applied_index).unwrap_or(u64::MAX);
         }
     }
 
@@ -325,17 +339,21 @@ impl<'a> Copy<'a> {
     }
 
     /// Keys of the rows that changed since the target has them, and up to which entry.
-    fn changed(&self) -> Result<(ChangedRows, u64), Stop> {
-        let Self { outgoing, progress, .. } = self;
+    fn changed(&mut self) -> Result<(ChangedRows, u64), Stop> {
+        let Self { outgoing, progress, .. } = &*self;
         let changed = self.tools.caller.replica.read(|state| {
-            let applied = state.applied().0.map_or(0, |at| at.index);
             let changed = state.changed_rows(outgoing.attempt, progress.as_of);
-            changed.map(|changed| (changed, applied)).ok_or_else(|| state.changes_overflowed(outgoing.attempt))
+            changed
+                .map(|changed| (changed, state.applied_index()))
+                .ok_or_else(|| state.changes_overflowed(outgoing.attempt))
         });
-        changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
+        let (changed, applied) = changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
             true => self.outrun("too much has changed"),
             false => Stop::GivenUp("what has changed is not known after a restart or a snapshot"),
-        })
+        })?;
+        let changed = changed.without_transient_after(self.horizon);
+        self.horizon = self.horizon.max(applied);
+        Ok((changed, applied))
     }
 
     /// Half of the range takes half as long, and changes half as fast.

@@ -95,11 +95,11 @@ async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>
 
 /// What is still missing at the target, and at the end the order to take the range; mostly in one message.
 fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Ready) -> Option<Vec<Vec<Command>>> {
-    let Ready { ref progress, ref mut digest, load } = *ready;
+    let Ready { ref progress, horizon, ref mut digest, load } = *ready;
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
     let found = tools.caller.replica.query(|state| {
         let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
-        let as_of = state.applied().0.map_or(0, |at| at.index);
+        let (changed, as_of) = (changed.without_transient_after(horizon), state.applied_index());
         Ok(Some((state.rows(changed.keys(), Limit::LastBytes.or(LAST_BYTES_MAX))?, as_of, state.log_time())))
     });
     let (Some(rows), as_of, log_time) = found?? else {

@@ -27,7 +27,7 @@ pub(super) struct Made {
 
 impl Made {
     fn by(state: &State) -> Self {
-        let index = state.applied().0.map_or(0, |at| at.index);
+        let index = state.applied_index();
         let (registry, ranges) = (state.registry().to_vec(), state.ranges().to_vec());
         Self { index, registry, ranges, transfers: state.transfers().clone() }
     }

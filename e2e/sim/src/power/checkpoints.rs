@@ -92,7 +92,7 @@ fn open(volume: &dyn Volume) -> io::Result<State> {
 }
 
 fn catch_up(state: &mut State, log: &[Batch]) -> Result<(), Error> {
-    let applied = state.applied().0.map_or(0, |at| at.index);
+    let applied = state.applied_index();
     for (index, batch) in (1..).zip(log).skip_while(|(index, _)| *index <= applied) {
         state.apply(LogPosition { term: 1, node: NodeId::new(1), index }, batch, &mut Vec::new())?;
     }
