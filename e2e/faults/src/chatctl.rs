@@ -53,9 +53,18 @@ impl Chatctl {
         self.ask(data, arguments, limit).await
     }
 
-    /// `chatctl move`, and waits until the range has arrived.
-    pub async fn move_range(&self, data: &Path, range: &str, to: &str, limit: Duration) -> anyhow::Result<()> {
-        self.ask(data, &["move", range, "--to", to], limit).await
+    /// `chatctl move`: asks only, or waits until the range has arrived.
+    pub async fn move_range(
+        &self,
+        data: &Path,
+        range: &str,
+        to: &str,
+        waits: bool,
+        limit: Duration,
+    ) -> anyhow::Result<()> {
+        let arguments: &[&str] =
+            if waits { &["move", range, "--to", to] } else { &["move", range, "--to", to, "--no-wait"] };
+        self.ask(data, arguments, limit).await
     }
 
     /// `chatctl recover`, and waits until the cell goes on.
@@ -70,7 +79,7 @@ impl Chatctl {
         command
     }
 
-    pub(crate) async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
+    async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
         let mut command = self.command(data, arguments);
         let asked = arguments.join(" ");
         let ended =

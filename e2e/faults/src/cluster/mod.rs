@@ -153,12 +153,12 @@ impl LocalCluster {
 
     /// The same for a large one.
     pub async fn move_range_within(&self, range: &str, to: &str, limit: Duration) -> anyhow::Result<()> {
-        self.chatctl.move_range(&self.data, range, to, limit).await
+        self.chatctl.move_range(&self.data, range, to, true, limit).await
     }
 
     /// Only asks for it; the work goes on by itself.
     pub async fn begin_to_move(&self, range: &str, to: &str) -> anyhow::Result<()> {
-        self.chatctl.ask(&self.data, &["move", range, "--to", to, "--no-wait"], SCALE_LIMIT).await
+        self.chatctl.move_range(&self.data, range, to, false, SCALE_LIMIT).await
     }
 
     /// Has a cell go on without the volumes that are lost, and waits until it serves.
