@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Status;
-use cell_types::{CellName, ReplicaName, Role, Space, VolumeId};
-use operator_plan::{FoundingRecord, Observed, ObservedCell, Process, ReplicaStatus, Slot};
+use cell_types::{CellName, Incarnation, ReplicaName, Role, Space, VolumeId};
+use operator_plan::{FoundingRecord, Observed, ObservedCell, Process, Recovery, ReplicaStatus, Slot};
 
 use crate::names::number_after;
 
@@ -33,8 +33,8 @@ pub struct Look {
     pub ending: BTreeSet<ReplicaName>,
     /// Slots whose process was started by older settings, or from an older image.
     pub outdated: BTreeSet<ReplicaName>,
-    /// Slots whose process was started before its cell was recovered.
-    pub of_earlier_incarnation: BTreeSet<ReplicaName>,
+    /// Which incarnation of its cell each process was told, where a restart would tell it the one that is recorded.
+    pub started_as: BTreeMap<ReplicaName, Incarnation>,
     /// Slots whose volume has been out of reach for so long that it may be given up.
     pub lost: BTreeSet<ReplicaName>,
     /// What those said that answered.
@@ -45,6 +45,8 @@ pub struct Look {
     pub founded: BTreeSet<CellName>,
     /// Cells that are known to have ended.
     pub ended: BTreeSet<CellName>,
+    /// The last recovery of each cell that had one.
+    pub recoveries: BTreeMap<CellName, Recovery>,
     /// A number that no cell has had, as far as the executor remembers.
     pub next_cell: u32,
 }
@@ -57,6 +59,7 @@ impl From<Look> for Observed {
         let mut cells: BTreeMap<CellName, ObservedCell> = BTreeMap::new();
         for replica in slots {
             let Some(cell) = replica.cell() else { continue };
+            let incarnation = Recovery::incarnation_after(look.recoveries.get(&cell));
             let slot = Slot {
                 volume_exists: look.volumes.contains(replica),
                 volume_ending: look.volumes_ending.contains(replica),
@@ -66,7 +69,7 @@ impl From<Look> for Observed {
                 failure: look.failures.remove(replica),
                 ending: look.ending.contains(replica),
                 outdated: look.outdated.contains(replica),
-                of_earlier_incarnation: look.of_earlier_incarnation.contains(replica),
+                of_earlier_incarnation: look.started_as.get(replica).is_some_and(|told| *told < incarnation),
                 lost: look.lost.contains(replica),
                 status: look.statuses.remove(replica).map(in_plan),
             };
@@ -78,6 +81,7 @@ impl From<Look> for Observed {
         for (cell, seen) in &mut cells {
             seen.founding_confirmed = look.founded.contains(cell);
             seen.end_confirmed = look.ended.contains(cell);
+            seen.recovered_from = look.recoveries.remove(cell).and_then(|recovery| recovery.leader);
         }
         let next_cell = look.next_cell.max(number_after(cells.keys()));
         Self { cells, next_cell }
@@ -128,7 +132,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Incarnation, ReplicaCount};
+    use cell_types::ReplicaCount;
 
     use super::*;
 
@@ -156,5 +160,24 @@ mod tests {
             observed.cells.iter().map(|(cell, seen)| (cell.as_str(), seen.founding_confirmed)).collect();
         assert_eq!((cells, observed.next_cell), (vec![("c0", false), ("c1", false), ("c4", true)], 5));
         assert_eq!(Observed::from(Look { next_cell: 9, ..look }).next_cell, 9);
+    }
+
+    #[test]
+    fn a_process_is_of_before_if_it_was_told_an_earlier_incarnation_than_is_recorded() {
+        let [old, new, unsure, other] =
+            ["c0-0", "c0-1", "c0-2", "c1-0"].map(|name| name.parse::<ReplicaName>().unwrap());
+        let (first, second) = (Incarnation::new(1), Incarnation::new(2));
+        let recovery =
+            Recovery { incarnation: second, from: VolumeId::new(7), leader: Some(old.clone()), claims: Vec::new() };
+        let observed = Observed::from(Look {
+            volumes: [old.clone(), new.clone(), unsure, other.clone()].into(),
+            started_as: [(old.clone(), first), (new, second), (other, first)].into(),
+            recoveries: [("c0".parse().unwrap(), recovery)].into(),
+            ..Look::default()
+        });
+        let slots = observed.cells.values().flat_map(|seen| &seen.slots);
+        let of_before: Vec<_> = slots.filter(|(_, slot)| slot.of_earlier_incarnation).map(|(name, _)| name).collect();
+        let leaders: Vec<_> = observed.cells.values().map(|seen| seen.recovered_from.as_ref()).collect();
+        assert_eq!((of_before, leaders), (vec![&old], vec![Some(&old), None]));
     }
 }

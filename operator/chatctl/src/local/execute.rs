@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use cell_types::{Incarnation, ReplicaName};
 use operator_adapter::Call;
-use operator_plan::{Desired, FoundingRecord, Observed, Process, Verb};
+use operator_plan::{Desired, FoundingRecord, Process, Verb};
 
 use super::ask::Asker;
 use super::cluster_file::{self, ClusterFile};
@@ -100,23 +100,8 @@ impl Executor {
         let log = self.log.as_deref();
         let mut command = replica_command::build(&self.dir, &self.desired, &self.cluster, replica, log)?;
         self.processes.start(replica, &mut command).map_err(Error::Start)?;
-        self.started_as.extend(self.incarnation(replica).map(|incarnation| (replica.clone(), incarnation)));
+        self.started_as.extend(replica.cell().map(|cell| (replica.clone(), self.cluster.incarnation(&cell))));
         Ok(())
-    }
-
-    fn incarnation(&self, replica: &ReplicaName) -> Option<Incarnation> {
-        replica.cell().map(|cell| self.cluster.incarnation(&cell))
-    }
-
-    /// Marks the slots whose process does not know that its cell was recovered, and which of them is to go last.
-    pub(crate) fn mark_earlier(&self, observed: &mut Observed) {
-        for (cell, seen) in &mut observed.cells {
-            seen.recovered_from = self.cluster.recoveries.get(cell).and_then(|recovery| recovery.leader.clone());
-        }
-        for (replica, slot) in observed.cells.values_mut().flat_map(|cell| &mut cell.slots) {
-            let started = self.started_as.get(replica).copied();
-            slot.of_earlier_incarnation = started.is_some() && started < self.incarnation(replica);
-        }
     }
 
     /// For the whole cell: its replicas are told of each other when they start.

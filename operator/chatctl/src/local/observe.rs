@@ -18,14 +18,24 @@ pub(crate) enum Error {
     Founding(#[from] founding::Error),
 }
 
-/// Puts together what the folder holds, which processes run, and what they said. `processes` names every slot that has an
-/// address, and `next_cell` the number that no cell has had.
+/// A [`look`] for who has not started the processes, and so cannot say what they were told.
 pub(crate) fn observe(
     dir: &DataDir,
     next_cell: u32,
     processes: &BTreeMap<ReplicaName, Process>,
     statuses: &BTreeMap<ReplicaName, Status>,
 ) -> Result<Observed, Error> {
+    look(dir, next_cell, processes, statuses).map(Observed::from)
+}
+
+/// Puts together what the folder holds, which processes run, and what they said. `processes` names every slot that has an
+/// address, and `next_cell` the number that no cell has had.
+pub(crate) fn look(
+    dir: &DataDir,
+    next_cell: u32,
+    processes: &BTreeMap<ReplicaName, Process>,
+    statuses: &BTreeMap<ReplicaName, Status>,
+) -> Result<Look, Error> {
     let volumes: BTreeSet<ReplicaName> = dir.volumes()?.into_iter().collect();
     let mut founders = BTreeMap::new();
     for cell in dir.recorded_cells()? {
@@ -36,7 +46,7 @@ pub(crate) fn observe(
     let founded = cells().filter(|cell| founding::is_confirmed(dir, cell)).cloned().collect();
     let ended = cells().filter(|cell| founding::is_ended(dir, cell)).cloned().collect();
     let (processes, statuses) = (processes.clone(), statuses.clone());
-    Ok(Look { volumes, processes, statuses, founders, founded, ended, next_cell, ..Look::default() }.into())
+    Ok(Look { volumes, processes, statuses, founders, founded, ended, next_cell, ..Look::default() })
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cell_types::{CellName, ReplicaName};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use operator_adapter::Call;
+use operator_adapter::{Call, Look};
 use operator_plan::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
 use tokio::time::{Instant, timeout};
 
@@ -84,9 +84,9 @@ impl Reconciler {
         let processes = self.processes();
         let runs = |replica: &ReplicaName| processes.get(replica) == Some(&Process::Running);
         let statuses = self.executor.asker.statuses(runs).await;
-        let Executor { dir, cluster, .. } = &self.executor;
-        self.observed = observe::observe(dir, cluster.next_cell(), &processes, &statuses)?;
-        self.executor.mark_earlier(&mut self.observed);
+        let Executor { dir, cluster, started_as, .. } = &self.executor;
+        let look = observe::look(dir, cluster.next_cell(), &processes, &statuses)?;
+        self.observed = Look { started_as: started_as.clone(), recoveries: cluster.recoveries.clone(), ..look }.into();
         let actions = self.plan(report, Instant::now());
         let became_ready = report.health(&assess_every_cell(&self.executor.desired, &self.observed), &actions);
         let failed = self.perform(&actions, report).await?;

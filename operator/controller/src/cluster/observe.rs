@@ -38,6 +38,7 @@ pub(crate) fn observe(
         founders: record.founders.clone(),
         founded: record.founded.clone(),
         ended: record.ended.clone(),
+        recoveries: record.recoveries.clone(),
         next_cell: record.next_cell,
         ..Look::default()
     };
@@ -74,8 +75,8 @@ pub(crate) fn observe(
             look.outdated.insert(replica.clone());
         }
         // A pod that is made before Kubernetes has seen the newest template would not know either.
-        if set.is_some_and(|set| is_up_to_date(set)) && started_as(pod) < record.incarnation(&cell) {
-            look.of_earlier_incarnation.insert(replica.clone());
+        if set.is_some_and(|set| is_up_to_date(set)) {
+            look.started_as.insert(replica.clone(), started_as(pod));
         }
         if !staying.contains(&*names.claim(&replica)) {
             look.volumes_ending.insert(replica.clone());
@@ -96,7 +97,6 @@ pub(crate) fn observe(
     let mut observed = Observed::from(look);
     for (cell, seen) in &mut observed.cells {
         seen.forgotten = record.has_forgotten(cell);
-        seen.recovered_from = record.recoveries.get(cell).and_then(|recovery| recovery.leader.clone());
     }
     observed
 }
