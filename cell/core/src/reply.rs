@@ -83,7 +83,7 @@ pub enum Rejection {
     NoSuchMessage,
     #[error("only its sender may do that")]
     NotTheSender,
-    #[error("the same mid was used with another body in this conversation")]
+    #[error("the same mid was used with another body or other arguments in this conversation")]
     MidReuse,
     #[error("the message named by `after` is not there yet")]
     OutOfOrder,

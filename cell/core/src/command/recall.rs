@@ -39,7 +39,7 @@ pub(super) fn recall(
     Ok(())
 }
 
-/// When a group grows big: deletions that are still on their way will come as a head, which names none.
+/// When a group grows big: a leader of an older version tells deletions that are still on their way by a head, which names none.
 pub(super) fn recall_waiting(tables: &mut Tables, id: ConversationId) -> Result<(), Error> {
     let upto = expect_row(tables.conversations.get(&id)?, "conversation")?.eseq;
     for member in &expect_row(tables.group(id)?, "group")?.members {

@@ -95,24 +95,29 @@ struct Known {
     introduced_at: Option<(Eseq, MailboxKind)>,
     /// Of a big group: changes of members after an event.
     changes: Option<(Eseq, Vec<NumberedChange>)>,
-    /// Of a big group: its last event as a small one.
-    small_upto: Option<Eseq>,
+    /// Events up to the first are known to be of the time when the group was small; those from the second on are known not to be.
+    small_upto: Eseq,
+    big_from: Eseq,
 }
 
 impl Known {
-    /// Whom events after `taken` are for, and how the group is introduced with them.
+    fn new(id: ConversationId) -> Self {
+        let (small_upto, big_from) = (Eseq::ZERO, Eseq::new(u64::MAX));
+        Self { id, introduction: None, introduced_at: None, changes: None, small_upto, big_from }
+    }
+
+    /// Whom events from `first` on are for, and how the group is introduced with them.
     fn addressee(
         &mut self,
         key: OutboxKey,
         conversation: &Conversation,
         group: &Group,
-        taken: Eseq,
+        first: Eseq,
     ) -> Result<(UserId, MailboxKind), Error> {
         let member = expect_row(group.known(key.member), "member")?;
-        let introduction = if group.is_big {
+        let introduction = if !self.was_small(group, first) {
             self.introduction.get_or_insert_with(|| introduction_now(self.id, group, conversation.ttl)).clone()
         } else {
-            let first = member.next_event(taken, conversation.eseq).unwrap_or(conversation.eseq);
             self.introduced_at.take_if(|(at, _)| *at != first);
             let make = || (first, introduction(self.id, group, first, conversation.ttl));
             self.introduced_at.get_or_insert_with(make).1.clone()
@@ -121,8 +126,13 @@ impl Known {
     }
 
     fn was_small(&mut self, group: &Group, at: Eseq) -> bool {
-        let find = || last_in_full(group, Eseq::new(1), Eseq::new(u64::MAX)).unwrap_or(Eseq::ZERO);
-        at <= *self.small_upto.get_or_insert_with(find)
+        if self.small_upto < at && at < self.big_from {
+            match last_in_full(group, at, Eseq::new(u64::MAX)) {
+                Some(last) => self.small_upto = last,
+                None => self.big_from = at,
+            }
+        }
+        at <= self.small_upto
     }
 }
 
@@ -268,34 +278,36 @@ impl State {
         let id = key.conversation;
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
         if look.group.as_ref().is_none_or(|known| known.id != id) {
-            look.group = Some(Known { id, introduction: None, introduced_at: None, changes: None, small_upto: None });
+            look.group = Some(Known::new(id));
         }
         let known = look.group.as_mut().expect("it was just set");
         let group = self.tables.group(id)?;
+        let member = group.as_deref().and_then(|group| group.known(key.member));
         let (to, introduction) = match &group {
             None => addressee_of_two(key, &conversation)?,
-            Some(group) => known.addressee(key, &conversation, group, row.taken)?,
+            Some(group) => {
+                let first = self.next_event(id, &conversation, member, row.taken)?;
+                known.addressee(key, &conversation, group, first.unwrap_or(conversation.eseq))?
+            }
         };
-        let member = group.as_deref().and_then(|group| group.known(key.member));
         let mut stored = Events::of(&self.tables, id, &conversation, group.as_deref());
         let (mut events, mut bytes, mut last) = (Vec::new(), 0, row.taken);
         let mut left_out = None;
         while let Some(eseq) = self.next_event(id, &conversation, member, last)? {
-            let shown = {
-                let comes =
-                    |later| group.as_deref().is_some_and(|group| !group.is_big || known.was_small(group, later));
-                event_for(&mut stored, member, (eseq, conversation.eseq), comes)?
-            };
+            let mut was_small = |at| group.as_deref().is_some_and(|group| known.was_small(group, at));
+            let is_in_full = was_small(eseq);
+            // A head says how many members there are by the introduction, which must be of now then.
+            if !is_in_full && events.first().is_some_and(|(first, _)| was_small(*first)) {
+                break;
+            }
+            let shown = event_for(&mut stored, member, (eseq, conversation.eseq), was_small)?;
             bytes += entry_bytes(&shown);
             if (bytes > bytes_max || stored.decoded_bytes > DECODED_BYTES_MAX) && !events.is_empty() {
                 left_out = Some(shown);
                 break;
             }
-            // Of a big group only the newest counts, and what concerns the member; but an ended stay in a small one goes in full.
-            if let Some((group, member)) = group.as_deref().zip(member).filter(|(group, _)| group.is_big)
-                && !concerns(&shown, &to)
-                && !(member.has_left_since(eseq) && known.was_small(group, eseq))
-            {
+            // Of a big group only the newest counts, and what concerns the member.
+            if let Some(member) = member.filter(|_| !is_in_full && !concerns(&shown, &to)) {
                 let (newest, cseq) = (conversation.eseq, conversation.head);
                 let change = self.next_change_of(known, &to, eseq, newest)?;
                 if !member.is_in() {
@@ -322,8 +334,8 @@ impl State {
             last = eseq;
         }
         look.decoded_bytes += stored.decoded_bytes;
-        let coming = events.iter().map(|(_, event)| event).chain(&left_out);
-        let introduction = introduced_after(introduction, member.map_or(Cseq::ZERO, |member| since(member, coming)));
+        let since = member.map(|member| since(&mut stored, member, &events, left_out.as_ref())).transpose()?;
+        let introduction = introduced_after(introduction, since.unwrap_or(Cseq::ZERO));
         Ok(Some(Due {
             conversation: id,
             lineage: conversation.lineage,
@@ -410,13 +422,25 @@ fn addressee_of_two(key: OutboxKey, conversation: &Conversation) -> Result<(User
     Ok((conversation.participants[place].user.clone(), introduction))
 }
 
-/// After which message a member came who gets these events next. Only the latest stay has that written down.
-fn since<'a>(member: &GroupMember, mut events: impl Iterator<Item = &'a MailboxKind>) -> Cseq {
-    let first = events.find_map(|event| match event {
+/// After which message a member came who gets these events next, and then `further`. Only the latest stay has that written down.
+/// Where nothing near tells, too early a one does no harm: the latest stay is introduced afterwards.
+fn since(
+    stored: &mut Events<'_>,
+    member: &GroupMember,
+    events: &[(Eseq, MailboxKind)],
+    further: Option<&MailboxKind>,
+) -> Result<Cseq, Error> {
+    let is_of_earlier_stay = |at: &Eseq| member.stays.last().is_some_and(|(came, _)| at < came);
+    let before_first = events.iter().map(|(_, event)| event).chain(further).find_map(|event| match event {
         MailboxKind::Message { message, .. } => Some(Cseq::new(message.cseq.get() - 1)),
         _ => None,
     });
-    first.map_or(member.since, |first| first.min(member.since))
+    let since = match (before_first, events.first().map(|(at, _)| *at).filter(is_of_earlier_stay)) {
+        (Some(before_first), _) => before_first,
+        (None, Some(first)) => stored.message_before(first, EVENTS_LOOKED_AT_MAX)?.unwrap_or(Cseq::ZERO),
+        (None, None) => member.since,
+    };
+    Ok(since.min(member.since))
 }
 
 fn concerns(event: &MailboxKind, member: &UserId) -> bool {

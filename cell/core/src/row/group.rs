@@ -150,11 +150,6 @@ impl Group {
 }
 
 impl GroupMember {
-    /// Whether they left by this event, or by a later one.
-    pub(crate) fn has_left_since(&self, eseq: Eseq) -> bool {
-        self.stays.iter().any(|(_, left)| *left >= Some(eseq))
-    }
-
     pub(crate) fn is_in(&self) -> bool {
         self.stays.last().is_some_and(|(_, left)| left.is_none())
     }

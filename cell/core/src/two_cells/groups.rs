@@ -1,6 +1,7 @@
 //! What members of a group are shown as they come, go and come back, and as the group grows: at its home and elsewhere.
 
 mod former;
+mod lagging;
 
 use super::*;
 use crate::view::{ConversationSummary, MailboxKind, MailboxPage};
@@ -16,8 +17,12 @@ struct Trip {
 impl Trip {
     /// Alice alone.
     fn new(history: GroupHistory) -> Self {
+        Self::among(Two::new(), history)
+    }
+
+    fn among(two: Two, history: GroupHistory) -> Self {
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-        let mut trip = Self { two: Two::new(), id: ConversationId::group(&maker, mid) };
+        let mut trip = Self { two, id: ConversationId::group(&maker, mid) };
         trip.apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users: Vec::new() });
         trip
     }

@@ -8,7 +8,7 @@ use crate::view::{HistoryPage, Setting};
 const KEEP: Duration = Duration::from_secs(40 * 24 * 60 * 60);
 
 /// Nothing is older than 40 days.
-fn short() -> Two {
+pub(super) fn short() -> Two {
     let mut two = Two::new();
     for cell in &mut two.cells {
         let millis = u64::try_from(KEEP.as_millis()).unwrap();
@@ -19,7 +19,7 @@ fn short() -> Two {
 }
 
 /// Everything grows old, and is swept.
-fn age(two: &mut Two) {
+pub(super) fn age(two: &mut Two) {
     for cell in &mut two.cells {
         cell.wait(KEEP + DAY);
         cell.sweep();

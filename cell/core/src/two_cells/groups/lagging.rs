@@ -1,0 +1,68 @@
+//! Members whose cell has heard nothing for a while get what those at the group's home got at once.
+
+use super::super::retention::{age, short};
+use super::*;
+
+impl Trip {
+    /// Each one's mailbox without its numbers, once everything has arrived.
+    fn mailboxes(&mut self) -> [Vec<String>; 3] {
+        self.two.deliver(1);
+        OTHERS.map(|name| {
+            let mailbox = self.two.home(user(name).placement()).mailbox(name);
+            mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
+        })
+    }
+}
+
+#[test]
+fn what_happened_while_a_group_was_small_arrives_though_it_has_grown_big() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    trip.two.deliver(0);
+    trip.say("one");
+    trip.amend(1, AmendKind::Delete);
+    trip.apply(members("alice", trip.id, MemberChange::Add, &["erin"]));
+    trip.grow();
+    for mailbox in trip.mailboxes() {
+        let told: Vec<_> = mailbox.iter().skip_while(|entry| *entry != "1 is gone").collect();
+        let added = told.iter().filter(|entry| entry.starts_with("Add")).count();
+        assert_eq!(added, 256 - 4, "all who came after the first four, up to the limit: {mailbox:?}");
+        assert_eq!([told[1], told[told.len() - 1]], ["Add erin by alice", "head 1"]);
+    }
+    for name in OTHERS {
+        assert!(matches!(trip.listed(name).with, crate::view::With::Group { members: 261, .. }), "{name}");
+    }
+}
+
+#[test]
+fn a_stay_without_a_message_is_introduced_as_of_its_time() {
+    let mut trip = Trip::new(GroupHistory::Join);
+    trip.say("before");
+    for said in [0, 2] {
+        trip.change(MemberChange::Add);
+        (0..said).for_each(|_| trip.say("for them"));
+        trip.change(MemberChange::Remove);
+    }
+    trip.say("meanwhile");
+    trip.change(MemberChange::Add);
+    for mailbox in trip.mailboxes() {
+        let heads: Vec<_> = mailbox.iter().filter_map(|entry| Some(entry.split_once(" after ")?.1)).collect();
+        assert_eq!(heads, ["1", "1", "4"], "{mailbox:?}");
+    }
+}
+
+#[test]
+fn members_are_counted_as_of_now_when_retention_has_left_nothing_of_the_small_time() {
+    let mut trip = Trip::among(short(), GroupHistory::Join);
+    trip.change(MemberChange::Add);
+    for number in 4..256 {
+        trip.apply(members("alice", trip.id, MemberChange::Add, &[&format!("m{number}")]));
+    }
+    trip.two.deliver(0);
+    (0..200).for_each(|_| trip.say("old"));
+    trip.apply(members("alice", trip.id, MemberChange::Add, &["erin", "frank"]));
+    age(&mut trip.two);
+    for name in OTHERS {
+        assert!(matches!(trip.listed(name).with, crate::view::With::Group { members: 258, .. }), "{name}");
+    }
+}
