@@ -21,6 +21,8 @@ pub(crate) enum Error {
         "{0} is in use by another program, or cannot be listened on; choose another with --listen, for example --listen {1}:0"
     )]
     InUse(SocketAddr, std::net::IpAddr),
+    #[error("{0} is no address of this machine; choose another with --listen, for example --listen 127.0.0.1:0")]
+    NotOurs(std::net::IpAddr),
     #[error("no free port was found")]
     NoneFree,
 }
@@ -60,6 +62,9 @@ pub(crate) fn first_taken(&Addresses { client, peer, admin, metrics }: &Addresse
 
 /// Chooses; `is_free` looks at the machine.
 pub(crate) fn choose(wish: &Wish<'_>, is_free: impl Fn(SocketAddr) -> bool) -> Result<Chosen, Error> {
+    if !is_free(SocketAddr::new(wish.listen.ip(), 0)) {
+        return Err(Error::NotOurs(wish.listen.ip()));
+    }
     let mut search = Search { is_free, used: BTreeSet::new(), next_own: wish.seed % (OWN_PORTS.end - OWN_PORTS.start) };
     let mut kept: BTreeMap<&ReplicaName, Kept> = BTreeMap::new();
     // What can stay is reserved first, so that nobody else is given it.
@@ -232,6 +237,14 @@ mod tests {
     fn a_port_that_is_asked_for_and_in_use_is_named() {
         let error = first_start(3, 8080, &[8080]).unwrap_err();
         assert!(error.to_string().contains("127.0.0.1:8080 is in use"), "{error}");
+    }
+
+    #[test]
+    fn an_address_of_another_machine_is_not_tried_with_other_ports() {
+        let (slots, remembered) = (slots(1), BTreeMap::new());
+        let listen: SocketAddr = "192.0.2.1:80".parse().unwrap();
+        let wish = Wish { slots: &slots, listen, insist: true, remembered: &remembered, keep_client: false, seed: 0 };
+        assert_eq!(choose(&wish, |address| address.ip().is_loopback()), Err(Error::NotOurs(listen.ip())));
     }
 
     #[test]

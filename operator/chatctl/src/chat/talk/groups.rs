@@ -101,8 +101,8 @@ impl Talk {
 
     /// It was not made, not found, or still has somebody: what was meant for it must not go to others.
     pub(in crate::chat) fn without_group(&mut self, why: &str) -> Vec<Do> {
-        self.peer = None;
-        vec![Do::Complain(why.to_owned())]
+        let turned_away = self.peer.take().map(|_| "; what you write now goes to nobody, until /to or /group");
+        vec![Do::Complain(format!("{why}{}", turned_away.unwrap_or_default()))]
     }
 
     /// The answer to [`Do::LeaveGroup`], or another device's leaving.
