@@ -693,6 +693,14 @@ spec:
                     maximum: 1000000.0
                     minimum: 1.0
                     type: integer
+                  without:
+                    description: >-
+                      Other cells of which nothing is left, and that are given up, for example `c1`.
+                      Their ranges are among those in `empty`.
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
                 required:
                 - incarnation
                 type: object

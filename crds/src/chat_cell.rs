@@ -53,6 +53,8 @@ pub struct Recovery {
     pub from: Option<String>,
     /// Ranges that no replica has any more, and that begin without their history: just as `status.notRecovered` has named them.
     pub empty: Option<Vec<String>>,
+    /// Other cells of which nothing is left, and that are given up, for example `c1`. Their ranges are among those in `empty`.
+    pub without: Option<Vec<String>>,
 }
 
 /// What is so.

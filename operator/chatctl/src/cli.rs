@@ -195,6 +195,9 @@ pub(crate) struct RecoverArgs {
     /// A range that no replica has any more begins without its history; a refusal names those that have to
     #[arg(long, value_name = "RANGE")]
     pub(crate) empty: Vec<KeyRange>,
+    /// Another cell, of which nothing is left, is given up; `recover` of that cell says the whole command
+    #[arg(long, value_name = "CELL")]
+    pub(crate) without: Vec<CellName>,
     /// Does not wait for the end
     #[arg(long)]
     pub(crate) no_wait: bool,

@@ -1,6 +1,10 @@
 //! Going on with a cell of which most volumes are lost for good, without what only they had: only when a person says so.
 
+mod refusal;
+mod without;
+
 use std::collections::BTreeSet;
+use std::fmt;
 
 use cell_types::{
     CellName, Claim, Directory, Epoch, Incarnation, KeyRange, MovePhase, MoveStatus, ReplicaName, VolumeId,
@@ -10,6 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::cell::Cell;
 use crate::cells::number;
 use crate::{Action, Observed, ObservedCell, Process, ReplicaStatus, Restart, Verb, ownership, range_text};
+
+pub use refusal::Refusal;
 
 /// Of a cell that was never recovered.
 pub const FIRST_INCARNATION: Incarnation = Incarnation::new(1);
@@ -42,12 +48,31 @@ pub struct Order {
     /// miss a range that moves.
     #[serde(default, with = "range_text::list")]
     pub empty: Vec<KeyRange>,
+    /// Other cells of which nothing is left, and that are given up: what only they had counts as what nobody has. A person names
+    /// them: their volumes may be on their way back from a backup.
+    #[serde(default)]
+    pub without: Vec<CellName>,
+}
+
+/// As the flags of the command `recover`.
+impl fmt::Display for Order {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let from = self.from.iter().map(|replica| format!("--from {replica}"));
+        let without = self.without.iter().map(|cell| format!("--without {cell}"));
+        let empty = self.empty.iter().map(|range| format!("--empty {range}"));
+        f.write_str(&from.chain(without).chain(empty).collect::<Vec<_>>().join(" "))
+    }
 }
 
 impl Recovery {
     /// Which cell of its name one is after its last recovery, if there was any.
     pub fn incarnation_after(last: Option<&Self>) -> Incarnation {
         last.map_or(FIRST_INCARNATION, |recovery| recovery.incarnation)
+    }
+
+    /// The ranges that it makes this cell's, which is the one that is recovered. No other recovery may begin them.
+    pub fn begins<'a>(&'a self, cell: &'a CellName) -> impl Iterator<Item = KeyRange> + 'a {
+        self.claims.iter().filter(move |claim| claim.cell == *cell).map(|claim| claim.range)
     }
 
     /// What the cell's replicas are told: flags without their dashes, and values.
@@ -58,56 +83,6 @@ impl Recovery {
         }
         flags
     }
-}
-
-/// Why a cell cannot be recovered, or need not.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
-    #[error("there is no cell {0}")]
-    NoSuchCell(CellName),
-    #[error("the incarnation to go on with must be {next}, not {asked}: each recovery is asked for by itself")]
-    NotNext { asked: u64, next: u64 },
-    #[error("{cell} does not need it: {leader} leads, and most of its replicas answer")]
-    Serves { cell: CellName, leader: ReplicaName },
-    #[error(
-        "{range} is frozen for {to}, of which nothing is left. Put back the files of a replica of {to}. Or add `--from {leader}`: the range then stays, without what {to} may have stored for it, and all devices of this cell's users start over"
-    )]
-    Stranded { range: KeyRange, to: CellName, leader: ReplicaName },
-    #[error("most replicas answer, and know of a later leader than {0}: ask again when that one serves")]
-    Deposed(ReplicaName),
-    #[error("no replica of {0} that answers has a part of the cell: put back the files of one")]
-    NothingIsLeft(CellName),
-    #[error("{0} does not answer, or its volume is empty: name one that is left")]
-    NotLeft(ReplicaName),
-    #[error("the volume of {replica} is being deleted, and would go when it restarts. {how}", replica = .0, how = crate::room::how_to_keep(.0))]
-    BeingDeleted(ReplicaName),
-    #[error(
-        "{silent} has a volume and does not answer: it may have more than others. Wait for it, or name the replica to go on from"
-    )]
-    Silent { silent: ReplicaName },
-    #[error(
-        "several replicas are left: name the one to go on from, which should be the one with the longest log ({0})"
-    )]
-    Several(String),
-    #[error(
-        "{0} does not say what it owns: every other cell has to, before this one goes on with what it knows. If most of its volumes are lost too, remove them, so that their replicas start empty"
-    )]
-    Unheard(CellName),
-    #[error("{range} was on its way to {to}, and may have arrived: recover {to} first")]
-    MayHaveMoved { range: KeyRange, to: CellName },
-    #[error(
-        "{to} still waits for {range}, of whose move the replica that is left does not know. It gives up within two minutes: ask again then"
-    )]
-    StillAwaited { range: KeyRange, to: CellName },
-    #[error(
-        "the replica that is left does not know of all ranges that came to its cell, and no other cell has them. Put back the files of a replica that does. Or add `{}`: what its log does not have then begins without any of its users' history",
-        .0.iter().map(|range| format!("--empty {range}")).collect::<Vec<_>>().join(" ")
-    )]
-    NeverHad(Vec<KeyRange>),
-    #[error(
-        "{0} is not to begin empty: some of it has an owner, or may have one in a cell that is yet to be recovered"
-    )]
-    NotLost(KeyRange),
 }
 
 /// What to write down, and to tell the cell's replicas, so that it goes on from one volume: the only one that is left, or that of the
@@ -122,6 +97,10 @@ pub fn recover(
     now_s: u64,
 ) -> Result<Recovery, Refusal> {
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
+    if without::is_gone(seen) {
+        return Err(without::way_out(observed, name, now_s));
+    }
+    let observed = &without::given_up(observed, &order.without)?;
     let (mut stranded, mut orphans) = (Vec::new(), Vec::new());
     let leading = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters));
     if let Some((leader, status)) = leading {
@@ -137,11 +116,11 @@ pub fn recover(
     if let Some((doomed, _)) = seen.slots.iter().find(|(_, slot)| slot.volume_ending && is_source(slot)) {
         return Err(Refusal::BeingDeleted(doomed.clone()));
     }
-    check_awaited(observed, name, status)?;
+    check_awaited(observed, (name, order), status)?;
     let mut claims = owners(observed, name, status, &stranded)?;
     // Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time.
     let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch: Epoch::new(now_s) };
-    claims.extend(lost_ranges(observed, name, status, &order.empty)?.iter().map(begun));
+    claims.extend(lost_ranges(observed, (name, order), status)?.iter().map(begun));
     claims.extend(stranded.iter().map(|of| begun(&of.range)));
     claims.extend(orphans.iter().map(begun));
     let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
@@ -232,12 +211,15 @@ fn check_serving(
     let is_stuck = |of: &MoveStatus| stranded.contains(&of) || is_in_doubt(observed, of);
     let is_going = |of: &MoveStatus| of.phase == MovePhase::HandingOver && !is_stuck(of);
     let changes_hands = !status.receives.is_empty() || status.moves.iter().any(is_going);
+    if !order.without.is_empty() {
+        without::check_heir(observed, (name, order), (leader, status), changes_hands)?;
+    }
     if changes_hands || order.from.as_ref() != Some(leader) {
         return Err(serves());
     }
     let directory = ownership::directory(others(observed, name));
     let is_contested = status.ranges.iter().any(|(range, epoch)| directory.highest_epoch(*range) >= Some(*epoch));
-    let has_gap = !lost_ranges(observed, name, status, &order.empty)?.is_empty();
+    let has_gap = !lost_ranges(observed, (name, order), status)?.is_empty();
     if is_contested || has_gap || !orphans.is_empty() || status.moves.iter().any(is_stuck) {
         Ok(())
     } else {
@@ -246,14 +228,15 @@ fn check_serving(
 }
 
 /// A target that gives a copy up says that the range is its source's at the next epoch. If the source has forgotten that move, it may
-/// give this very epoch to another cell meanwhile.
-fn check_awaited(observed: &Observed, name: &CellName, left: &ReplicaStatus) -> Result<(), Refusal> {
+/// give this very epoch to another cell meanwhile. And what is awaited from a cell that is given up would have no owner afterwards.
+fn check_awaited(observed: &Observed, (name, order): (&CellName, &Order), left: &ReplicaStatus) -> Result<(), Refusal> {
     let leaders = || others(observed, name).filter_map(|(other, seen)| Some((other, seen.serving_leader()?.1)));
     let known = || leaders().flat_map(|(_, source)| &source.moves).chain(&left.moves);
     for (other, target) in leaders() {
         let is_known = |range: &KeyRange| known().any(|of| of.range == *range && of.to == *other);
         let is_own = |range: &KeyRange| left.ranges.iter().any(|(own, _)| own.overlaps(*range));
-        if let Some(range) = target.receives.iter().find(|range| is_own(range) && !is_known(range)) {
+        let matters = |range: &KeyRange| is_own(range) || !order.without.is_empty();
+        if let Some(range) = target.receives.iter().find(|range| matters(range) && !is_known(range)) {
             return Err(Refusal::StillAwaited { range: *range, to: other.clone() });
         }
     }
@@ -273,6 +256,9 @@ fn owners(
         // It has nothing to say, and a leader knows what it owns.
         if !stranded.is_empty() && seen.nothing_is_left() {
             continue;
+        }
+        if seen.nothing_is_left() {
+            return Err(Refusal::Gone(other.clone()));
         }
         if !seen.has_lost_most() {
             return Err(Refusal::Unheard(other.clone()));
@@ -294,19 +280,22 @@ fn owners(
 /// What nobody owns, if a person has named just that. It falls to the last of several cells: each one's log may bring some of it.
 fn lost_ranges(
     observed: &Observed,
-    name: &CellName,
+    (name, order): (&CellName, &Order),
     status: &ReplicaStatus,
-    named: &[KeyRange],
 ) -> Result<Vec<KeyRange>, Refusal> {
+    let named = &order.empty;
     let mut directory = ownership::directory(others(observed, name));
     add(&mut directory, name, status);
-    // Its source has let go of it, and this volume does not know that it came.
-    let is_lost = |of: &MoveStatus| of.to == *name && of.phase == MovePhase::CleaningUp;
+    // Its source has let go of it, and no volume is left that knows that it came.
+    let is_lost =
+        |of: &MoveStatus| (of.to == *name || order.without.contains(&of.to)) && of.phase == MovePhase::CleaningUp;
     ownership::add_moving(&mut directory, others(observed, name), |under_way| !is_lost(under_way));
     let is_last =
         others(observed, name).all(|(_, seen)| seen.leader().is_some_and(|(_, of)| seen.has_quorum(&of.voters)));
     let lost = if is_last { ownership::gaps(&directory) } else { Vec::new() };
-    match named.iter().find(|range| !lost.contains(range)) {
+    // More may have been lost since a person was told what to name.
+    let is_within = |range: KeyRange| lost.iter().any(|gap| gap.intersection(range) == Some(range));
+    match named.iter().find(|range| !is_within(**range)) {
         Some(range) => Err(Refusal::NotLost(*range)),
         None if lost.iter().all(|range| named.contains(range)) => Ok(lost),
         None => Err(Refusal::NeverHad(lost)),

@@ -159,7 +159,7 @@ fn quorum_lost(cell: &Cell<'_>, is_target: bool) -> Option<Action> {
     );
     let clears = match left {
         0 if is_target => "Put the files of these replicas back. If they are lost for good, a range that is frozen for this cell stays with its source when that is recovered: see the command `recover`".to_owned(),
-        0 => "Put the files of these replicas back; or give up what they held: remove all files of this cluster and begin anew".to_owned(),
+        0 => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` says how the other cells go on without what they held", cell.name),
         _ => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` goes on without what only they had", cell.name),
     };
     Some(Action {

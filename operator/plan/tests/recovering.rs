@@ -26,12 +26,12 @@ const NOW_S: u64 = 1_000;
 const UPPER: &str = "80-10000000000000000";
 
 fn recovered(seen: Seen, from: Option<ReplicaName>) -> Result<Recovery, Refusal> {
-    recover(&alone(seen), (&cell("c0"), &Order { from, empty: Vec::new() }), None, NOW_S)
+    recover(&alone(seen), (&cell("c0"), &Order { from, ..Order::default() }), None, NOW_S)
 }
 
 /// What c0 is told of ranges.
 fn claims(seen: &Observed, from: Option<ReplicaName>, empty: &[&str]) -> Result<Vec<Claim>, Refusal> {
-    let order = Order { from, empty: empty.iter().map(|text| range(text)).collect() };
+    let order = Order { from, empty: empty.iter().map(|text| range(text)).collect(), without: Vec::new() };
     recover(seen, (&cell("c0"), &order), None, NOW_S).map(|recovery| recovery.claims)
 }
 
@@ -69,7 +69,8 @@ fn a_silent_replica_may_have_more_so_a_person_has_to_choose() {
     assert_eq!(recovered(silent(), None), Err(Refusal::Silent { silent: replica(2) }));
     assert!(recovered(silent(), Some(replica(1))).is_ok());
     assert_eq!(recovered(silent(), Some(replica(2))), Err(Refusal::NotLeft(replica(2))));
-    assert_eq!(recovered(lost().wiped(1, Empty), None), Err(Refusal::NothingIsLeft(cell("c0"))));
+    assert_eq!(recovered(lost().wiped(1, Empty), None), Err(Refusal::NoHeir(cell("c0"))));
+    assert_eq!(recovered(lost().silent(1), None), Err(Refusal::NothingIsLeft(cell("c0"))));
 }
 
 #[test]
@@ -186,7 +187,7 @@ fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
 #[test]
 fn a_leader_that_serves_is_restarted_when_nobody_could_go_on_without_it() {
     let contested = observed(&[("c0", &[UPPER]), ("c1", &["0-90"])]);
-    let order = Order { from: Some(replica(0)), empty: Vec::new() };
+    let order = Order { from: Some(replica(0)), ..Order::default() };
     let leader = recover(&contested, (&cell("c0"), &order), None, NOW_S).unwrap().leader;
     // Processes of before refuse whoever asks for the next incarnation.
     let restarts = |change: fn(&mut Slot)| {
@@ -214,9 +215,10 @@ fn cells_that_have_lost_most_volumes_together_go_by_what_is_left_of_each_other()
     assert!(both(lost(), "90-10000000000000000").is_ok(), "the other one's log may have the rest");
     let (mut growing, mut receiving) = (lost(), lost());
     growing.status(1).voters = [replica(1)].into();
-    for other in [lost().silent(2), growing, lost().wiped(1, Empty)] {
+    for other in [lost().silent(2), growing] {
         assert_eq!(both(other, UPPER), Err(Refusal::Unheard(cell("c1"))));
     }
+    assert_eq!(both(lost().wiped(1, Empty), UPPER), Err(Refusal::Gone(cell("c1"))));
     receiving.status(1).receives = vec![range("0-40")];
     let first = Refusal::MayHaveMoved { range: range("0-40"), to: cell("c1") };
     assert_eq!(both(receiving.clone(), UPPER), Err(first.clone()));

@@ -186,12 +186,12 @@ async fn next_number(events: &mut Events) -> anyhow::Result<u64> {
     }
 }
 
-fn users() -> impl Iterator<Item = UserId> {
+pub(crate) fn users() -> impl Iterator<Item = UserId> {
     (0..1_000).map(|number| format!("user{number}").parse().expect("that is a user id"))
 }
 
 /// A user of one cell whose conversation with `bot` is at home in another.
-fn guest(bot: &UserId, of: &Cell, home: &Cell) -> Option<UserId> {
+pub(crate) fn guest(bot: &UserId, of: &Cell, home: &Cell) -> Option<UserId> {
     users().find(|user| of.owns(user.placement()) && home.owns(ConversationId::direct(bot, user).home()))
 }
 

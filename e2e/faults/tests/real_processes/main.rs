@@ -12,6 +12,7 @@ mod group_roles;
 mod half_open;
 mod killed_cell;
 mod killed_replica;
+mod lost_cell;
 mod lost_quorum;
 mod lost_volume;
 mod moved_groups;

@@ -58,8 +58,12 @@ const NEXT_DOOR: &[Scenario] =
     scenarios![sizes::another_cell_and_back, volumes::that_fill_up, secured::by_tls_and_published_keys];
 
 /// Too long for the gate: only when they are named, or with `SCENARIOS=all`.
-const ON_REQUEST: &[Scenario] =
-    scenarios![upgrade::by_way_of_a_canary, sizes::one_replica_and_three_again, runbook::one_of_two_cells_is_lost];
+const ON_REQUEST: &[Scenario] = scenarios![
+    upgrade::by_way_of_a_canary,
+    sizes::one_replica_and_three_again,
+    runbook::one_of_two_cells_is_lost,
+    runbook::a_cell_is_given_up
+];
 
 /// Nodes and definitions are everybody's.
 const ALONE: &[Scenario] = scenarios![

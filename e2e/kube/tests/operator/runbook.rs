@@ -174,23 +174,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     refusal(timeout(HEAL_LIMIT, cluster.chatctl(&early)).await?, "c0 does not need it")?;
     let lost: Vec<&str> =
         ["demo-c0-0", "demo-c0-1", "demo-c0-2"].into_iter().filter(|replica| *replica != leader).collect();
-    let claims = async || {
-        let mut uids = Vec::new();
-        for victim in &lost {
-            let claim = cluster.kubectl(&format!("get pvc data-{victim} --ignore-not-found -o json")).await?;
-            uids.push(serde_json::from_str::<Value>(&claim).unwrap_or_default()["metadata"]["uid"].clone());
-        }
-        anyhow::Ok(uids)
-    };
-    let before = claims().await?;
-    cluster.kubectl("cordon n1 n2 n3").await?;
-    delete_with_volumes(cluster, &lost).await?;
-    until("both volumes are gone", HEAL_LIMIT, async || {
-        Ok(claims().await?.iter().zip(&before).all(|(now, before)| now != before))
-    })
-    .await?;
-    cluster.kubectl("uncordon n1 n2 n3").await?;
-    says(cluster, "Blocked", "QuorumLost").await?;
+    lose_together(cluster, &lost).await?;
     // It is refused while a new replica has not said yet that its volume is empty.
     until("the cell is recovered", HEAL_LIMIT, async || {
         cluster.kubectl("chat recover c0 --accept-loss").await.map(|_| true)
@@ -210,6 +194,49 @@ pub(crate) async fn one_of_two_cells_is_lost(cluster: &Cluster) -> anyhow::Resul
     ensure!(told.contains("--recover-claims="), "{told}");
     wish(cluster, r#"{"cells":1}"#).await?;
     has_cells(cluster, 1).await
+}
+
+/// Nothing is left of one of two cells. The operator says how it is given up, and then makes another one.
+pub(crate) async fn a_cell_is_given_up(cluster: &Cluster) -> anyhow::Result<()> {
+    wish(cluster, r#"{"cells":2}"#).await?;
+    has_cells(cluster, 2).await?;
+    let cells = async || cluster.kubectl("get chatcells -o jsonpath={.items[*].spec.cell}").await;
+    let before = cells().await?;
+    let lost = before.split_whitespace().find(|cell| *cell != "c0").context("there is no second cell")?;
+    let pods = [0, 1, 2].map(|ordinal| format!("demo-{lost}-{ordinal}"));
+    lose_together(cluster, &pods.each_ref().map(String::as_str)).await?;
+    let refused = refusal(cluster.kubectl(&format!("chat recover {lost} --accept-loss")).await, "nothing is left of")?;
+    let order = refused.split('`').find(|words| words.starts_with("recover c0 ")).context(refused.clone())?;
+    cluster.kubectl(&format!("chat {order}")).await?;
+    until("the lost cell is cleared away", HEAL_LIMIT, async || {
+        Ok(cells().await?.split_whitespace().all(|cell| cell != lost))
+    })
+    .await?;
+    has_cells(cluster, 2).await?;
+    Load::start(cluster, "given-up").await?.end().await?;
+    wish(cluster, r#"{"cells":1}"#).await?;
+    has_cells(cluster, 1).await
+}
+
+/// Until the operator says that their cell cannot go on.
+async fn lose_together(cluster: &Cluster, lost: &[&str]) -> anyhow::Result<()> {
+    let claims = async || {
+        let mut uids = Vec::new();
+        for victim in lost {
+            let claim = cluster.kubectl(&format!("get pvc data-{victim} --ignore-not-found -o json")).await?;
+            uids.push(serde_json::from_str::<Value>(&claim).unwrap_or_default()["metadata"]["uid"].clone());
+        }
+        anyhow::Ok(uids)
+    };
+    let before = claims().await?;
+    cluster.kubectl("cordon n1 n2 n3").await?;
+    delete_with_volumes(cluster, lost).await?;
+    until("the volumes are gone", HEAL_LIMIT, async || {
+        Ok(claims().await?.iter().zip(&before).all(|(now, before)| now != before))
+    })
+    .await?;
+    cluster.kubectl("uncordon n1 n2 n3").await?;
+    says(cluster, "Blocked", "QuorumLost").await
 }
 
 async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Result<()> {

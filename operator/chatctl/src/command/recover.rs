@@ -17,7 +17,7 @@ pub(crate) fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn recover(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
-    let order = Order { from: args.from.clone(), empty: args.empty.clone() };
+    let order = Order { from: args.from.clone(), empty: args.empty.clone(), without: args.without.clone() };
     let request = Request::Recover { cell: args.cell.clone(), order };
     if asking::ask(&args.data, &request, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));

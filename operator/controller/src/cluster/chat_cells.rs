@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellName, KeyRange, ReplicaName};
 use crds::ChatCellObject;
 use crds::chat_cell::{Load, Status};
 use futures_util::future::try_join_all;
@@ -41,14 +41,31 @@ pub(crate) fn recoveries(found: &Found, observed: &Observed, record: &Record, no
         (wished == next).then(|| {
             let from = asked.from.as_ref().map(|from| from.parse::<ReplicaName>());
             let from = from.transpose().map_err(|_| Refusal::NothingIsLeft(name.clone()));
-            // What is no range names none, and the refusal says which ones it takes.
+            // What is no range or cell names none, and the refusal says which ones it takes.
+            let without = asked.without.iter().flatten().filter_map(|cell| cell.parse().ok()).collect();
             let empty = asked.empty.iter().flatten().filter_map(|range| range.parse().ok()).collect();
             let (before, now_s) = (record.recoveries.get(&name), now.as_second().unsigned_abs());
-            let how = from.and_then(|from| recover(observed, (&name, &Order { from, empty }), before, now_s));
+            let how = from.and_then(|from| recover(observed, (&name, &Order { from, empty, without }), before, now_s));
             (name, how)
         })
     });
-    wanted.collect()
+    without_rivals(wanted)
+}
+
+/// Each was judged as if it were the only one. Two that begin the same range would both own it, by the same epoch.
+fn without_rivals(judged: impl IntoIterator<Item = (CellName, Result<Recovery, Refusal>)>) -> Recoveries {
+    let (mut recoveries, mut begun) = (Recoveries::new(), Vec::<KeyRange>::new());
+    for (name, how) in judged {
+        let how = how.and_then(|recovery| {
+            if let Some(taken) = recovery.begins(&name).find(|range| begun.iter().any(|other| other.overlaps(*range))) {
+                return Err(Refusal::NotLost(taken));
+            }
+            begun.extend(recovery.begins(&name));
+            Ok(recovery)
+        });
+        recoveries.insert(name, how);
+    }
+    recoveries
 }
 
 /// Only what changed; `found` has it then.
@@ -148,6 +165,19 @@ mod tests {
     fn load(messages_per_s: i64, seconds: i64) -> Load {
         let told_at = Time(Timestamp::from_second(seconds).unwrap());
         Load { messages_per_s, megabytes: 0, sessions: 0, told_at }
+    }
+
+    #[test]
+    fn of_two_cells_that_are_to_begin_one_range_only_the_first_does() {
+        let wish = |cell: &str, claims: &[&str]| {
+            let (incarnation, from) = (cell_types::Incarnation::new(2), cell_types::VolumeId::new(7));
+            let claims = claims.iter().map(|claim| claim.parse().unwrap()).collect();
+            (cell.parse().unwrap(), Ok(Recovery { incarnation, from, leader: None, claims }))
+        };
+        let judged =
+            without_rivals([wish("c0", &["40-80=c0@9"]), wish("c2", &["70-90=c2@9"]), wish("c3", &["40-80=c0@1"])]);
+        let refused: Vec<_> = judged.into_values().map(Result::err).collect();
+        assert_eq!(refused, [None, Some(Refusal::NotLost("70-90".parse().unwrap())), None]);
     }
 
     #[test]

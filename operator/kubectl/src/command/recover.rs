@@ -18,8 +18,12 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
     let cell = place.cell(&args.cell).await?;
     let before = cell.status.as_ref().and_then(|status| status.incarnation).unwrap_or(1);
     let empty: Vec<_> = args.empty.iter().map(ToString::to_string).collect();
-    let recovery =
-        json!({ "incarnation": before + 1, "from": args.from, "empty": (!empty.is_empty()).then_some(empty) });
+    let recovery = json!({
+        "incarnation": before + 1,
+        "from": args.from,
+        "empty": (!empty.is_empty()).then_some(empty),
+        "without": (!args.without.is_empty()).then_some(&args.without),
+    });
     let patch = Patch::Merge(json!({ "spec": { "recovery": recovery } }));
     let api = place.api::<ChatCellObject>();
     api.patch(&cell.name_any(), &PatchParams::default(), &patch).await.context("failed to change spec.recovery")?;

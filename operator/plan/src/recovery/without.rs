@@ -1,0 +1,68 @@
+//! Giving up a cell of which nothing is left: another cell is recovered, and its ranges begin empty there. The planner then finds that
+//! others own every key, and clears the lost cell away. See `docs/adr/0058-a-lost-cell-is-given-up-by-name.md`.
+
+use cell_types::{CellName, ReplicaName};
+
+use super::{Order, Refusal, check_awaited, is_stranded, others, recover};
+use crate::{Observed, ObservedCell, ReplicaStatus};
+
+/// It was founded and has not ended, and no volume knows of it.
+pub(super) fn is_gone(seen: &ObservedCell) -> bool {
+    seen.has_begun() && !seen.has_ended() && seen.nothing_is_left()
+}
+
+/// What would be seen if these cells had ended.
+pub(super) fn given_up(observed: &Observed, cells: &[CellName]) -> Result<Observed, Refusal> {
+    let mut observed = observed.clone();
+    for name in cells {
+        let seen = observed.cells.get_mut(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
+        if !seen.nothing_is_left() {
+            return Err(Refusal::NotGone(name.clone()));
+        }
+        seen.end_confirmed = true;
+    }
+    Ok(observed)
+}
+
+/// What else keeps a cell that serves from taking over. Without these it would seem that nothing is lost, and no recovery needed.
+pub(super) fn check_heir(
+    observed: &Observed,
+    (name, order): (&CellName, &Order),
+    (leader, status): (&ReplicaName, &ReplicaStatus),
+    changes_hands: bool,
+) -> Result<(), Refusal> {
+    if order.from.as_ref() != Some(leader) {
+        return Err(Refusal::NotTheLeader(leader.clone()));
+    }
+    if changes_hands {
+        return Err(Refusal::ChangesHands(name.clone()));
+    }
+    match others(observed, name).find(|(_, seen)| seen.serving_leader().is_none()) {
+        Some((other, seen)) if is_gone(seen) => Err(Refusal::Gone(other.clone())),
+        Some((other, seen)) if seen.has_lost_most() => Err(Refusal::OtherFirst(other.clone())),
+        Some((other, _)) => Err(Refusal::Unheard(other.clone())),
+        None => check_awaited(observed, (name, order), status),
+    }
+}
+
+/// For who asks to recover a cell that is gone: the order that gives it up, or what stands in its way. It names all cells that are gone,
+/// because nobody knows which of them had what. The heir is one that has to be recovered anyway, or else has least to rebuild.
+pub(super) fn way_out(observed: &Observed, lost: &CellName, now_s: u64) -> Refusal {
+    let cost = |name: &CellName, status: &ReplicaStatus| {
+        let is_spared = !status.moves.iter().any(|of| is_stranded(observed, name, of));
+        (is_spared, status.loads.iter().map(|load| load.bytes).sum::<u64>())
+    };
+    let leaders = others(observed, lost).filter_map(|(name, seen)| Some((name, seen.serving_leader()?)));
+    let Some((heir, (leader, _))) = leaders.min_by_key(|(name, (_, status))| cost(name, status)) else {
+        return Refusal::NoHeir(lost.clone());
+    };
+    let without = observed.cells.iter().filter(|(_, seen)| is_gone(seen)).map(|(name, _)| name.clone()).collect();
+    let mut order = Order { from: Some(leader.clone()), empty: Vec::new(), without };
+    order.empty = match recover(observed, (heir, &order), None, now_s) {
+        Ok(_) => Vec::new(),
+        Err(Refusal::NeverHad(ranges)) => ranges,
+        Err(Refusal::Serves { .. }) => return Refusal::NothingIsMissing(lost.clone()),
+        Err(other) => return other,
+    };
+    Refusal::OnlyWithout { cell: lost.clone(), heir: heir.clone(), order: Box::new(order) }
+}
