@@ -55,8 +55,7 @@ impl Client {
         }
     }
 
-    /// Adds at most 256 members to a group, as an admin of it. It can overtake messages in the outbox: wait until those are sent that
-    /// the new members are not to get.
+    /// Adds at most 256 members to a group, as an admin of it, once what was written there before has left the outbox.
     ///
     /// # Errors
     /// As for [`Self::history`], and [`Error::TooLarge`].

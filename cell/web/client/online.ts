@@ -79,6 +79,9 @@ export class Online implements OnlineCalls {
   }
 
   async addMembers(conv: string, users: readonly string[]): Promise<void> {
+    // What was written before is not for those who come.
+    const before = new Set(this.#state.outbox.all().map(({ mid }) => mid));
+    await this.#sent(conv, (mid) => before.has(mid));
     await this.#ask({ t: "add", mid: this.#state.mid(), conv, users });
   }
 
@@ -88,13 +91,19 @@ export class Online implements OnlineCalls {
 
   async leave(conv: string): Promise<void> {
     // What is sent after the leaving is refused.
-    const { outbox, session } = this.#state;
-    const isSent = () => session.isStopped || outbox.all().every(({ to, cseq, error }) => to !== conv || cseq || error);
-    if (!(await this.#until(isSent, OUTBOX_TIME_MAX_MS))) throw new Error("messages to this group are not sent yet");
+    await this.#sent(conv, () => true);
     // So does the server answer who was removed.
     await this.#ask({ t: "leave", mid: this.#state.mid(), conv }).catch((error) => {
       if (error.code !== 404) throw error;
     });
+  }
+
+  /** Until the messages to a group that count have an answer. */
+  async #sent(conv: string, counts: (mid: string) => boolean): Promise<void> {
+    const { outbox, session } = this.#state;
+    const isOpen = () => outbox.all().some(({ mid, to, cseq, error }) => to === conv && !cseq && !error && counts(mid));
+    const isSent = () => session.isStopped || !isOpen();
+    if (!(await this.#until(isSent, OUTBOX_TIME_MAX_MS))) throw new Error("messages to this group are not sent yet");
   }
 
   async changeRole(conv: string, user: string, role: Member["role"]): Promise<void> {

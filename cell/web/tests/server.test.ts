@@ -93,6 +93,17 @@ test("what a closed client left unsent is sent by the next one with its store", 
   await until(b, "bob gets it", () => b.messages(`user:${alice}`)[0]?.body === "from the train");
 });
 
+test("who is added to a group gets nothing of what was written to it before", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [a, b] = await Promise.all([opened(t, alice), opened(t, bob)]);
+  const group = await a.makeGroup("team", []);
+  await Promise.all(Array.from({ length: MESSAGES }, (_, at) => a.send(group, `${at}`)));
+  await a.addMembers(group, [bob]);
+  await a.send(group, "welcome");
+  await until(b, "bob is welcomed", () => b.messages(group).at(-1)?.body === "welcome");
+  assert.equal(b.messages(group).length, 1);
+});
+
 test("leaving a group waits for what was written to it", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
   const [a, b] = await Promise.all([opened(t, alice), opened(t, bob)]);

@@ -30,7 +30,7 @@ pub struct Now {
     pub unix: Timestamp,
 }
 
-/// The driver's name for a send or a query.
+/// The driver's name for a send or a query: a later one has a higher number.
 pub type RequestId = u64;
 
 /// Something that happened to a session.

@@ -38,9 +38,11 @@ impl Session {
 
     fn flush_queries(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let State::Open(link) = &mut self.state else { return };
-        // What is still to be sent to a group would be refused afterwards.
-        let waits = |command: &Command| match command {
-            Command::Leave { conversation: Ok(group), .. } => self.sends.has_any_for(&(*group).into()),
+        let waits = |request, command: &Command| match command {
+            // What is still to be sent to a group would be refused afterwards.
+            Command::Leave { conversation: Ok(group), .. } => self.sends.has_any_for(&(*group).into(), u64::MAX),
+            // What was written before is not for those who come.
+            Command::AddMembers { conversation: Ok(group), .. } => self.sends.has_any_for(&(*group).into(), request),
             _ => false,
         };
         while link.is_welcome() && link.room() > 0 {

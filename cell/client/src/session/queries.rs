@@ -37,8 +37,8 @@ impl Queries {
     }
 
     /// The oldest one that need not wait.
-    pub(super) fn next(&mut self, waits: impl Fn(&Command) -> bool) -> Option<(RequestId, Command)> {
-        let place = self.waiting.iter().position(|(_, query)| !waits(&query.command))?;
+    pub(super) fn next(&mut self, waits: impl Fn(RequestId, &Command) -> bool) -> Option<(RequestId, Command)> {
+        let place = self.waiting.iter().position(|(request, query)| !waits(*request, &query.command))?;
         let (request, query) = self.waiting.remove(place)?;
         let command = query.command.clone();
         self.asked.insert(request, query);

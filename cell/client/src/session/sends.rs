@@ -96,8 +96,9 @@ impl Sends {
         self.entries.len()
     }
 
-    pub(super) fn has_any_for(&self, to: &SendTarget) -> bool {
-        self.entries.iter().any(|entry| entry.send.to == *to)
+    /// Whether something for a target is left that was asked for before a request, or by an earlier process.
+    pub(super) fn has_any_for(&self, to: &SendTarget, before: RequestId) -> bool {
+        self.entries.iter().any(|entry| entry.send.to == *to && entry.request.is_none_or(|request| request < before))
     }
 
     pub(super) fn push(&mut self, send: SavedSend, request: RequestId) {

@@ -95,6 +95,23 @@ fn a_query_too_large_for_this_server_fails_instead_of_closing_the_connection() {
 }
 
 #[test]
+fn adding_waits_for_what_was_sent_to_the_group_before_and_for_nothing_later() {
+    let (mut rig, group) = (Rig::live(9), ConversationId::group(&user("alice"), MessageId::from_u128(1)));
+    let send = |request| Input::Send { request, to: group.into(), body: to_body("among us").unwrap(), re: None };
+    rig.input(send(1));
+    let (mid, users) = (MessageId::from_u128(2), vec![user("eve")]);
+    rig.input(Input::Query { request: 2, command: Command::AddMembers { mid, conversation: Ok(group), users } });
+    rig.input(send(3));
+    let is_add = |frame: &ClientFrame| {
+        matches!(frame.message, ClientMessage::Command { command: Command::AddMembers { .. }, .. })
+    };
+    assert!(!rig.frames.iter().any(is_add));
+    let id = rig.sends()[0].0;
+    rig.ok(id, 1);
+    assert!(rig.frames.iter().any(is_add));
+}
+
+#[test]
 fn leaving_waits_for_what_was_sent_to_the_group() {
     let (mut rig, group) = (Rig::live(9), ConversationId::group(&user("alice"), MessageId::from_u128(1)));
     rig.close(None);
