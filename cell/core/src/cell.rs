@@ -63,10 +63,9 @@ impl Cell {
         HistoryEpoch::new(self.settings.history_epoch.get() + self.generation(key))
     }
 
-    /// Tells what begins in a range from what a recovery has lost of it, in whichever cell it is by then: a range that begins empty
-    /// gets that moment for its epoch, in seconds since 1970, and this is the day.
+    /// Tells what begins in a range from what a recovery has lost of it, in whichever cell it is by then.
     fn generation(&self, key: PlacementKey) -> u64 {
-        self.ranges.iter().find(|(range, _)| range.contains(key)).map_or(0, |(_, epoch)| epoch.get() / (24 * 60 * 60))
+        self.ranges.iter().find(|(range, _)| range.contains(key)).map_or(0, |(_, epoch)| epoch.generation())
     }
 
     pub(crate) fn owns(&self, key: PlacementKey) -> bool {

@@ -58,6 +58,22 @@ sequence! {
     Epoch
 }
 
+impl Epoch {
+    /// Seconds of a day.
+    const PER_GENERATION: u64 = 24 * 60 * 60;
+
+    /// What moves leave as it is, and a new beginning raises: a range that begins empty gets that moment for its epoch, in seconds
+    /// since 1970, and this is the day.
+    pub fn generation(self) -> u64 {
+        self.get() / Self::PER_GENERATION
+    }
+
+    /// The lowest of a generation.
+    pub fn first_of(generation: u64) -> Self {
+        Self::new(generation.saturating_mul(Self::PER_GENERATION))
+    }
+}
+
 /// `ep`: changes only when history was rewritten (restore, unsafe recovery). Text form `k` and a decimal number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HistoryEpoch(u64);

@@ -81,7 +81,7 @@ impl From<Look> for Observed {
         for (cell, seen) in &mut cells {
             seen.founding_confirmed = look.founded.contains(cell);
             seen.end_confirmed = look.ended.contains(cell);
-            seen.recovered_from = look.recoveries.remove(cell).and_then(|recovery| recovery.leader);
+            seen.recovery = look.recoveries.remove(cell);
         }
         let next_cell = look.next_cell.max(number_after(cells.keys()));
         Self { cells, next_cell }
@@ -167,8 +167,13 @@ mod tests {
         let [old, new, unsure, other] =
             ["c0-0", "c0-1", "c0-2", "c1-0"].map(|name| name.parse::<ReplicaName>().unwrap());
         let (first, second) = (Incarnation::new(1), Incarnation::new(2));
-        let recovery =
-            Recovery { incarnation: second, from: VolumeId::new(7), leader: Some(old.clone()), claims: Vec::new() };
+        let recovery = Recovery {
+            incarnation: second,
+            from: VolumeId::new(7),
+            leader: Some(old.clone()),
+            claims: Vec::new(),
+            without: Vec::new(),
+        };
         let observed = Observed::from(Look {
             volumes: [old.clone(), new.clone(), unsure, other.clone()].into(),
             started_as: [(old.clone(), first), (new, second), (other, first)].into(),
@@ -177,7 +182,7 @@ mod tests {
         });
         let slots = observed.cells.values().flat_map(|seen| &seen.slots);
         let of_before: Vec<_> = slots.filter(|(_, slot)| slot.of_earlier_incarnation).map(|(name, _)| name).collect();
-        let leaders: Vec<_> = observed.cells.values().map(|seen| seen.recovered_from.as_ref()).collect();
+        let leaders: Vec<_> = observed.cells.values().map(|seen| seen.recovery.as_ref()?.leader.as_ref()).collect();
         assert_eq!((of_before, leaders), (vec![&old], vec![Some(&old), None]));
     }
 }

@@ -16,7 +16,7 @@ static NOTHING: ObservedCell = ObservedCell {
     founding_confirmed: false,
     end_confirmed: false,
     forgotten: false,
-    recovered_from: None,
+    recovery: None,
     slots: BTreeMap::new(),
 };
 

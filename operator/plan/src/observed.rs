@@ -7,6 +7,8 @@ use cell_types::{
     ReplicaCount, ReplicaName, Role, VolumeId,
 };
 
+use crate::Recovery;
+
 /// Everything an executor saw in one look. What it could not ask is absent, never guessed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observed {
@@ -33,8 +35,8 @@ pub struct ObservedCell {
     pub end_confirmed: bool,
     /// Its name was given out, and nothing is on record of it: it was cleared away and something has come back, or the record is lost.
     pub forgotten: bool,
-    /// [`crate::Recovery::leader`] of its last recovery.
-    pub recovered_from: Option<ReplicaName>,
+    /// Its last one, if it had any.
+    pub recovery: Option<Recovery>,
     /// Every slot that has a process or a volume.
     pub slots: BTreeMap<ReplicaName, Slot>,
 }

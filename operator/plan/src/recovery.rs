@@ -37,6 +37,9 @@ pub struct Recovery {
     /// Ranges whose moves that volume may not know of. Those of other cells it gives up; its own begin empty unless it has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "range_text::list")]
     pub claims: Vec<Claim>,
+    /// Cells that it has given up. An executor notes that they have ended, no later than it writes this down.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<CellName>,
 }
 
 /// What a person says who has a cell recovered.
@@ -100,7 +103,7 @@ pub fn recover(
     if without::is_gone(seen) {
         return Err(without::way_out(observed, name, now_s));
     }
-    let observed = &without::given_up(observed, &order.without)?;
+    let observed = &without::given_up(observed, name, &order.without)?;
     let (mut stranded, mut orphans) = (Vec::new(), Vec::new());
     let leading = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters));
     if let Some((leader, status)) = leading {
@@ -118,13 +121,27 @@ pub fn recover(
     }
     check_awaited(observed, (name, order), status)?;
     let mut claims = owners(observed, name, status, &stranded)?;
-    // Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time.
-    let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch: Epoch::new(now_s) };
+    let epoch = fresh_epoch(observed, now_s);
+    let begun = |range: &KeyRange| Claim { range: *range, cell: name.clone(), epoch };
     claims.extend(lost_ranges(observed, (name, order), status)?.iter().map(begun));
     claims.extend(stranded.iter().map(|of| begun(&of.range)));
     claims.extend(orphans.iter().map(begun));
     let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
-    Ok(Recovery { incarnation, from: status.volume, leader: leading.map(|(leader, _)| leader.clone()), claims })
+    let (leader, without) = (leading.map(|(leader, _)| leader.clone()), order.without.clone());
+    Ok(Recovery { incarnation, from: status.volume, leader, claims, without })
+}
+
+/// Above whatever lost entries gave, which others may have heard: moves and merges count up from 1, or from an earlier such time. Its
+/// generation tells users and conversations that begin from those that were lost, so it is later than theirs even on the same day: than
+/// any that is known, and what recoveries can have added to that.
+fn fresh_epoch(observed: &Observed, now_s: u64) -> Epoch {
+    let recoveries = || observed.cells.values().filter_map(|seen| seen.recovery.as_ref());
+    let claimed = recoveries().flat_map(|recovery| &recovery.claims).map(|claim| claim.epoch);
+    let answers = observed.cells.values().flat_map(ObservedCell::answers);
+    let owned = answers.flat_map(|(_, status)| &status.ranges).map(|(_, epoch)| *epoch);
+    let latest = claimed.chain(owned).max().map_or(0, Epoch::generation);
+    let added: u64 = recoveries().map(|recovery| recovery.incarnation.get().saturating_sub(1)).sum();
+    Epoch::new(now_s).max(Epoch::first_of(latest + added + 1))
 }
 
 fn what_is_left<'a>(
@@ -321,7 +338,7 @@ pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
     let of_before =
         || cell.seen.slots.iter().filter(|(_, slot)| slot.of_earlier_incarnation && slot.process != Process::Absent);
     // If the leader went first, two others could go on and acknowledge what it never gets. None of them answers a planner any more.
-    let leader = cell.seen.recovered_from.as_ref();
+    let leader = cell.seen.recovery.as_ref().and_then(|recovery| recovery.leader.as_ref());
     let others = of_before().filter(|(replica, slot)| Some(*replica) != leader && !slot.lost);
     let last = leader.filter(|_| others.count() > 1);
     let of_before = of_before().filter(|(replica, slot)| !slot.ending && Some(*replica) != last);

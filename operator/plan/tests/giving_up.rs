@@ -6,12 +6,12 @@ mod support;
 use cell_types::Lifecycle::Empty;
 use cell_types::{Epoch, MovePhase, RangeLoad, ReplicaName};
 use operator_plan::recovery::{Order, Refusal};
-use operator_plan::{Observed, ObservedCell, Verb, plan, recover};
+use operator_plan::{Observed, ObservedCell, Recovery, Verb, plan, recover};
 use support::Seen;
 use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
 
-const NOW_S: u64 = 1_000;
+const NOW_S: u64 = 1_800_000_000;
 const MIDDLE: &str = "40-80";
 const UPPER: &str = "80-10000000000000000";
 
@@ -126,11 +126,30 @@ fn no_order_is_printed_that_would_be_refused() {
 fn a_cell_with_a_range_frozen_for_the_lost_one_is_the_heir() {
     let mut seen = three();
     status(&mut seen, "c2").moves = vec![under_way(UPPER, "c1", MovePhase::HandingOver, 1_000)];
-    assert!(
-        way_out(&seen).contains("`recover c2 --accept-loss --from c2-0 --without c1 --empty"),
-        "{}",
-        way_out(&seen)
-    );
+    let told = way_out(&seen);
+    assert!(told.contains("`recover c2 --accept-loss --from c2-0 --without c1 --empty"), "{told}");
+    let source_first = Refusal::SourceFirst { range: range(UPPER), from: cell("c2") };
+    assert_eq!(begun(&seen, &order(&["c1"], &[MIDDLE])), Err(source_first));
+}
+
+#[test]
+fn a_copy_to_the_lost_cell_has_to_be_given_up_first() {
+    for (source, copied) in [("c0", "0-40"), ("c2", UPPER)] {
+        let mut seen = three();
+        status(&mut seen, source).moves = vec![under_way(copied, "c1", MovePhase::Copying, 0)];
+        assert_eq!(begun(&seen, &order(&["c1"], &[MIDDLE])), Err(Refusal::ChangesHands(cell("c1"))));
+    }
+}
+
+#[test]
+fn a_range_that_is_lost_again_on_the_same_day_begins_later_than_anything_in_it_did() {
+    let give_up = |seen: &Observed| recover(seen, (&cell("c0"), &order(&["c1"], &[MIDDLE])), None, NOW_S).unwrap();
+    let (mut seen, first) = (three(), give_up(&three()));
+    assert_eq!(first.without, [cell("c1")]);
+    // It began in c2, which that made the second of its name, and has moved on to c1.
+    seen.cells.get_mut(&cell("c2")).unwrap().recovery = Some(first.clone());
+    let generation = |recovery: Recovery| recovery.claims.last().unwrap().epoch.generation();
+    assert_eq!(generation(give_up(&seen)), generation(first) + 2);
 }
 
 #[test]

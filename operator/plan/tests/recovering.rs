@@ -22,7 +22,7 @@ fn alone(seen: Seen) -> Observed {
     Observed { cells: [(cell("c0"), seen.0)].into(), next_cell: 1 }
 }
 
-const NOW_S: u64 = 1_000;
+const NOW_S: u64 = 1_800_000_000;
 const UPPER: &str = "80-10000000000000000";
 
 fn recovered(seen: Seen, from: Option<ReplicaName>) -> Result<Recovery, Refusal> {
@@ -50,7 +50,13 @@ fn beside(own: &str, other: &str) -> Observed {
 
 #[test]
 fn the_volume_that_is_left_is_gone_on_from_as_the_next_incarnation() {
-    let first = Recovery { incarnation: Incarnation::new(2), from: volume(1), leader: None, claims: Vec::new() };
+    let first = Recovery {
+        incarnation: Incarnation::new(2),
+        from: volume(1),
+        leader: None,
+        claims: Vec::new(),
+        without: Vec::new(),
+    };
     assert_eq!(recovered(lost(), None), Ok(first.clone()));
     assert_eq!(recovered(lost(), Some(replica(1))), Ok(first.clone()));
     let next = recover(&alone(lost()), (&cell("c0"), &Order::default()), Some(&first), NOW_S);
@@ -188,11 +194,11 @@ fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
 fn a_leader_that_serves_is_restarted_when_nobody_could_go_on_without_it() {
     let contested = observed(&[("c0", &[UPPER]), ("c1", &["0-90"])]);
     let order = Order { from: Some(replica(0)), ..Order::default() };
-    let leader = recover(&contested, (&cell("c0"), &order), None, NOW_S).unwrap().leader;
+    let recovery = recover(&contested, (&cell("c0"), &order), None, NOW_S).unwrap();
     // Processes of before refuse whoever asks for the next incarnation.
     let restarts = |change: fn(&mut Slot)| {
         let mut seen = Seen::serving(3).silent(0).silent(1).silent(2);
-        seen.0.recovered_from.clone_from(&leader);
+        seen.0.recovery = Some(recovery.clone());
         seen.0.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);
         change(seen.0.slots.get_mut(&replica(1)).unwrap());
         seen.planned(3).into_iter().filter(|verb| verb.starts_with("restart")).collect::<Vec<_>>()

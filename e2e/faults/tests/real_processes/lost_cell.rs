@@ -4,7 +4,7 @@ use anyhow::Context;
 use cell_client::{ClientEvent, Events, Page, from_body};
 use cell_types::ConversationId;
 use e2e_faults::status::Status;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, metrics};
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
 use tokio::time::timeout;
 
 use crate::down_cell::{guest, users};
@@ -34,11 +34,8 @@ async fn the_users_of_a_cell_of_which_nothing_is_left_begin_anew_in_another() ->
 
     cluster.wipe_together(&[&lost.replicas[0].name]).await?;
     client.send(with_kept.clone(), "meanwhile").await?.await?;
-    let says_so = |status: &Status| status.conditions.iter().any(|condition| condition.reason == "QuorumLost");
-    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| says_so(status).then_some(())).await?;
-    let refused = cluster.recover(&lost.name).await.unwrap_err().to_string();
-    let order = refused.split('`').nth(1).and_then(|words| words.strip_prefix("recover ")).context(refused.clone())?;
-    cluster.recover(&order.replace(" --accept-loss", "")).await?;
+    let order = way_out(&mut cluster, &lost.name).await?;
+    cluster.recover(&order).await?;
 
     let status = cluster.wait_whole(HEAL_LIMIT).await?;
     let names: Vec<&str> = status.cells.iter().map(|cell| cell.name.as_str()).collect();
@@ -60,6 +57,37 @@ async fn the_users_of_a_cell_of_which_nothing_is_left_begin_anew_in_another() ->
     chat.goes_on().await?;
     chat.end().await.assert_clean();
     cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn files_that_turn_up_just_after_their_cell_was_given_up_do_not_bring_it_back() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
+    cluster.scale(2).await?;
+    let copy = tempfile::tempdir()?;
+    cluster.save("c1-0", copy.path()).await?;
+    cluster.wipe_together(&["c1-0"]).await?;
+    let order = way_out(&mut cluster, "c1").await?;
+    cluster.recover(&format!("{order} --no-wait")).await?;
+    cluster.down().await?;
+    let volume = cluster.folder_of("c1-0");
+    std::fs::create_dir_all(&volume)?;
+    folder::empty(&volume)?;
+    folder::copy(copy.path(), &volume)?;
+
+    cluster.up_again().await?;
+    let is_replaced = |status: &Status| status.cells.iter().map(|cell| cell.name.as_str()).eq(["c0", "c2"]);
+    cluster.wait_for("another cell takes its place", HEAL_LIMIT, |status| is_replaced(status).then_some(())).await?;
+    cluster.finish().await
+}
+
+/// The arguments by which a cell is given up, as a person is told them.
+async fn way_out(cluster: &mut LocalCluster, lost: &str) -> anyhow::Result<String> {
+    let says_so = |status: &Status| status.conditions.iter().any(|condition| condition.reason == "QuorumLost");
+    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| says_so(status).then_some(())).await?;
+    let refused =
+        cluster.recover(lost).await.err().context("a cell of which nothing is left was recovered")?.to_string();
+    let order = refused.split('`').nth(1).and_then(|words| words.strip_prefix("recover ")).context(refused.clone())?;
+    Ok(order.replace(" --accept-loss", ""))
 }
 
 /// As an event, or as the last message of a conversation when the device starts over.

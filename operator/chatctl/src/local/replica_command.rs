@@ -134,7 +134,13 @@ mod tests {
         ]);
         let mut cluster = ClusterFile::new(&desired, 1, at(10), replicas);
         let claims = ["0-80=c1@2", "80-10000000000000000=c0@9"].map(|claim| claim.parse().unwrap()).into();
-        let recovery = Recovery { incarnation: Incarnation::new(2), from: VolumeId::new(7), leader: None, claims };
+        let recovery = Recovery {
+            incarnation: Incarnation::new(2),
+            from: VolumeId::new(7),
+            leader: None,
+            claims,
+            without: Vec::new(),
+        };
         cluster.recoveries.insert("c0".parse().unwrap(), recovery.clone());
         let arguments = arguments(&dir, &desired, &cluster, &"c0-1".parse().unwrap(), None);
         let command = Cli::try_parse_from([OsString::from("chatctl")].into_iter().chain(arguments)).unwrap().command;

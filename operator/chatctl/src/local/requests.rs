@@ -4,7 +4,7 @@ use operator_plan::{Action, Desired, Observed, rebalance, recover, recovery};
 
 use super::control::{Answer, Request};
 use super::execute::{self, Executor};
-use super::{capacity, clock, move_list, wish};
+use super::{capacity, clock, founding, move_list, wish};
 use operator_plan::asked::WantedMove;
 
 #[derive(Debug, thiserror::Error)]
@@ -37,6 +37,10 @@ fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Resul
         Request::Recover { cell, order } => {
             let before = executor.cluster.recoveries.get(&cell);
             let recovery = recover(observed, (&cell, &order), before, clock::unix_seconds())?;
+            // First, so that their files never count again once their ranges have begun elsewhere.
+            for lost in &recovery.without {
+                founding::confirm_end(&executor.dir, lost).map_err(execute::Error::from)?;
+            }
             executor.write(|cluster| cluster.recoveries.extend([(cell, recovery)]))?;
         }
         Request::Move { range, to } => {

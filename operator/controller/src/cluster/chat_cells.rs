@@ -172,7 +172,7 @@ mod tests {
         let wish = |cell: &str, claims: &[&str]| {
             let (incarnation, from) = (cell_types::Incarnation::new(2), cell_types::VolumeId::new(7));
             let claims = claims.iter().map(|claim| claim.parse().unwrap()).collect();
-            (cell.parse().unwrap(), Ok(Recovery { incarnation, from, leader: None, claims }))
+            (cell.parse().unwrap(), Ok(Recovery { incarnation, from, leader: None, claims, without: Vec::new() }))
         };
         let judged =
             without_rivals([wish("c0", &["40-80=c0@9"]), wish("c2", &["70-90=c2@9"]), wish("c3", &["40-80=c0@1"])]);

@@ -106,9 +106,11 @@ impl Record {
     }
 
     /// Whoever orders it says that the cell lives, also one that was forgotten: only such a cell's processes are restarted for it.
+    /// Those that it gives up end with it.
     pub(crate) fn note_recovery(&mut self, cell: &CellName, recovery: &Recovery) {
         self.known.insert(cell.clone());
         self.founded.insert(cell.clone());
+        self.ended.extend(recovery.without.iter().cloned());
         self.recoveries.insert(cell.clone(), recovery.clone());
     }
 
@@ -172,6 +174,7 @@ mod tests {
                     from: VolumeId::new(7),
                     leader: "c0-0".parse().ok(),
                     claims: vec!["80-10000000000000000=c1@2".parse().unwrap()],
+                    without: vec!["c3".parse().unwrap()],
                 },
             )]
             .into(),
@@ -227,6 +230,13 @@ mod tests {
         record.founded.insert(c1.clone());
         record.note_recovery(&c2, &example().recoveries[&c0]);
         assert!(!record.has_forgotten(&c1) && !record.has_forgotten(&c2));
+    }
+
+    #[test]
+    fn a_cell_that_is_given_up_has_ended() {
+        let (mut record, (cell, recovery)) = (Record::default(), example().recoveries.pop_first().unwrap());
+        record.note_recovery(&cell, &recovery);
+        assert_eq!(Vec::from_iter(record.ended), recovery.without);
     }
 
     #[test]

@@ -43,10 +43,12 @@ pub enum Refusal {
         "{0} has lost most of its volumes, and its log may have what seems lost: recover that cell, and name the cells of which nothing is left with `--without`"
     )]
     OtherFirst(CellName),
+    #[error("{range} is frozen for a cell that is to be given up: recover {from} first, which has all its rows")]
+    SourceFirst { range: KeyRange, from: CellName },
     #[error("the cell serves, and only its leader has all that was acknowledged: ask with `--from {0}`")]
     NotTheLeader(ReplicaName),
     #[error(
-        "a range is on its way to or from {0}: ask again when that is over. One that comes from a lost cell is given up within two minutes"
+        "a range is on its way to or from {0}: ask again when that is over. A move from or to a lost cell is given up within two minutes"
     )]
     ChangesHands(CellName),
     #[error("{0} does not answer, or its volume is empty: name one that is left")]

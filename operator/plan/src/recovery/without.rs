@@ -1,7 +1,7 @@
-//! Giving up a cell of which nothing is left: another cell is recovered, and its ranges begin empty there. The planner then finds that
-//! others own every key, and clears the lost cell away. See `docs/adr/0058-a-lost-cell-is-given-up-by-name.md`.
+//! Giving up a cell of which nothing is left: another cell is recovered, and its ranges begin empty there. The lost one has ended
+//! from then on, and is cleared away. See `docs/adr/0058-a-lost-cell-is-given-up-by-name.md`.
 
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellName, MovePhase, ReplicaName};
 
 use super::{Order, Refusal, check_awaited, is_stranded, others, recover};
 use crate::{Observed, ObservedCell, ReplicaStatus};
@@ -11,17 +11,28 @@ pub(super) fn is_gone(seen: &ObservedCell) -> bool {
     seen.has_begun() && !seen.has_ended() && seen.nothing_is_left()
 }
 
-/// What would be seen if these cells had ended.
-pub(super) fn given_up(observed: &Observed, cells: &[CellName]) -> Result<Observed, Refusal> {
-    let mut observed = observed.clone();
+/// What would be seen if these cells had ended. No range may be on its way to one: if its files came back, that would arrive and be
+/// cleared away with it. Only what the heir has frozen for it stays there.
+pub(super) fn given_up(observed: &Observed, heir: &CellName, cells: &[CellName]) -> Result<Observed, Refusal> {
+    let mut without = observed.clone();
     for name in cells {
-        let seen = observed.cells.get_mut(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
+        let seen = without.cells.get_mut(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
         if !seen.nothing_is_left() {
             return Err(Refusal::NotGone(name.clone()));
         }
         seen.end_confirmed = true;
     }
-    Ok(observed)
+    for (source, seen) in &observed.cells {
+        let moves = seen.serving_leader().into_iter().flat_map(|(_, status)| &status.moves);
+        for of in moves.filter(|of| cells.contains(&of.to) && of.phase != MovePhase::CleaningUp) {
+            match is_stranded(observed, source, of) {
+                true if source == heir => {}
+                true => return Err(Refusal::SourceFirst { range: of.range, from: source.clone() }),
+                false => return Err(Refusal::ChangesHands(of.to.clone())),
+            }
+        }
+    }
+    Ok(without)
 }
 
 /// What else keeps a cell that serves from taking over. Without these it would seem that nothing is lost, and no recovery needed.

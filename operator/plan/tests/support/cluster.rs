@@ -414,7 +414,7 @@ impl ModelCell {
             founding_confirmed: self.confirmed,
             end_confirmed: self.end_confirmed,
             forgotten: false,
-            recovered_from: None,
+            recovery: None,
             slots: self.volumes.iter().enumerate().map(slot).collect(),
         }
     }
