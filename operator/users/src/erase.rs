@@ -34,13 +34,16 @@ pub(super) async fn erase(homes: Homes<impl Cells>, args: &EraseArgs) -> anyhow:
     let mut progress = Progress::to_stdout();
     let ended = erasure.run(&mut progress).await;
     progress.close()?;
-    let Erasure { user, conversations, messages, reactions, .. } = erasure;
+    let Erasure { user, conversations, messages, reactions, homes } = erasure;
     let (conversations, messages) = (counted(conversations, "conversation"), counted(messages, "message"));
     say(format_args!("erased: {conversations}, {messages} and {} of {user}", counted(reactions, "reaction")))?;
     if !ended? {
         bail!("others write to {user} all the time, and what they write is kept; run it again to erase that, too");
     }
     say(format_args!("checked: an export of {user} is empty now, and tokens from before are refused"))?;
+    if let Some(doubt) = homes.doubt(user) {
+        say(doubt)?;
+    }
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::bail;
 use cell_admin::client::Error;
 use cell_admin::{Client, Refusal, Status};
-use cell_types::{PlacementKey, ReplicaName, Role};
+use cell_types::{Epoch, PlacementKey, ReplicaName, Role, UserId};
 use tokio::time::{Instant, sleep};
 
 /// Longer than elections and the moment in which a range changes hands.
@@ -68,13 +68,27 @@ impl<C: Cells> Homes<C> {
         }
     }
 
+    /// Only a user's home knows all their conversations. What a person has to hear if it may have lost some; after it was asked.
+    pub(crate) fn doubt(&self, user: &UserId) -> Option<String> {
+        let (epoch, _) = self.owner_of(user.placement())?;
+        (epoch.generation() > 0).then(|| {
+            format!(
+                "warning: a recovery may have begun the home of {user} anew. Conversations from before in which nothing was said since are then not found"
+            )
+        })
+    }
+
     fn leader_of(&self, key: PlacementKey) -> Option<&Client> {
+        self.cells.client(self.owner_of(key)?.1)
+    }
+
+    fn owner_of(&self, key: PlacementKey) -> Option<(Epoch, &ReplicaName)> {
         let owns =
             |status: &Status| status.ranges.iter().filter(|owned| owned.range.contains(key)).map(|o| o.epoch).max();
         let leaders = self.statuses.iter().filter(|(_, status)| status.role == Role::Leader);
         let owners =
             leaders.filter_map(|(replica, status)| Some((owns(status)?, status.raft_term, status.node, replica)));
-        owners.max().and_then(|(.., replica)| self.cells.client(replica))
+        owners.max().map(|(epoch, .., replica)| (epoch, replica))
     }
 }
 

@@ -53,6 +53,10 @@ async fn the_users_of_a_cell_of_which_nothing_is_left_begin_anew_in_another() ->
         if matches!(due, Ok(0)) { Ok(()) } else { Err(format!("{due:?}")) }
     })
     .await?;
+    let file = tempfile::tempdir()?;
+    let mut export = cluster.command(&["users", "export", with_kept.as_str()]);
+    let said = String::from_utf8(export.arg("--out").arg(file.path().join("export")).output().await?.stdout)?;
+    assert!(said.contains("warning: a recovery may have begun"), "{said}");
     let mut chat = Chat::start(&mut cluster).await?;
     chat.goes_on().await?;
     chat.end().await.assert_clean();
