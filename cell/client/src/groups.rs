@@ -55,7 +55,8 @@ impl Client {
         }
     }
 
-    /// Adds at most 256 members to a group, as an admin of it, once what was written there before has left the outbox.
+    /// Adds at most 256 members to a group, as an admin of it, once what was written there before has left the outbox. Later
+    /// calls can overtake it: await it before sending what the new members are to get.
     ///
     /// # Errors
     /// As for [`Self::history`], and [`Error::TooLarge`].

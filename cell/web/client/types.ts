@@ -184,7 +184,7 @@ export interface Chat {
   markRead(conv: string, upto: number): void;
 
   makeGroup(name: string, users: readonly string[]): Promise<string>;
-  /** Waits, as `leave` does, until what was written to the group before is sent. */
+  /** Waits, as `leave` does, until what was written to the group before is sent. Later calls can overtake it. */
   addMembers(conv: string, users: readonly string[]): Promise<void>;
   removeMembers(conv: string, users: readonly string[]): Promise<void>;
   /** Waits until what was written to the group is sent; fails if that takes more than 30 s. */
