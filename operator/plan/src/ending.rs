@@ -1,7 +1,8 @@
 //! How a cell ends: by an entry in its own log, once it has nothing. Only then its volumes are set aside.
 
-use cell_types::{Lifecycle, ReplicaName};
+use cell_types::{Lifecycle, MovePhase, MoveStatus, ReplicaName};
 
+use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::ledger::{Carrier, Ledger};
@@ -93,6 +94,22 @@ pub(crate) fn stay(cell: &Cell<'_>, is_asked: bool) -> Vec<Action> {
     let why = format!("{} has ended, and stays until no other cell can have a question to it", cell.name);
     let wait = Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why };
     cell.seen.slots.iter().filter(is_down).map(start).chain([wait]).collect()
+}
+
+/// A range that is frozen for a cell that was given up: no answer will come. Its source's log may have brought that up only afterwards.
+pub(crate) fn strands(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
+    let is_frozen = |of: &&MoveStatus| of.to == cell.name && of.phase == MovePhase::HandingOver;
+    let mut sources = cells.all.iter().filter(|_| cell.seen.nothing_is_left());
+    sources.find_map(|source| {
+        let (leader, status) = source.serving_leader()?;
+        let why = format!("{} is frozen for it, and nothing is left of it", status.moves.iter().find(is_frozen)?.range);
+        let clears = format!(
+            "Do not put its files back. With `recover {} --accept-loss --from {leader}` the range stays where it is",
+            source.name
+        );
+        let verb = Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), clears };
+        Some(Action { verb, why })
+    })
 }
 
 fn ask(replica: &ReplicaName, slot: &Slot) -> Action {

@@ -111,6 +111,8 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>) -> Vec<Action> {
         }
         return if cells.nobody_asks(cell) {
             ending::clear_away(cell)
+        } else if let Some(blocked) = ending::strands(cells, cell) {
+            vec![blocked]
         } else {
             ending::stay(cell, cells.is_target(&cell.name))
         };

@@ -103,6 +103,9 @@ pub fn recover(
     if without::is_gone(seen) {
         return Err(without::way_out(observed, name, now_s));
     }
+    if seen.has_ended() && seen.nothing_is_left() {
+        return Err(Refusal::Ended(name.clone()));
+    }
     let observed = &without::given_up(observed, name, &order.without)?;
     let (mut stranded, mut orphans) = (Vec::new(), Vec::new());
     let leading = seen.leader().filter(|(_, status)| seen.has_quorum(&status.voters));
@@ -115,6 +118,10 @@ pub fn recover(
         check_serving(observed, (name, order), (leader, status), (&stranded, &orphans))?;
     }
     let status = what_is_left(seen, name, order.from.as_ref())?;
+    if leading.is_none() {
+        let stays = |of: &&MoveStatus| order.without.contains(&of.to) && is_stranded(observed, name, of);
+        stranded = status.moves.iter().filter(stays).collect();
+    }
     let is_source = |slot: &crate::Slot| slot.status.as_ref().is_some_and(|other| other.volume == status.volume);
     if let Some((doomed, _)) = seen.slots.iter().find(|(_, slot)| slot.volume_ending && is_source(slot)) {
         return Err(Refusal::BeingDeleted(doomed.clone()));

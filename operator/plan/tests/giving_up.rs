@@ -169,6 +169,30 @@ fn a_cell_that_has_lost_most_volumes_is_recovered_beside_one_that_has_lost_all()
 }
 
 #[test]
+fn a_range_that_is_frozen_for_the_lost_cell_stays_also_with_a_source_that_has_lost_most_volumes() {
+    let frozen_in = |source: &str, own: &str| {
+        let (mut seen, mut left) = (three(), Seen::serving(3).wiped(1, Empty).wiped(2, Empty));
+        left.status(0).ranges = vec![(range(own), Epoch::new(1))];
+        left.status(0).moves = vec![under_way(own, "c1", MovePhase::HandingOver, 1_000)];
+        put(&mut seen, source, left);
+        begun(&seen, &order(&["c1"], &[MIDDLE]))
+    };
+    assert_eq!(frozen_in("c0", "0-40"), Ok([MIDDLE, "0-40"].map(|own| format!("{}=c0@{NOW_S}", range(own))).into()));
+    assert_eq!(frozen_in("c2", UPPER), Err(Refusal::SourceFirst { range: range(UPPER), from: cell("c2") }));
+}
+
+#[test]
+fn a_freeze_that_turns_up_when_its_target_is_given_up_waits_for_a_person() {
+    let mut seen = three();
+    seen.cells.get_mut(&cell("c1")).unwrap().end_confirmed = true;
+    status(&mut seen, "c0").moves = vec![under_way("0-40", "c1", MovePhase::HandingOver, 1_000)];
+    let planned: Vec<_> = plan(&wish(2, 1), &seen).iter().map(ToString::to_string).collect();
+    assert!(planned.iter().any(|said| said.contains("`recover c0 --accept-loss --from c0-0`")), "{planned:?}");
+    assert_eq!(begun(&seen, &order(&[], &[MIDDLE])).map(|begun| begun.len()), Ok(2));
+    assert!(way_out(&seen).contains("has ended"), "{}", way_out(&seen));
+}
+
+#[test]
 fn the_lost_cell_ends_once_its_ranges_have_begun_elsewhere() {
     let mut seen = three();
     let ends = |seen: &Observed| {

@@ -25,6 +25,8 @@ pub enum Refusal {
         "nothing is left of {0}, and no other cell serves that could take its place. Put back the files of one of its replicas. Or ask again when another cell serves, which may be a new one"
     )]
     NoHeir(CellName),
+    #[error("{0} has ended, and is cleared away: do not put its files back")]
+    Ended(CellName),
     #[error("nothing is left of {0}, and other cells own everything: it is cleared away by itself")]
     NothingIsMissing(CellName),
     #[error(

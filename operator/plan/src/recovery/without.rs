@@ -23,11 +23,15 @@ pub(super) fn given_up(observed: &Observed, heir: &CellName, cells: &[CellName])
         seen.end_confirmed = true;
     }
     for (source, seen) in &observed.cells {
-        let moves = seen.serving_leader().into_iter().flat_map(|(_, status)| &status.moves);
+        let leader = seen.serving_leader();
+        let knowing = seen.answers().filter(|(replica, _)| leader.is_none_or(|(leader, _)| leader == *replica));
+        let moves = knowing.flat_map(|(_, status)| &status.moves);
         for of in moves.filter(|of| cells.contains(&of.to) && of.phase != MovePhase::CleaningUp) {
             match is_stranded(observed, source, of) {
                 true if source == heir => {}
                 true => return Err(Refusal::SourceFirst { range: of.range, from: source.clone() }),
+                // It ends only under a leader, and the planner takes it back then.
+                false if leader.is_none() => {}
                 false => return Err(Refusal::ChangesHands(of.to.clone())),
             }
         }
