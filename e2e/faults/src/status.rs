@@ -87,6 +87,11 @@ impl Status {
         serde_json::from_str(text).with_context(|| format!("a status of another shape: {text}"))
     }
 
+    /// Whether some condition has this reason.
+    pub fn says(&self, reason: &str) -> bool {
+        self.conditions.iter().any(|condition| condition.reason == reason)
+    }
+
     pub fn replicas(&self) -> impl Iterator<Item = &Replica> {
         self.cells.iter().flat_map(|cell| &cell.replicas)
     }

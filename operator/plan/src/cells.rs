@@ -91,7 +91,7 @@ fn ended(observed: &Observed) -> BTreeSet<&CellName> {
     for (name, seen) in &observed.cells {
         if seen.has_ended() {
             ended.insert(name);
-        } else if seen.has_begun() && seen.nothing_is_left() {
+        } else if seen.has_lost_all() {
             lost.push(name);
         }
     }

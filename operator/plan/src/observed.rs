@@ -110,6 +110,11 @@ impl ObservedCell {
         self.founding.is_some() || self.is_founded()
     }
 
+    /// It has begun and not ended, and no volume knows of it.
+    pub(crate) fn has_lost_all(&self) -> bool {
+        self.has_begun() && !self.has_ended() && self.nothing_is_left()
+    }
+
     /// Every volume there is says that it knows nothing of the cell, and none is a founder's.
     pub(crate) fn nothing_is_left(&self) -> bool {
         let founders = self.founding.iter().flat_map(|record| record.founders.values());

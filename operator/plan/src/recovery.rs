@@ -89,18 +89,13 @@ impl Recovery {
 }
 
 /// What to write down, and to tell the cell's replicas, so that it goes on from one volume: the only one that is left, or that of the
-/// replica that a person names. `before` is what was written down last; `now_s` is in seconds since 1970.
+/// replica that a person names. `now_s` is in seconds since 1970.
 ///
 /// # Errors
 /// When that is not possible, or not needed.
-pub fn recover(
-    observed: &Observed,
-    (name, order): (&CellName, &Order),
-    before: Option<&Recovery>,
-    now_s: u64,
-) -> Result<Recovery, Refusal> {
+pub fn recover(observed: &Observed, (name, order): (&CellName, &Order), now_s: u64) -> Result<Recovery, Refusal> {
     let seen = observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
-    if without::is_gone(seen) {
+    if seen.has_lost_all() {
         return Err(without::way_out(observed, name, now_s));
     }
     if seen.has_ended() && seen.nothing_is_left() {
@@ -133,7 +128,7 @@ pub fn recover(
     claims.extend(lost_ranges(observed, (name, order), status)?.iter().map(begun));
     claims.extend(stranded.iter().map(|of| begun(&of.range)));
     claims.extend(orphans.iter().map(begun));
-    let incarnation = Incarnation::new(Recovery::incarnation_after(before).get() + 1);
+    let incarnation = Incarnation::new(Recovery::incarnation_after(seen.recovery.as_ref()).get() + 1);
     let (leader, without) = (leading.map(|(leader, _)| leader.clone()), order.without.clone());
     Ok(Recovery { incarnation, from: status.volume, leader, claims, without })
 }
@@ -277,12 +272,12 @@ fn owners(
 ) -> Result<Vec<Claim>, Refusal> {
     let mut directory = ownership::directory(others(observed, name));
     for (other, seen) in others(observed, name).filter(|(_, seen)| seen.serving_leader().is_none()) {
-        // It has nothing to say, and a leader knows what it owns.
-        if !stranded.is_empty() && seen.nothing_is_left() {
+        if seen.has_lost_all() {
+            if stranded.is_empty() {
+                return Err(Refusal::Gone(other.clone()));
+            }
+            // It has nothing to say, and the source knows what it owns.
             continue;
-        }
-        if seen.nothing_is_left() {
-            return Err(Refusal::Gone(other.clone()));
         }
         if !seen.has_lost_most() {
             return Err(Refusal::Unheard(other.clone()));

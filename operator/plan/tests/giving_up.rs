@@ -4,12 +4,12 @@
 mod support;
 
 use cell_types::Lifecycle::Empty;
-use cell_types::{Epoch, MovePhase, RangeLoad, ReplicaName};
+use cell_types::{Epoch, MovePhase, RangeLoad};
 use operator_plan::recovery::{Order, Refusal};
-use operator_plan::{Observed, ObservedCell, Recovery, Verb, plan, recover};
-use support::Seen;
+use operator_plan::{Observed, Recovery, Verb, plan, recover};
 use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
+use support::{Seen, put};
 
 const NOW_S: u64 = 1_800_000_000;
 const MIDDLE: &str = "40-80";
@@ -17,13 +17,6 @@ const UPPER: &str = "80-10000000000000000";
 
 fn gone() -> Seen {
     Seen::serving(3).wiped(0, Empty).wiped(1, Empty).wiped(2, Empty)
-}
-
-fn put(seen: &mut Observed, name: &str, what: Seen) {
-    let rename =
-        |(replica, slot): (ReplicaName, _)| (ReplicaName::in_cell(&cell(name), replica.ordinal().unwrap()), slot);
-    let slots = what.0.slots.into_iter().map(rename).collect();
-    seen.cells.insert(cell(name), ObservedCell { slots, founding: None, ..what.0 });
 }
 
 /// c1 had the middle.
@@ -40,7 +33,7 @@ fn order(without: &[&str], empty: &[&str]) -> Order {
 
 /// The ranges that begin empty in c0.
 fn begun(seen: &Observed, order: &Order) -> Result<Vec<String>, Refusal> {
-    let claims = recover(seen, (&cell("c0"), order), None, NOW_S)?.claims;
+    let claims = recover(seen, (&cell("c0"), order), NOW_S)?.claims;
     Ok(claims.iter().filter(|claim| claim.cell == cell("c0")).map(ToString::to_string).collect())
 }
 
@@ -49,7 +42,7 @@ fn middle() -> Result<Vec<String>, Refusal> {
 }
 
 fn way_out(seen: &Observed) -> String {
-    recover(seen, (&cell("c1"), &Order::default()), None, NOW_S).unwrap_err().to_string()
+    recover(seen, (&cell("c1"), &Order::default()), NOW_S).unwrap_err().to_string()
 }
 
 #[test]
@@ -110,7 +103,7 @@ fn no_order_is_printed_that_would_be_refused() {
     let told = |change: fn(&mut Observed)| {
         let mut seen = three();
         change(&mut seen);
-        recover(&seen, (&cell("c1"), &Order::default()), None, NOW_S).unwrap_err()
+        recover(&seen, (&cell("c1"), &Order::default()), NOW_S).unwrap_err()
     };
     let awaited = Refusal::StillAwaited { range: range(MIDDLE), to: cell("c2") };
     assert_eq!(told(|seen| status(seen, "c2").receives = vec![range(MIDDLE)]), awaited);
@@ -143,7 +136,7 @@ fn a_copy_to_the_lost_cell_has_to_be_given_up_first() {
 
 #[test]
 fn a_range_that_is_lost_again_on_the_same_day_begins_later_than_anything_in_it_did() {
-    let give_up = |seen: &Observed| recover(seen, (&cell("c0"), &order(&["c1"], &[MIDDLE])), None, NOW_S).unwrap();
+    let give_up = |seen: &Observed| recover(seen, (&cell("c0"), &order(&["c1"], &[MIDDLE])), NOW_S).unwrap();
     let (mut seen, first) = (three(), give_up(&three()));
     assert_eq!(first.without, [cell("c1")]);
     // It began in c2, which that made the second of its name, and has moved on to c1.

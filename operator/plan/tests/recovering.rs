@@ -9,7 +9,7 @@ use operator_plan::recovery::{Order, Refusal};
 use operator_plan::{Observed, ObservedCell, Recovery, Slot, recover};
 use support::cluster::wish;
 use support::example::{cell, observed, range, status, under_way};
-use support::{Seen, replica, volume};
+use support::{Seen, put, replica, volume};
 
 /// Replica 1 is left of three.
 fn lost() -> Seen {
@@ -26,13 +26,13 @@ const NOW_S: u64 = 1_800_000_000;
 const UPPER: &str = "80-10000000000000000";
 
 fn recovered(seen: Seen, from: Option<ReplicaName>) -> Result<Recovery, Refusal> {
-    recover(&alone(seen), (&cell("c0"), &Order { from, ..Order::default() }), None, NOW_S)
+    recover(&alone(seen), (&cell("c0"), &Order { from, ..Order::default() }), NOW_S)
 }
 
 /// What c0 is told of ranges.
 fn claims(seen: &Observed, from: Option<ReplicaName>, empty: &[&str]) -> Result<Vec<Claim>, Refusal> {
     let order = Order { from, empty: empty.iter().map(|text| range(text)).collect(), without: Vec::new() };
-    recover(seen, (&cell("c0"), &order), None, NOW_S).map(|recovery| recovery.claims)
+    recover(seen, (&cell("c0"), &order), NOW_S).map(|recovery| recovery.claims)
 }
 
 fn claim(text: &str, owner: &str, epoch: u64) -> Claim {
@@ -59,7 +59,7 @@ fn the_volume_that_is_left_is_gone_on_from_as_the_next_incarnation() {
     };
     assert_eq!(recovered(lost(), None), Ok(first.clone()));
     assert_eq!(recovered(lost(), Some(replica(1))), Ok(first.clone()));
-    let next = recover(&alone(lost()), (&cell("c0"), &Order::default()), Some(&first), NOW_S);
+    let next = recovered(Seen(ObservedCell { recovery: Some(first), ..lost().0 }), None);
     assert_eq!(next.unwrap().incarnation, Incarnation::new(3));
 }
 
@@ -126,10 +126,7 @@ fn a_range_that_is_frozen_for_a_cell_of_which_nothing_is_left_stays_if_a_person_
     let frozen = |target: Seen, third: &str| {
         let mut seen = observed(&[("c0", &[UPPER]), ("c1", &[]), ("c2", &[third])]);
         status(&mut seen, "c0").moves = vec![under_way(UPPER, "c1", MovePhase::HandingOver, 1_000)];
-        let rename =
-            |(replica, slot): (ReplicaName, _)| (ReplicaName::in_cell(&cell("c1"), replica.ordinal().unwrap()), slot);
-        let slots = target.0.slots.into_iter().map(rename).collect();
-        seen.cells.insert(cell("c1"), ObservedCell { slots, founding: None, ..target.0 });
+        put(&mut seen, "c1", target);
         seen
     };
     let (from, gone) = (|| Some(replica(0)), || lost().wiped(1, Empty));
@@ -194,7 +191,7 @@ fn processes_that_do_not_know_of_the_recovery_are_restarted_all_at_once() {
 fn a_leader_that_serves_is_restarted_when_nobody_could_go_on_without_it() {
     let contested = observed(&[("c0", &[UPPER]), ("c1", &["0-90"])]);
     let order = Order { from: Some(replica(0)), ..Order::default() };
-    let recovery = recover(&contested, (&cell("c0"), &order), None, NOW_S).unwrap();
+    let recovery = recover(&contested, (&cell("c0"), &order), NOW_S).unwrap();
     // Processes of before refuse whoever asks for the next incarnation.
     let restarts = |change: fn(&mut Slot)| {
         let mut seen = Seen::serving(3).silent(0).silent(1).silent(2);

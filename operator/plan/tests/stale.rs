@@ -57,7 +57,7 @@ fn a_cell_that_has_its_majority_is_not_recovered_from_a_deposed_leader() {
     let mut seen = observed(&[("c0", &[]), ("c1", &[HIGH])]);
     seen.cells.insert(cell("c0"), deposed().0);
     let order = Order { from: Some(replica(0)), ..Order::default() };
-    assert_eq!(recover(&seen, (&cell("c0"), &order), None, 1_000), Err(Refusal::Deposed(replica(0))));
+    assert_eq!(recover(&seen, (&cell("c0"), &order), 1_000), Err(Refusal::Deposed(replica(0))));
 }
 
 /// c0 is not on record, and c1 has everything. One cell is wished.

@@ -26,7 +26,7 @@ pub(super) fn age(two: &mut Two) {
     }
 }
 
-fn mailbox(two: &mut Two, id: &str) -> Vec<String> {
+pub(super) fn mailbox(two: &mut Two, id: &str) -> Vec<String> {
     let mailbox = two.home(user(id).placement()).mailbox(id);
     mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
 }

@@ -86,8 +86,7 @@ async fn files_that_turn_up_just_after_their_cell_was_given_up_do_not_bring_it_b
 
 /// The arguments by which a cell is given up, as a person is told them.
 async fn way_out(cluster: &mut LocalCluster, lost: &str) -> anyhow::Result<String> {
-    let says_so = |status: &Status| status.conditions.iter().any(|condition| condition.reason == "QuorumLost");
-    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| says_so(status).then_some(())).await?;
+    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| status.says("QuorumLost").then_some(())).await?;
     let refused =
         cluster.recover(lost).await.err().context("a cell of which nothing is left was recovered")?.to_string();
     let order = refused.split('`').nth(1).and_then(|words| words.strip_prefix("recover ")).context(refused.clone())?;

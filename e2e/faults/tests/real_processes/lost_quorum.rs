@@ -26,11 +26,7 @@ async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()
     cluster.wipe_together(&lost).await?;
     // Nobody is left to confirm its next start.
     cluster.ask_to_end(left.as_str()).await?;
-    cluster
-        .wait_for("it says what is lost", HEAL_LIMIT, |status| {
-            status.conditions.iter().any(|condition| condition.reason == "QuorumLost").then_some(())
-        })
-        .await?;
+    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| status.says("QuorumLost").then_some(())).await?;
     cluster.recover("c0").await?;
 
     cluster.wait_whole(HEAL_LIMIT).await?;
@@ -88,8 +84,7 @@ async fn a_replica_that_has_missed_two_moves_gives_up_one_range_and_begins_the_o
     cluster.wipe_together(&["c1-1", "c1-2"]).await?;
     cluster.restore("c1-0", copy.path()).await?;
     let answers = |status: &Status| {
-        status.conditions.iter().any(|condition| condition.reason == "QuorumLost")
-            && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
+        status.says("QuorumLost") && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
     };
     cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| answers(status).then_some(())).await?;
     let refused = cluster.recover("c1").await.unwrap_err().to_string();

@@ -94,7 +94,9 @@ mod tests {
         }
 
         let processes = executor.cluster.replicas.keys().map(|replica| (replica.clone(), Default::default())).collect();
-        let observed = observe::observe(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap();
+        let observed = operator_plan::Observed::from(
+            observe::look(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap(),
+        );
         let left: Vec<String> = observed.cells.keys().map(ToString::to_string).collect();
         assert_eq!((left, observed.next_cell), (vec!["c0".to_owned()], 2));
         assert_eq!(std::fs::read_dir(dir.set_aside()).unwrap().count(), 3, "the volume, the record, the mark");
@@ -102,7 +104,9 @@ mod tests {
 
         std::fs::create_dir(dir.root().join("c1-0")).unwrap();
         std::fs::write(dir.root().join("c1-0").join("state"), "from a backup").unwrap();
-        let observed = observe::observe(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap();
+        let observed = operator_plan::Observed::from(
+            observe::look(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap(),
+        );
         assert_eq!(operator_plan::cells(&executor.desired, &observed), ["c0", "c2"].map(|name| name.parse().unwrap()));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cell_admin::Status;
 use cell_types::{CellName, ReplicaName};
 use operator_adapter::Look;
-use operator_plan::{Observed, Process};
+use operator_plan::Process;
 
 use super::data_dir::DataDir;
 use super::{file, founding};
@@ -16,16 +16,6 @@ pub(crate) enum Error {
     File(#[from] file::Error),
     #[error(transparent)]
     Founding(#[from] founding::Error),
-}
-
-/// A [`look`] for who has not started the processes, and so cannot say what they were told.
-pub(crate) fn observe(
-    dir: &DataDir,
-    next_cell: u32,
-    processes: &BTreeMap<ReplicaName, Process>,
-    statuses: &BTreeMap<ReplicaName, Status>,
-) -> Result<Observed, Error> {
-    look(dir, next_cell, processes, statuses).map(Observed::from)
 }
 
 /// Puts together what the folder holds, which processes run, and what they said. `processes` names every slot that has an
@@ -52,7 +42,7 @@ pub(crate) fn look(
 #[cfg(test)]
 mod tests {
     use cell_types::{Incarnation, ReplicaCount};
-    use operator_plan::FoundingRecord;
+    use operator_plan::{FoundingRecord, Observed};
 
     use super::*;
 
@@ -73,7 +63,7 @@ mod tests {
         founding::record(&dir, &record).unwrap();
         founding::confirm(&dir, &record.cell).unwrap();
         let processes = BTreeMap::from([("c0-0".parse().unwrap(), Process::Absent)]);
-        let observed = observe(&dir, 0, &processes, &BTreeMap::new()).unwrap();
+        let observed = Observed::from(look(&dir, 0, &processes, &BTreeMap::new()).unwrap());
         let cells: Vec<_> =
             observed.cells.iter().map(|(cell, seen)| (cell.as_str(), seen.founding_confirmed)).collect();
         assert_eq!(cells, [("c0", false), ("c1", false), ("c4", true)]);

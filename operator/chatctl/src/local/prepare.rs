@@ -165,7 +165,7 @@ fn keeps_client(last: &ClusterFile, asked: Option<SocketAddr>, slots: &[ReplicaN
 fn nothing_runs(dir: &DataDir, last: Option<&ClusterFile>) -> Result<Observed, Error> {
     let known = last.into_iter().flat_map(|last| last.replicas.keys().cloned());
     let absent = known.map(|replica| (replica, Process::Absent)).collect();
-    Ok(observe::observe(dir, last.map_or(0, ClusterFile::next_cell), &absent, &BTreeMap::new())?)
+    Ok(observe::look(dir, last.map_or(0, ClusterFile::next_cell), &absent, &BTreeMap::new())?.into())
 }
 
 /// Those that the planner starts first, and those that have a volume: they are asked before anything is decided.

@@ -35,8 +35,7 @@ fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Resul
         Request::Drain { cell } => want(executor, &wish::drain(&desired, observed, &cell)?)?,
         Request::Undrain { cell } => want(executor, &wish::undrain(&desired, observed, &cell)?)?,
         Request::Recover { cell, order } => {
-            let before = executor.cluster.recoveries.get(&cell);
-            let recovery = recover(observed, (&cell, &order), before, clock::unix_seconds())?;
+            let recovery = recover(observed, (&cell, &order), clock::unix_seconds())?;
             // First, so that their files never count again once their ranges have begun elsewhere.
             for lost in &recovery.without {
                 founding::confirm_end(&executor.dir, lost).map_err(execute::Error::from)?;

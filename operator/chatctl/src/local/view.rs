@@ -60,7 +60,7 @@ impl View {
         let statuses = Asker::new(&cluster, &token)?.statuses(|replica| pids.contains_key(replica)).await;
         let state = |replica: &ReplicaName| if pids.contains_key(replica) { Process::Running } else { Process::Absent };
         let processes = cluster.replicas.keys().map(|replica| (replica.clone(), state(replica))).collect();
-        let observed = observe::observe(dir, cluster.next_cell(), &processes, &statuses)?;
+        let observed = Observed::from(observe::look(dir, cluster.next_cell(), &processes, &statuses)?);
         let desired = cluster.desired()?;
         let health = assess_every_cell(&desired, &observed);
         Ok(Some(Self { cluster, desired, health, observed, statuses, pids, failed }))

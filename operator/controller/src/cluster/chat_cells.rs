@@ -44,8 +44,8 @@ pub(crate) fn recoveries(found: &Found, observed: &Observed, record: &Record, no
             // What is no range or cell names none, and the refusal says which ones it takes.
             let without = asked.without.iter().flatten().filter_map(|cell| cell.parse().ok()).collect();
             let empty = asked.empty.iter().flatten().filter_map(|range| range.parse().ok()).collect();
-            let (before, now_s) = (record.recoveries.get(&name), now.as_second().unsigned_abs());
-            let how = from.and_then(|from| recover(observed, (&name, &Order { from, empty, without }), before, now_s));
+            let now_s = now.as_second().unsigned_abs();
+            let how = from.and_then(|from| recover(observed, (&name, &Order { from, empty, without }), now_s));
             (name, how)
         })
     });

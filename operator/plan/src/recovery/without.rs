@@ -4,12 +4,7 @@
 use cell_types::{CellName, MovePhase, ReplicaName};
 
 use super::{Order, Refusal, check_awaited, is_stranded, others, recover};
-use crate::{Observed, ObservedCell, ReplicaStatus};
-
-/// It was founded and has not ended, and no volume knows of it.
-pub(super) fn is_gone(seen: &ObservedCell) -> bool {
-    seen.has_begun() && !seen.has_ended() && seen.nothing_is_left()
-}
+use crate::{Observed, ReplicaStatus};
 
 /// What would be seen if these cells had ended. No range may be on its way to one: if its files came back, that would arrive and be
 /// cleared away with it. Only what the heir has frozen for it stays there.
@@ -53,7 +48,7 @@ pub(super) fn check_heir(
         return Err(Refusal::ChangesHands(name.clone()));
     }
     match others(observed, name).find(|(_, seen)| seen.serving_leader().is_none()) {
-        Some((other, seen)) if is_gone(seen) => Err(Refusal::Gone(other.clone())),
+        Some((other, seen)) if seen.has_lost_all() => Err(Refusal::Gone(other.clone())),
         Some((other, seen)) if seen.has_lost_most() => Err(Refusal::OtherFirst(other.clone())),
         Some((other, _)) => Err(Refusal::Unheard(other.clone())),
         None => check_awaited(observed, (name, order), status),
@@ -71,9 +66,9 @@ pub(super) fn way_out(observed: &Observed, lost: &CellName, now_s: u64) -> Refus
     let Some((heir, (leader, _))) = leaders.min_by_key(|(name, (_, status))| cost(name, status)) else {
         return Refusal::NoHeir(lost.clone());
     };
-    let without = observed.cells.iter().filter(|(_, seen)| is_gone(seen)).map(|(name, _)| name.clone()).collect();
+    let without = observed.cells.iter().filter(|(_, seen)| seen.has_lost_all()).map(|(name, _)| name.clone()).collect();
     let mut order = Order { from: Some(leader.clone()), empty: Vec::new(), without };
-    order.empty = match recover(observed, (heir, &order), None, now_s) {
+    order.empty = match recover(observed, (heir, &order), now_s) {
         Ok(_) => Vec::new(),
         Err(Refusal::NeverHad(ranges)) => ranges,
         Err(Refusal::Serves { .. }) => return Refusal::NothingIsMissing(lost.clone()),

@@ -167,3 +167,12 @@ impl Seen {
         plan(&desired(replicas), &self.observed())
     }
 }
+
+/// Makes what is seen of c0 that of any cell.
+pub(crate) fn put(seen: &mut Observed, name: &str, what: Seen) {
+    let rename = |(replica, slot): (ReplicaName, _)| {
+        (ReplicaName::in_cell(&example::cell(name), replica.ordinal().unwrap()), slot)
+    };
+    let slots = what.0.slots.into_iter().map(rename).collect();
+    seen.cells.insert(example::cell(name), ObservedCell { slots, founding: None, ..what.0 });
+}

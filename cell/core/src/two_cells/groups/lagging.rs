@@ -1,16 +1,13 @@
 //! Members whose cell has heard nothing for a while get what those at the group's home got at once.
 
-use super::super::retention::{age, short};
+use super::super::retention::{age, mailbox, short};
 use super::*;
 
 impl Trip {
     /// Each one's mailbox without its numbers, once everything has arrived.
     fn mailboxes(&mut self) -> [Vec<String>; 3] {
         self.two.deliver(1);
-        OTHERS.map(|name| {
-            let mailbox = self.two.home(user(name).placement()).mailbox(name);
-            mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
-        })
+        OTHERS.map(|name| mailbox(&mut self.two, name))
     }
 }
 
