@@ -89,6 +89,11 @@ impl KeyRange {
         self.intersection(other).is_some()
     }
 
+    /// Whether it has every key of the other one.
+    pub fn covers(self, other: Self) -> bool {
+        self.intersection(other) == Some(other)
+    }
+
     /// Two ranges of which the second begins with `at`; `None` if that leaves nothing for the first or the second.
     pub fn split(self, at: PlacementKey) -> Option<(Self, Self)> {
         let is_inside = self.start < at.get() && self.contains(at);
@@ -192,5 +197,6 @@ mod tests {
         assert_eq!(whole.split(PlacementKey::new(0x20)), None);
         assert!(!first.overlaps(second));
         assert_eq!(range("0-14").intersection(whole), Some(range("10-14")));
+        assert!(whole.covers(whole) && whole.covers(first) && !first.covers(whole) && !whole.covers(range("0-14")));
     }
 }

@@ -316,8 +316,7 @@ impl WantedMove {
     /// The cells that this move leaves with nothing. The planner cannot tell them from new ones, and fills them under any policy.
     pub fn refilled(&self, desired: &Desired, observed: &Observed) -> Vec<CellName> {
         let owned = owned(observed);
-        let keeps =
-            |owned: &&Owned<'_>| *owned.cell == self.to || self.range.intersection(owned.range) != Some(owned.range);
+        let keeps = |owned: &&Owned<'_>| *owned.cell == self.to || !self.range.covers(owned.range);
         let keeping: BTreeSet<&CellName> = owned.iter().filter(keeps).map(|owned| owned.cell).collect();
         let owning: BTreeSet<&CellName> = owned.iter().map(|owned| owned.cell).collect();
         let emptied = owning.difference(&keeping).copied();

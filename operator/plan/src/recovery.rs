@@ -313,7 +313,7 @@ fn lost_ranges(
         others(observed, name).all(|(_, seen)| seen.leader().is_some_and(|(_, of)| seen.has_quorum(&of.voters)));
     let lost = if is_last { ownership::gaps(&directory) } else { Vec::new() };
     // More may have been lost since a person was told what to name.
-    let is_within = |range: KeyRange| lost.iter().any(|gap| gap.intersection(range) == Some(range));
+    let is_within = |range: KeyRange| lost.iter().any(|gap| gap.covers(range));
     match named.iter().find(|range| !is_within(**range)) {
         Some(range) => Err(Refusal::NotLost(*range)),
         None if lost.iter().all(|range| named.contains(range)) => Ok(lost),

@@ -54,7 +54,7 @@ impl State {
         let tables = &mut self.tables;
         for (place, (range, epoch)) in tables.cell.ranges.clone().into_iter().enumerate() {
             let outgoing = tables.transfers.outgoing.iter().find(|of| of.range == range);
-            let is_meant = range.intersection(claim.range) == Some(range) && epoch < claim.epoch;
+            let is_meant = claim.range.covers(range) && epoch < claim.epoch;
             if !is_meant || outgoing.is_some_and(|of| of.is_frozen) {
                 continue;
             }

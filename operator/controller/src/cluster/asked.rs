@@ -119,7 +119,7 @@ fn measure(status: &mut Status, origins: &[WantedMove], to: &CellName, observed:
     let arrivals = wishes::arrivals(observed, to);
     for (origin, part) in status.origins.iter_mut().zip(origins).filter(|(_, part)| part.to != *to) {
         // It may have been cut on its way, and an earlier piece be forgotten by now.
-        let pieces = || arrivals.iter().filter(|arrived| arrived.range.intersection(part.range) == Some(arrived.range));
+        let pieces = || arrivals.iter().filter(|arrived| part.range.covers(arrived.range));
         let bytes = pieces().map(|piece| piece.bytes).reduce(u64::saturating_add);
         let pause_ms = pieces().map(|piece| piece.pause_ms).max();
         origin.copied_bytes = origin.copied_bytes.max(bytes.map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX)));
