@@ -17,7 +17,8 @@ use crate::wire::users_server::{Users as WireUsers, UsersServer};
 use crate::{Refusal, Token, wire};
 
 pub use model::{
-    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest, Undelivered,
+    DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, PersonsCompany, PersonsConversation, Rest,
+    Undelivered,
 };
 
 /// What a replica answers. Token and identity have been checked before any of these is called; all may be repeated.
@@ -45,6 +46,13 @@ pub trait Users: Send + Sync + 'static {
         user: UserId,
         from: PlacementKey,
     ) -> impl Future<Output = Result<Undelivered, Refusal>> + Send;
+
+    /// The user's conversations among some of one range, from an id on.
+    fn search_conversations(
+        &self,
+        user: UserId,
+        from: ConversationId,
+    ) -> impl Future<Output = Result<Found, Refusal>> + Send;
 
     /// What a user can read in a conversation; of a group that the user has left, what the user said there.
     fn list_messages(
@@ -147,6 +155,15 @@ impl<U: Users> WireUsers for Checked<U> {
         let wire::ListUndeliveredRequest { fence, user, from } = request.into_inner();
         self.check(fence)?;
         answer(self.0.list_undelivered(typed(parse("user", &user))?, PlacementKey::new(from)).await)
+    }
+
+    async fn search_conversations(
+        &self,
+        request: Request<wire::SearchConversationsRequest>,
+    ) -> Result<Response<wire::SearchConversationsResponse>, Rpc> {
+        let wire::SearchConversationsRequest { fence, user, from } = request.into_inner();
+        self.check(fence)?;
+        answer(self.0.search_conversations(typed(parse("user", &user))?, typed(parse("from", &from))?).await)
     }
 
     async fn list_messages(&self, request: Request<wire::PageRequest>) -> Result<Response<wire::PageResponse>, Rpc> {

@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use cell_admin::client::Error;
 use cell_admin::users::{
-    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest, Undelivered,
+    DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, PersonsCompany, PersonsConversation, Rest,
+    Undelivered,
 };
 use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Refusal, Users};
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Incarnation, PlacementKey, Timestamp, UserId};
@@ -80,6 +81,10 @@ impl Users for Recorder {
         Ok(Undelivered { conversations: vec![conversation()], next: Some(from) })
     }
 
+    async fn search_conversations(&self, _: UserId, from: ConversationId) -> Result<Found, Refusal> {
+        Ok(Found { conversations: person().conversations, next: Some(from) })
+    }
+
     async fn list_messages(&self, _: UserId, _: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {
         Ok(Page { frame: format!("messages after {after:?}"), next: after })
     }
@@ -132,6 +137,8 @@ async fn questions_and_answers_arrive_as_they_were_sent() {
     assert_eq!(client.describe_user(&alice(), Some(conversation())).await.unwrap(), person());
     let undelivered = client.list_undelivered(&alice(), PlacementKey::new(7)).await.unwrap();
     assert_eq!(undelivered, Undelivered { conversations: vec![conversation()], next: Some(PlacementKey::new(7)) });
+    let found = client.search_conversations(&alice(), ConversationId::FIRST).await.unwrap();
+    assert_eq!(found, Found { conversations: person().conversations, next: Some(ConversationId::FIRST) });
     let messages = client.list_messages(&alice(), conversation(), Some(3)).await.unwrap();
     assert_eq!(messages, Page { frame: "messages after Some(3)".into(), next: Some(3) });
     let members = client.list_members(&alice(), conversation(), None).await.unwrap();

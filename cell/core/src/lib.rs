@@ -38,7 +38,7 @@ pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX};
 pub use due::DueKey;
 pub use effect::Effect;
 pub use hidden::HiddenMessages;
-pub use query::{Due, DueKind, DueLook, Page, Person, PersonsConversation, ReadUpto, Said};
+pub use query::{Due, DueKind, DueLook, Page, Person, PersonsConversation, ReadUpto, Said, Searched};
 pub use record::{Batch, Command};
 pub use recover::Recovery;
 pub use reply::{Erased, Rejection, Reply};

@@ -13,6 +13,7 @@ mod person;
 mod presence;
 mod push;
 mod said;
+mod search;
 mod session;
 mod tokens;
 
@@ -23,6 +24,7 @@ pub use due::{Due, DueKind, DueLook};
 pub use members::{Page, ReadUpto};
 pub use person::{Person, PersonsConversation};
 pub use said::Said;
+pub use search::Searched;
 
 /// What surrounds a body in a frame: names of fields, ids, numbers.
 const MESSAGE_OVERHEAD: usize = 256;

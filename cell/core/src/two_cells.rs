@@ -11,6 +11,7 @@ mod patches;
 mod personal;
 mod recovery;
 mod retention;
+mod searching;
 mod sizes;
 
 use std::collections::BTreeMap;

@@ -1,7 +1,8 @@
 //! What an administrator may ask of this replica about one user.
 
 use cell_admin::users::{
-    DeadPush, ErasedConversation, ErasedPart, Page, Person, PersonsCompany, PersonsConversation, Rest, Undelivered,
+    DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, PersonsCompany, PersonsConversation, Rest,
+    Undelivered,
 };
 use cell_admin::{CellIdentity, Refusal, Users};
 use cell_core::record::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, ReplayPushes, RevokeTokens};
@@ -113,6 +114,11 @@ impl Users for ReplicaUsers {
     async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Refusal> {
         let (conversations, next) = self.read(|state| Ok(state.undelivered(&user, from))).await?;
         Ok(Undelivered { conversations, next })
+    }
+
+    async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<Found, Refusal> {
+        let cell_core::Searched { conversations, next } = self.read(|state| state.search(&user, from)).await?;
+        Ok(Found { conversations: conversations.into_iter().map(conversation).collect(), next })
     }
 
     async fn list_messages(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {

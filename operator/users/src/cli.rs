@@ -36,6 +36,9 @@ pub struct ExportArgs {
     /// A file that is not there yet; only you can read it
     #[arg(long, value_name = "FILE")]
     pub(crate) out: PathBuf,
+    /// Also looks through all conversations of the cluster, which takes long: after a recovery the user's cell may not know them all
+    #[arg(long)]
+    pub(crate) search: bool,
 }
 
 #[derive(Debug, Args)]
@@ -51,6 +54,9 @@ pub struct EraseArgs {
     /// It cannot be undone: what is erased is gone for everybody
     #[arg(long, required = true)]
     pub(crate) yes: bool,
+    /// Also looks through all conversations of the cluster, which takes long: after a recovery the user's cell may not know them all
+    #[arg(long)]
+    pub(crate) search: bool,
 }
 
 #[derive(Debug, Args)]

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::cli::EraseArgs;
 use crate::homes::{Cells, Homes};
+use crate::search::search;
 
 /// What the user has sent is written or given up by then: a gateway tries for 10 s, also for a request that has no session to end,
 /// and a cell lets it wait for 5 more. The rest is for the way (ADR 0055).
@@ -32,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 pub(super) async fn erase(homes: Homes<impl Cells>, args: &EraseArgs) -> anyhow::Result<()> {
     let mut erasure = Erasure { user: &args.user, homes, conversations: 0, messages: 0, reactions: 0 };
     let mut progress = Progress::to_stdout();
-    let ended = erasure.run(&mut progress).await;
+    let ended = erasure.run(args.search, &mut progress).await;
     progress.close()?;
     let Erasure { user, conversations, messages, reactions, homes } = erasure;
     let (conversations, messages) = (counted(conversations, "conversation"), counted(messages, "message"));
@@ -41,7 +42,7 @@ pub(super) async fn erase(homes: Homes<impl Cells>, args: &EraseArgs) -> anyhow:
         bail!("others write to {user} all the time, and what they write is kept; run it again to erase that, too");
     }
     say(format_args!("checked: an export of {user} is empty now, and tokens from before are refused"))?;
-    if let Some(doubt) = homes.doubt(user) {
+    if let Some(doubt) = homes.doubt(user).filter(|_| !args.search) {
         say(doubt)?;
     }
     Ok(())
@@ -57,9 +58,15 @@ struct Erasure<'a, C> {
 
 impl<C: Cells> Erasure<'_, C> {
     /// Whether nothing is left.
-    async fn run(&mut self, progress: &mut Progress<std::io::Stdout>) -> anyhow::Result<bool> {
+    async fn run(&mut self, searches: bool, progress: &mut Progress<std::io::Stdout>) -> anyhow::Result<bool> {
         let user = self.user;
+        // First, because it can take hours, and the user is shut out for seconds. What begins meanwhile is known at home.
+        let found = if searches { search(&mut self.homes, user, progress).await? } else { Vec::new() };
         self.shut_out(progress).await?;
+        for PersonsConversation { conversation, .. } in found {
+            self.conversation(conversation).await?;
+            self.draw(progress)?;
+        }
         for _ in 0..ROUNDS_MAX {
             sleep(SETTLED_AFTER).await;
             // First: what is delivered in between is known at home then. What the home knows goes even if a cell is down.
@@ -69,8 +76,7 @@ impl<C: Cells> Erasure<'_, C> {
                 let Person { conversations, next, .. } = self.describe(after).await?;
                 for PersonsConversation { conversation, .. } in conversations {
                     self.conversation(conversation).await?;
-                    let done = counted(self.conversations, "conversation") + ", " + &counted(self.messages, "message");
-                    progress.draw(&done, &crate::milestone(self.conversations))?;
+                    self.draw(progress)?;
                 }
                 after = next;
                 if after.is_none() {
@@ -85,6 +91,11 @@ impl<C: Cells> Erasure<'_, C> {
             }
         }
         Ok(false)
+    }
+
+    fn draw(&self, progress: &mut Progress<std::io::Stdout>) -> std::io::Result<()> {
+        let done = counted(self.conversations, "conversation") + ", " + &counted(self.messages, "message");
+        progress.draw(&done, &crate::milestone(self.conversations))
     }
 
     /// Until nothing of the user's is under way any more. Nothing is erased before: a later round may not find what came late.

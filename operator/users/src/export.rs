@@ -1,9 +1,10 @@
 //! `users export`: everything that the cluster keeps of a user, wherever it is, into one file.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_admin::users::{PersonsCompany, PersonsConversation};
+use cell_admin::users::{Page, PersonsCompany, PersonsConversation};
 use cell_types::{Audience, ConversationId, Timestamp};
 use operator_show::output::say;
 use operator_show::progress::Progress;
@@ -15,6 +16,7 @@ use tokio::time::sleep;
 use crate::cli::ExportArgs;
 use crate::file::{Line, Settings, Writer};
 use crate::homes::{Cells, Homes};
+use crate::search::search;
 
 /// After each page of a hundred messages: others are served as well.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -28,7 +30,7 @@ pub(super) async fn export(homes: Homes<impl Cells>, args: &ExportArgs) -> anyho
     written.with_context(|| format!("{} is not complete; remove it and export again", args.out.display()))?;
     let counts = export.writer.end()?;
     say(format_args!("exported: {counts}, into {}", args.out.display()))?;
-    if let Some(doubt) = export.homes.doubt(&args.user) {
+    if let Some(doubt) = export.homes.doubt(&args.user).filter(|_| !args.search) {
         say(doubt)?;
     }
     Ok(())
@@ -52,6 +54,7 @@ struct Frame<'a> {
 impl<C: Cells> Export<'_, C> {
     async fn run(&mut self, progress: &mut Progress<std::io::Stdout>) -> anyhow::Result<()> {
         let (user, mut after, mut is_first) = (&self.args.user, None, true);
+        let mut written = BTreeSet::new();
         loop {
             let person = self.homes.ask(user.placement(), async |home| home.describe_user(user, after).await).await?;
             if is_first && person.shown_to != Audience::default() {
@@ -62,15 +65,29 @@ impl<C: Cells> Export<'_, C> {
                 self.writer.write(&Line::Device(&device))?;
             }
             for known in &person.conversations {
+                written.insert(known.conversation);
                 self.conversation(known).await?;
-                let counts = self.writer.counts;
-                progress.draw(&counts.to_string(), &crate::milestone(counts.conversations))?;
+                self.draw(progress)?;
             }
             (after, is_first) = (person.next, false);
             if after.is_none() {
-                return Ok(());
+                break;
             }
         }
+        let found = if self.args.search { search(&mut self.homes, user, progress).await? } else { Vec::new() };
+        for known in found.iter().filter(|known| !written.contains(&known.conversation)) {
+            // Else it would tell where somebody was who had this name before an erasure.
+            if known.with != PersonsCompany::Left || self.has_messages(known.conversation).await? {
+                self.conversation(known).await?;
+                self.draw(progress)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn draw(&self, progress: &mut Progress<std::io::Stdout>) -> std::io::Result<()> {
+        let counts = self.writer.counts;
+        progress.draw(&counts.to_string(), &crate::milestone(counts.conversations))
     }
 
     async fn conversation(&mut self, known: &PersonsConversation) -> anyhow::Result<()> {
@@ -117,18 +134,37 @@ impl<C: Cells> Export<'_, C> {
     }
 
     async fn messages(&mut self, id: ConversationId) -> anyhow::Result<()> {
-        let (user, mut after) = (&self.args.user, None);
+        let mut after = None;
         loop {
-            let page = self.homes.ask(id.home(), async |home| home.list_messages(user, id, after).await).await?;
-            let Frame { msgs, .. } = serde_json::from_str(&page.frame).context("a page of messages is malformed")?;
-            for message in msgs {
+            let page = self.page(id, after).await?;
+            for message in messages_of(&page)? {
                 self.writer.write(&Line::Message(message))?;
             }
             after = page.next;
             if after.is_none() {
                 return Ok(());
             }
-            sleep(PAUSE).await;
         }
     }
+
+    async fn has_messages(&mut self, id: ConversationId) -> anyhow::Result<bool> {
+        let mut page = self.page(id, None).await?;
+        while page.next.is_some() && messages_of(&page)?.is_empty() {
+            page = self.page(id, page.next).await?;
+        }
+        Ok(!messages_of(&page)?.is_empty())
+    }
+
+    async fn page(&mut self, id: ConversationId, after: Option<u64>) -> anyhow::Result<Page> {
+        if after.is_some() {
+            sleep(PAUSE).await;
+        }
+        let user = &self.args.user;
+        self.homes.ask(id.home(), async |home| home.list_messages(user, id, after).await).await
+    }
+}
+
+fn messages_of(page: &Page) -> anyhow::Result<Vec<&RawValue>> {
+    let Frame { msgs, .. } = serde_json::from_str(&page.frame).context("a page of messages is malformed")?;
+    Ok(msgs)
 }

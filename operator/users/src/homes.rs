@@ -68,12 +68,12 @@ impl<C: Cells> Homes<C> {
         }
     }
 
-    /// Only a user's home knows all their conversations. What a person has to hear if it may have lost some; after it was asked.
+    /// A user's home is asked for their conversations. What a person has to hear if it may have lost some; after it was asked.
     pub(crate) fn doubt(&self, user: &UserId) -> Option<String> {
         let (epoch, _) = self.owner_of(user.placement())?;
         (epoch.generation() > 0).then(|| {
             format!(
-                "warning: a recovery may have begun the home of {user} anew. Conversations from before in which nothing was said since are then not found"
+                "warning: a recovery may have begun the home of {user} anew. Conversations from before in which nothing was said since are then not found; run this again with `--search` to find them"
             )
         })
     }

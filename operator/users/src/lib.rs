@@ -11,6 +11,7 @@ mod file;
 mod homes;
 mod pushes;
 mod revoke;
+mod search;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

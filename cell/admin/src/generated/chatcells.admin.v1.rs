@@ -317,6 +317,25 @@ pub struct ListUndeliveredResponse {
     pub next: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SearchConversationsRequest {
+    #[prost(message, optional, tag = "1")]
+    pub fence: ::core::option::Option<Fence>,
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    /// From this id on, at most to the end of the range that has it. No conversation need have it.
+    #[prost(string, tag = "3")]
+    pub from: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SearchConversationsResponse {
+    /// Without what only the user's home knows: whether they are muted or archived. Also groups from which the user was erased.
+    #[prost(message, repeated, tag = "1")]
+    pub conversations: ::prost::alloc::vec::Vec<Conversation>,
+    /// Where to go on; absent at the end of the key space.
+    #[prost(string, optional, tag = "2")]
+    pub next: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Device {
     #[prost(string, tag = "1")]
     pub device: ::prost::alloc::string::String,
@@ -324,7 +343,7 @@ pub struct Device {
     #[prost(uint64, tag = "2")]
     pub seen: u64,
 }
-/// As the user's home knows it.
+/// As a user sees it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Conversation {
     #[prost(string, tag = "1")]
@@ -1582,6 +1601,33 @@ pub mod users_client {
                 .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ListUndelivered"));
             self.inner.unary(req, path, codec).await
         }
+        /// The user's conversations among some hundred of one range, whatever the user's home knows. By the range's owner; changes nothing.
+        pub async fn search_conversations(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SearchConversationsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SearchConversationsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/chatcells.admin.v1.Users/SearchConversations",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("chatcells.admin.v1.Users", "SearchConversations"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         /// What a user can read in a conversation; of a group that the user has left, what the user said there. By the conversation's home;
         /// changes nothing.
         pub async fn list_messages(
@@ -1761,6 +1807,14 @@ pub mod users_server {
             request: tonic::Request<super::ListUndeliveredRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ListUndeliveredResponse>,
+            tonic::Status,
+        >;
+        /// The user's conversations among some hundred of one range, whatever the user's home knows. By the range's owner; changes nothing.
+        async fn search_conversations(
+            &self,
+            request: tonic::Request<super::SearchConversationsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SearchConversationsResponse>,
             tonic::Status,
         >;
         /// What a user can read in a conversation; of a group that the user has left, what the user said there. By the conversation's home;
@@ -1999,6 +2053,51 @@ pub mod users_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListUndeliveredSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/chatcells.admin.v1.Users/SearchConversations" => {
+                    #[allow(non_camel_case_types)]
+                    struct SearchConversationsSvc<T: Users>(pub Arc<T>);
+                    impl<
+                        T: Users,
+                    > tonic::server::UnaryService<super::SearchConversationsRequest>
+                    for SearchConversationsSvc<T> {
+                        type Response = super::SearchConversationsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SearchConversationsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Users>::search_conversations(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SearchConversationsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

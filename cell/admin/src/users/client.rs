@@ -3,7 +3,7 @@
 use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 use tonic::{Response, Status};
 
-use super::model::{DeadPush, ErasedConversation, ErasedPart, Page, Person, Undelivered};
+use super::model::{DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, Undelivered};
 use crate::client::{CHANGE_TIMEOUT, Client, Error};
 use crate::field;
 use crate::wire;
@@ -41,6 +41,14 @@ impl Client {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
         let message = wire::ListUndeliveredRequest { fence, user, from: from.get() };
         let answer = self.users.clone().list_undelivered(self.request(message, CHANGE_TIMEOUT)).await;
+        answer.map_err(|rpc| Error::from(&rpc))?.into_inner().try_into().map_err(malformed)
+    }
+
+    /// The user's conversations among some of one range, from an id on. For the owner of that id's home.
+    pub async fn search_conversations(&self, user: &UserId, from: ConversationId) -> Result<Found, Error> {
+        let (fence, user) = (Some((&self.fence).into()), user.to_string());
+        let message = wire::SearchConversationsRequest { fence, user, from: from.to_string() };
+        let answer = self.users.clone().search_conversations(self.request(message, CHANGE_TIMEOUT)).await;
         answer.map_err(|rpc| Error::from(&rpc))?.into_inner().try_into().map_err(malformed)
     }
 

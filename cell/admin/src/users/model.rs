@@ -50,6 +50,14 @@ pub struct Undelivered {
     pub next: Option<PlacementKey>,
 }
 
+/// A user's conversations among some of one range, whatever the user's home knows. Also groups from which the user was erased.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Found {
+    pub conversations: Vec<PersonsConversation>,
+    /// Where to go on; none at the end of the key space.
+    pub next: Option<ConversationId>,
+}
+
 /// A page of a conversation's messages or members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
@@ -106,6 +114,26 @@ impl TryFrom<wire::ListUndeliveredResponse> for Undelivered {
         let conversations =
             listed.conversations.iter().map(|id| parse("conversation", id)).collect::<Result<_, _>>()?;
         Ok(Self { conversations, next: listed.next.map(PlacementKey::new) })
+    }
+}
+
+impl From<Found> for wire::SearchConversationsResponse {
+    fn from(Found { conversations, next }: Found) -> Self {
+        Self {
+            conversations: conversations.into_iter().map(Into::into).collect(),
+            next: next.map(|next| next.to_string()),
+        }
+    }
+}
+
+impl TryFrom<wire::SearchConversationsResponse> for Found {
+    type Error = Error;
+
+    fn try_from(found: wire::SearchConversationsResponse) -> Result<Self, Error> {
+        Ok(Self {
+            conversations: found.conversations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            next: found.next.map(|next| parse("next", &next)).transpose()?,
+        })
     }
 }
 

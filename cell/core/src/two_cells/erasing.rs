@@ -5,8 +5,7 @@ use crate::{Erased, Person};
 
 /// What an administrator's program does; the number of messages and reactions that went.
 pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
-    let (id, mut gone) = (user(who), (0, 0));
-    let home = id.placement();
+    let id = user(who);
     let (mut conversations, mut next) = (Vec::new(), Some(PlacementKey::new(0)));
     while let Some(from) = next {
         let undelivered;
@@ -14,6 +13,12 @@ pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
         conversations.extend(undelivered);
     }
     conversations.extend(person(two, who).conversations.iter().map(|known| known.id));
+    erase_from(two, who, conversations)
+}
+
+pub(super) fn erase_from(two: &mut Two, who: &str, conversations: Vec<ConversationId>) -> (u32, u32) {
+    let (id, mut gone) = (user(who), (0, 0));
+    let home = id.placement();
     for conversation in conversations {
         let mut after = Cseq::ZERO;
         let upto = loop {
@@ -34,7 +39,7 @@ pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
     gone
 }
 
-fn person(two: &mut Two, who: &str) -> Person {
+pub(super) fn person(two: &mut Two, who: &str) -> Person {
     two.home(user(who).placement()).state.person(&user(who), None).unwrap().unwrap()
 }
 
@@ -43,7 +48,7 @@ fn mailbox(two: &mut Two, who: &str) -> Vec<String> {
     entries.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
 }
 
-fn holds(two: &mut Two, text: &str) -> bool {
+pub(super) fn holds(two: &mut Two, text: &str) -> bool {
     let mut rows = two.cells.iter_mut().flat_map(TestCell::dump);
     rows.any(|(_, row)| row.windows(text.len()).any(|part| part == text.as_bytes()))
 }

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use cell_client::{ClientEvent, Events, Page, from_body};
-use cell_types::ConversationId;
+use cell_types::{ConversationId, GroupHistory};
 use e2e_faults::status::Status;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
 use tokio::time::timeout;
@@ -53,10 +53,6 @@ async fn the_users_of_a_cell_of_which_nothing_is_left_begin_anew_in_another() ->
         if matches!(due, Ok(0)) { Ok(()) } else { Err(format!("{due:?}")) }
     })
     .await?;
-    let file = tempfile::tempdir()?;
-    let mut export = cluster.command(&["users", "export", with_kept.as_str()]);
-    let said = String::from_utf8(export.arg("--out").arg(file.path().join("export")).output().await?.stdout)?;
-    assert!(said.contains("warning: a recovery may have begun"), "{said}");
     let mut chat = Chat::start(&mut cluster).await?;
     chat.goes_on().await?;
     chat.end().await.assert_clean();
@@ -81,6 +77,64 @@ async fn files_that_turn_up_just_after_their_cell_was_given_up_do_not_bring_it_b
     cluster.up_again().await?;
     let is_replaced = |status: &Status| status.cells.iter().map(|cell| cell.name.as_str()).eq(["c0", "c2"]);
     cluster.wait_for("another cell takes its place", HEAL_LIMIT, |status| is_replaced(status).then_some(())).await?;
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_finds_and_erases_what_the_home_of_a_user_has_lost() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
+    cluster.scale(2).await?;
+    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    let [stays, lost] = &status.cells[..] else { anyhow::bail!("not two cells: {status}") };
+    let mut spared = users().filter(|user| stays.owns(user.placement()));
+    let (bob, alice) = spared.find_map(|user| Some((guest(&user, lost, stays)?, user))).context("nobody lives so")?;
+    let (client, mut events) = cluster.connect(&alice, &stays.replicas[0]).await?;
+    let (quiet, mut quiet_events) = cluster.connect(&bob, &stays.replicas[0]).await?;
+    tokio::spawn(async move { while quiet_events.next().await.is_some() {} });
+    let mut conversations = vec![ConversationId::direct(&alice, &bob)];
+    while conversations.len() < 3 {
+        let mid = client.new_mid().await?;
+        if stays.owns(ConversationId::group(&alice, mid).home()) {
+            conversations.push(client.make_group(mid, "trip", vec![bob.clone()], GroupHistory::All).await?);
+        }
+    }
+    quiet.send(alice.clone(), "secret").await?.await?;
+    for group in &conversations[1..] {
+        quiet.send(*group, "secret").await?.await?;
+    }
+    quiet.leave(quiet.new_mid().await?, conversations[2]).await?;
+    quiet.close().await;
+    hears(&mut events, "secret").await?;
+    tokio::spawn(async move { while events.next().await.is_some() {} });
+    await_condition("his home has taken all", HEAL_LIMIT, async || {
+        let due = metrics::value(&stays.replicas[0].metrics, "chatcells_courier_due").await;
+        if matches!(due, Ok(0)) { Ok(()) } else { Err(format!("{due:?}")) }
+    })
+    .await?;
+    cluster.wipe_together(&[&lost.replicas[0].name]).await?;
+    let order = way_out(&mut cluster, &lost.name).await?;
+    cluster.recover(&order).await?;
+    cluster.wait_whole(HEAL_LIMIT).await?;
+
+    let folder = tempfile::tempdir()?;
+    let run = async |words: &str| {
+        let words = words.replace("USER", bob.as_str());
+        let output = cluster.command(&words.split(' ').collect::<Vec<_>>()).current_dir(&folder).output().await?;
+        anyhow::ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
+        anyhow::Ok(String::from_utf8(output.stdout)?)
+    };
+    let said = run("users export USER --out known").await?;
+    assert!(said.contains("warning: a recovery may have begun") && !said.contains("3 messages"), "{said}");
+    let said = run("users export USER --out found --search").await?;
+    assert!(said.contains("3 conversations") && said.contains("3 messages") && !said.contains("warning"), "{said}");
+    let said = run("users erase USER --yes --search").await?;
+    assert!(said.contains("erased: 3 conversations, 3 messages"), "{said}");
+    let said = run("users export USER --out left --search").await?;
+    assert!(said.contains("0 conversations"), "{said}");
+    for conversation in conversations {
+        let history = client.history(conversation, Page::Newest, None).await?;
+        assert!(matches!(&history.messages[..], [message] if from_body::<String>(message).is_none()), "{history:?}");
+    }
     cluster.finish().await
 }
 

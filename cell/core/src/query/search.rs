@@ -1,0 +1,94 @@
+//! A user's conversations, found by looking at every conversation at its home: after a recovery the user's own home may not know them all.
+
+use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
+
+use super::PersonsConversation;
+use crate::command::next_entity;
+use crate::row::{Conversation, Group, PersonalKey};
+use crate::store::Entity;
+use crate::view::{OwnSettings, With};
+use crate::{Error, HiddenMessages, Rejection, State};
+
+/// Users and conversations that one search looks at: nothing is applied meanwhile.
+const LOOKED_AT_MAX: usize = if cfg!(test) { 3 } else { 500 };
+
+/// So many members of a group take about as long to read as one more conversation.
+const MEMBERS_PER_LOOK: usize = 16;
+
+/// What one search has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Searched {
+    pub conversations: Vec<PersonsConversation>,
+    /// Where to go on; none at the end of the key space.
+    pub next: Option<ConversationId>,
+}
+
+impl State {
+    /// Conversations in which the user can read or has decided something, and groups that the user was ever in; from an id on, which
+    /// need not be one of a conversation, and at most to the end of its range.
+    pub fn search(&self, user: &UserId, from: ConversationId) -> Result<Result<Searched, Rejection>, Error> {
+        if let Err(rejection) = self.tables.check_owner(from.home()) {
+            return Ok(Err(rejection));
+        }
+        let Some((range, _)) = self.ranges().iter().find(|(range, _)| range.contains(from.home())) else {
+            return Ok(Err(Rejection::NotOwner));
+        };
+        let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
+        while let Some(entity) = next {
+            if looked_at >= LOOKED_AT_MAX {
+                return Ok(Ok(Searched { conversations: found, next: Some(entity.conversation_at_most()) }));
+            }
+            looked_at += 1;
+            if let Some(id) = entity.as_conversation()
+                && let Some(conversation) = self.tables.conversations.get(&id)?
+            {
+                found.extend(match self.tables.group(id)? {
+                    Some(group) => {
+                        looked_at += group.members.len() / MEMBERS_PER_LOOK;
+                        in_group(user, id, &conversation, &group)
+                    }
+                    None => self.in_direct(user, id, &conversation)?,
+                });
+            }
+            next = next_entity(&self.tables, entity, *range)?;
+        }
+        let behind = u64::try_from(range.end()).ok().map(PlacementKey::new);
+        Ok(Ok(Searched { conversations: found, next: behind.map(|key| Entity::before(key).conversation_at_most()) }))
+    }
+
+    /// Not after an erasure, until something is said there again.
+    fn in_direct(
+        &self,
+        user: &UserId,
+        id: ConversationId,
+        conversation: &Conversation,
+    ) -> Result<Option<PersonsConversation>, Error> {
+        let Some(place) = conversation.place_of(user) else { return Ok(None) };
+        let (own, head) = (&conversation.participants[place], conversation.head);
+        let decided = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
+        let hides = decided.is_some_and(|decided| decided.hidden != HiddenMessages::default());
+        Ok((head > own.since || own.blocks || hides).then(|| PersonsConversation {
+            id,
+            with: Some(With::User(conversation.peer_of(place).clone())),
+            head,
+            read: own.read,
+            own: OwnSettings { blocked: own.blocks, ..OwnSettings::default() },
+        }))
+    }
+}
+
+/// Also after an erasure: only the messages tell whether anything is left of a former member.
+fn in_group(
+    user: &UserId,
+    id: ConversationId,
+    conversation: &Conversation,
+    group: &Group,
+) -> Option<PersonsConversation> {
+    let is_in = group.known(user.key())?.is_in();
+    let read = conversation.place_of(user).map_or(Cseq::ZERO, |place| conversation.participants[place].read);
+    let members = u32::try_from(group.present().count()).unwrap_or(u32::MAX);
+    let with = is_in.then(|| With::Group { name: group.name.clone(), members });
+    // How far it has got since is nothing that a former member may know.
+    let head = if is_in { conversation.head } else { read };
+    Some(PersonsConversation { id, with, head, read, own: OwnSettings::default() })
+}

@@ -1,0 +1,33 @@
+//! `--search`: a user's conversations as their own homes know them, for when a recovery has left the user's home without some.
+
+use std::io::Stdout;
+use std::time::Duration;
+
+use cell_admin::users::{Found, PersonsConversation};
+use cell_types::{ConversationId, UserId};
+use operator_show::progress::Progress;
+use tokio::time::sleep;
+
+use crate::homes::{Cells, Homes};
+
+/// After each page of some hundred conversations: others are served as well.
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// Looks at every conversation of the cluster. Also finds groups from which the user was erased.
+pub(crate) async fn search(
+    homes: &mut Homes<impl Cells>,
+    user: &UserId,
+    progress: &mut Progress<Stdout>,
+) -> anyhow::Result<Vec<PersonsConversation>> {
+    let (mut all, mut rest) = (Vec::new(), Some(ConversationId::FIRST));
+    while let Some(from) = rest {
+        let percent = from.home().get() / (u64::MAX / 100);
+        progress.draw(&format!("searching all conversations: {percent} %"), &format!("{} tenths", percent / 10))?;
+        let Found { conversations, next } =
+            homes.ask(from.home(), async |owner| owner.search_conversations(user, from).await).await?;
+        all.extend(conversations);
+        rest = next;
+        sleep(PAUSE).await;
+    }
+    Ok(all)
+}
