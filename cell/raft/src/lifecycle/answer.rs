@@ -24,6 +24,10 @@ impl Handler for Inner {
         }
     }
 
+    fn has_backlog(&self) -> bool {
+        self.running().is_some_and(|running| running.has_more_to_apply_than(self.options.checkpoint_bytes))
+    }
+
     async fn answer(&self, from: &ReplicaName, to: u64, request: Request) -> Response {
         let answered = match request {
             Request::Join { replica, volume } => Ok(Response::Join(join(self, from, replica, volume).await)),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use cell_types::{NodeId, ReplicaName, Timestamp};
+use openraft::LogIdOptionExt;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{InitializeError, RaftError};
 use tokio::sync::watch;
@@ -126,6 +127,18 @@ impl Running {
         let matched = metrics.borrow_watched().replication.as_ref()?.get(&node.get())?.as_ref()?.index;
         let applied = self.machine.read(|state| state.applied().0)?.index;
         Some(matched.min(applied))
+    }
+
+    /// In bytes of entries. Only committed ones count: the others may need more entries to be applied at all.
+    pub(super) fn has_more_to_apply_than(&self, bytes: u64) -> bool {
+        let (applied, committed) = {
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            (metrics.last_applied.next_index(), metrics.local_committed.next_index())
+        };
+        // openraft hears of whole batches only; the state is exact, but its lock may take a while.
+        self.log.is_longer_than(applied..committed, bytes)
+            && self.log.is_longer_than(self.machine.read(|state| state.applied_index()) + 1..committed, bytes)
     }
 
     pub(crate) fn is_leader(&self) -> bool {

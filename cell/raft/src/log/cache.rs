@@ -169,6 +169,10 @@ impl Cache {
         start..end
     }
 
+    pub(super) fn is_longer_than(&self, range: Range<u64>, bytes: u64) -> bool {
+        self.limit(range.clone(), bytes).end < range.end.min(self.end())
+    }
+
     /// The last entry that can go so that about `tail` bytes stay.
     pub(super) fn purgeable(&self, tail: u64) -> Option<u64> {
         let mut left = self.bytes_kept;

@@ -5,6 +5,7 @@ mod reader;
 mod storage;
 mod writer;
 
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use cell_types::planted::{Planted, is_planted};
@@ -73,6 +74,11 @@ impl Log {
     /// anything, which on a disk like this one may take longer than an election.
     pub(crate) fn is_election_under_way(&self) -> bool {
         Instant::now() < *self.shared.election_ends_at.lock().expect("no panic under this lock")
+    }
+
+    /// Whether the kept entries of a range have more bytes. A single one never has.
+    pub(crate) fn is_longer_than(&self, range: Range<u64>, bytes: u64) -> bool {
+        self.shared.cached().is_longer_than(range, bytes)
     }
 
     /// The index up to which the log can be purged so that about `tail` bytes stay.

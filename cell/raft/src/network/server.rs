@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cell_types::ReplicaName;
@@ -19,10 +20,16 @@ use crate::types::TypeConfig;
 
 type Raft = openraft::Raft<TypeConfig, Machine>;
 
+/// Between two looks at a backlog: about what one entry takes to apply.
+const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
+
 /// What answers questions.
 pub(crate) trait Handler: Send + Sync + 'static {
     /// The running Raft of the node `to`, or why there is none.
     fn raft(&self, to: u64) -> Result<Raft, Refusal>;
+
+    /// Whether so much of the log waits to be applied that no more is taken for now.
+    fn has_backlog(&self) -> bool;
 
     fn answer(&self, from: &ReplicaName, to: u64, request: Request) -> impl Future<Output = Response> + Send;
 }
@@ -50,7 +57,7 @@ pub(crate) async fn serve<H: Handler>(handler: Arc<H>, from: ReplicaName, connec
             Ok(Frame::Append { session: id, to, body }) => {
                 let current = match session.take() {
                     Some(current) if current.id == id => current,
-                    _ => Session::begin(&*handler, id, to, &outgoing),
+                    _ => Session::begin(handler.clone(), id, to, &outgoing),
                 };
                 current.append(body).await;
                 session = Some(current);
@@ -70,7 +77,7 @@ struct Session {
 }
 
 impl Session {
-    fn begin<H: Handler>(handler: &H, id: u64, to: u64, outgoing: &mpsc::Sender<Bytes>) -> Self {
+    fn begin<H: Handler>(handler: Arc<H>, id: u64, to: u64, outgoing: &mpsc::Sender<Bytes>) -> Self {
         let (appends, waiting) = mpsc::channel(APPENDS_IN_FLIGHT_MAX);
         let raft = handler.raft(to);
         let outgoing = outgoing.clone();
@@ -83,7 +90,9 @@ impl Session {
                 Ok(raft) => raft,
                 Err(refusal) => return drop(say(Appended::Refused(refusal)).await),
             };
-            let input = stream::unfold(waiting, |mut waiting| async move { Some((waiting.recv().await?, waiting)) });
+            let input = stream::unfold((handler, waiting), |(handler, mut waiting)| async move {
+                Some((next_append(&*handler, &mut waiting).await?, (handler, waiting)))
+            });
             let mut answers = Box::pin(raft.stream_append(input));
             while let Some(answer) = answers.next().await {
                 let answer = match answer {
@@ -107,4 +116,20 @@ impl Session {
             Err(error) => tracing::warn!(%error, "an append was dropped"),
         }
     }
+}
+
+/// openraft reads what it has to apply into memory ahead of `apply`, after a start all at once. So entries wait while that is much; heartbeats
+/// come on another connection. None when the leader has given this session up.
+async fn next_append(
+    handler: &impl Handler,
+    waiting: &mut mpsc::Receiver<AppendEntriesRequest<TypeConfig>>,
+) -> Option<AppendEntriesRequest<TypeConfig>> {
+    let append = waiting.recv().await?;
+    while !append.entries.is_empty() && handler.has_backlog() {
+        if waiting.is_closed() {
+            return None;
+        }
+        tokio::time::sleep(BACKLOG_PAUSE).await;
+    }
+    Some(append)
 }

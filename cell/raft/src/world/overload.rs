@@ -156,3 +156,30 @@ fn one_slow_disk_of_three_delays_no_write_though_it_is_the_leaders() {
         assert!(began.elapsed() >= Duration::from_millis(1_500), "answered before a second disk had it");
     });
 }
+
+#[test]
+fn a_follower_whose_apply_stands_still_takes_little_more_of_the_log() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        world.send().await;
+        let leader = world.leader().await;
+        let (slow, term) = ((leader + 1) % 3, world.status(leader).term);
+        let (process, follower) = world.slots[slow].process.clone().unwrap();
+        process.set_disk_delay(Duration::from_secs(40));
+        let sending = async {
+            sleep(Duration::from_millis(1)).await;
+            process.set_disk_delay(Duration::ZERO);
+            for _ in 0..300 {
+                world.send_many(1, 60_000).await;
+                sleep(Duration::from_millis(100)).await;
+            }
+            world.status(slow)
+        };
+        let (_, status) = tokio::join!(process.clone().scope(follower.checkpoint()), sending);
+        // It applies 2 MiB until the next checkpoint is due, and so much may wait.
+        assert!(status.applied < 50 && (3..6).contains(&(status.log_bytes >> 20)), "{status:?}");
+        world.send().await;
+        world.agree().await;
+        assert_eq!(world.status(leader).term, term);
+    });
+}
