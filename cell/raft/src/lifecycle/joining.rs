@@ -67,6 +67,8 @@ async fn write_down(
     let base = base.clone();
     let written = run_blocking(move || match base.store.founding()? {
         Some(known) => std::io::Result::Ok(known == record),
+        // It has joined.
+        None if base.store.node()?.is_some_and(|own| own != node) => Ok(false),
         None => {
             base.store.set_founding(&record, node)?;
             Ok(true)

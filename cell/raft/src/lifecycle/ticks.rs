@@ -85,12 +85,13 @@ pub(super) async fn answer(inner: &Inner, tick: Tick) -> Result<Response, Refusa
     let (mut you_are_retired, mut you_are_rolled_back) = (false, false);
     if let (Some(running), Some(node)) = (&running, tick.node) {
         hear(inner, running, &tick);
-        you_are_retired = is_retired(running, node);
         // Peers remember the count durably. One of them may have been out of reach when this start was confirmed, and know
         // better.
         let said = KnownBoot { volume: tick.volume, boot: tick.boot, start: tick.start };
         let compared = answer::compare(inner, &base, node, said).await;
         let verdict = compared.map_err(|error| Refusal::Failed(error.to_string()))?;
+        // The same id in another cell of this name says nothing of it.
+        you_are_retired = is_retired(running, node) && !matches!(verdict, BootAnswer::Stranger);
         you_are_rolled_back = matches!(verdict, BootAnswer::RolledBack);
     }
     let node = running.map(|running| running.node);

@@ -148,11 +148,12 @@ fn begin(
     }
     if volume.exists(INCOMING_FILE)? {
         // Whatever is wrong with it: it is begun anew.
-        let found = open_database(volume, INCOMING_FILE, cache_bytes, |_| Ok(()))
-            .and_then(|database| SnapshotWriter::resume(database).map_err(core_error));
-        if let Ok(Ok(writer)) = found
-            && *writer.header() == header
-        {
+        let found = guarded(|| {
+            let database = open_database(volume, INCOMING_FILE, cache_bytes, |_| Ok(()))?;
+            let resumed = SnapshotWriter::resume(database).map_err(core_error)?;
+            Ok(resumed.ok().filter(|writer| *writer.header() == header))
+        });
+        if let Ok(Some(writer)) = found {
             return Ok(writer);
         }
         volume.remove(INCOMING_FILE)?;
@@ -184,6 +185,18 @@ mod tests {
                 receiver.remove_abandoned().await.unwrap();
                 assert_eq!(volume.exists(INCOMING_FILE).unwrap(), is_there);
             }
+        });
+    }
+
+    #[test]
+    fn a_part_from_before_at_which_the_store_panics_is_begun_anew() {
+        run(|| async {
+            let volume = MemoryVolume::default();
+            let receiver = || Receiver::new(Arc::new(volume.clone()), 1 << 20);
+            let header = snapshot().header().clone();
+            receiver().offer(header.clone()).await.unwrap();
+            volume.panic_at_closing();
+            receiver().offer(SnapshotHeader { id: header.id + 1, ..header }).await.unwrap();
         });
     }
 

@@ -310,6 +310,42 @@ fn the_volume_of_a_foreign_cell_is_set_aside_also_when_all_start_at_the_same_tim
     });
 }
 
+#[test]
+fn a_foreign_cell_that_has_shrunk_to_one_retires_nobody_here() {
+    run(|| async {
+        let mut other = World::founded(3).await;
+        other.commit(cell_core::Command::ChangeSetting(cell_core::view::Setting::Voters(1))).await;
+        let slot = other.leader().await;
+        other.until(slot, "it is alone", |status| status.voters.len() == 1).await;
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        (0..3).for_each(|n| other.kill(n));
+
+        let mut world = World::founded(3).await;
+        world.send().await;
+        let own = [1, 2].map(|n| (slot + n) % 3);
+        let volumes = own.map(|n| world.slots[n].volume_id());
+        world.kill(slot);
+        world.slots[slot].volume.put_back(other.slots[slot].volume.copy());
+        world.start(slot).await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(own.map(|n| world.slots[n].volume_id()), volumes);
+    });
+}
+
+#[test]
+fn a_replica_that_has_joined_keeps_its_node_id_though_it_is_ordered_to_found() {
+    run(|| async {
+        let mut world = World::founded(3).await;
+        world.send().await;
+        world.kill(1);
+        world.slots[1].volume.wipe();
+        world.start(1).await;
+        world.until(1, "it is a voter again", |status| status.is_ready()).await;
+        let refused = world.replica(1).found(world.record(3)).await;
+        assert!(matches!(refused, Err(crate::Error::FoundedOtherwise)), "{refused:?}");
+    });
+}
+
 /// Of the same slot, in a cell with the same names, that lived longer and elected more often.
 async fn copy_of_a_foreign_volume() -> BTreeMap<String, Vec<u8>> {
     let mut other = World::founded(3).await;
