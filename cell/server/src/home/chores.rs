@@ -123,6 +123,7 @@ impl Home {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
+            self.lock().typed.clear();
             let mut next = Some(UserKey::FIRST);
             while let Some(from) = next.filter(|_| self.leads()) {
                 next = self.tell_presence_from(from);
@@ -136,9 +137,10 @@ impl Home {
         let ranges = self.replica.read(|state| state.ranges().to_vec())?;
         let now = self.moment();
         let mut inner = self.lock();
-        let super::service::Inner { table, presence, missed, .. } = &mut *inner;
+        let super::service::Inner { table, presence, tenure, missed, .. } = &mut *inner;
         if from == UserKey::FIRST {
-            table.forget_polled(now.instant);
+            table.forget_old(now.instant);
+            tenure.look(&ranges, now.instant);
             missed.forget_old(now.instant);
         }
         presence.pass(from, |key| is_within(&ranges, key), |user| table.has(user), now)
@@ -242,6 +244,9 @@ impl Home {
                 self.measure_anew(term);
                 let mut inner = self.lock();
                 inner.caught_up_in = inner.caught_up_in.max(Some(term));
+                if term > FIRST_TERM {
+                    inner.tenure.begin(KeyRange::ALL, Instant::now());
+                }
                 return inner.presence.send_away(KeyRange::ALL);
             }
             sleep(CATCH_UP_PERIOD).await;

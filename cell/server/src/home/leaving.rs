@@ -10,6 +10,7 @@ use cell_gateway::home::FromHome;
 use cell_raft::runtime::{run_blocking, spawn};
 use cell_types::{KeyRange, PlacementKey};
 use tokio::task::yield_now;
+use tokio::time::Instant;
 
 use super::missed::Missed;
 use super::outlet::LinkId;
@@ -76,6 +77,8 @@ impl Home {
         if let Some(pushes) = self.pushes() {
             pushes.scan(range);
         }
+        // Sessions that were to begin meanwhile are on their way.
+        self.lock().tenure.begin(range, Instant::now());
         self.lock().presence.send_away(range);
         let behind = self.lock().table.places_where(Subscription::wants_more);
         in_turn(behind, |place| self.catch_up(place)).await;

@@ -20,6 +20,7 @@ mod service;
 mod subscription;
 mod sweeping;
 mod table;
+mod tenure;
 
 pub use keyring::Keys;
 pub use outlet::{LinkId, Outlet};

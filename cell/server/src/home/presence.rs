@@ -19,6 +19,9 @@ const OFFLINE_AFTER: Duration = Duration::from_secs(30);
 /// Up to so much later, so that a cell that has failed over does not say everything at once.
 const JITTER_MS: u64 = 10_000;
 
+/// Whoever went so long ago is offline.
+pub(super) const OFFLINE_AFTER_MAX: Duration = OFFLINE_AFTER.saturating_add(Duration::from_millis(JITTER_MS));
+
 /// Watchers who are sent away at one time. Most have heard of the move by themselves, and all of a range would be more than a link holds.
 const SENT_AWAY_MAX: usize = 5_000;
 
@@ -55,6 +58,15 @@ struct Watched {
 pub(super) struct Moment {
     pub(super) instant: Instant,
     pub(super) wall: Timestamp,
+}
+
+/// When a user may have been connected last.
+#[derive(Clone, Copy)]
+pub(super) enum Connected {
+    Now,
+    /// Then a session ended, or this home began: one may be on its way here from a former one.
+    Until(Instant),
+    LongAgo,
 }
 
 impl Watched {
@@ -110,19 +122,24 @@ impl Presence {
         &mut self,
         (place, outlet): (Place, Arc<dyn Outlet>),
         user: UserId,
-        (is_connected, seen): (bool, Option<Timestamp>),
+        (connected, seen): (Connected, Option<Timestamp>),
         now: Moment,
     ) {
         let key = user.key();
         let watched = self.watched.entry(key).or_insert_with(|| Watched::new(user));
         watched.seen = watched.seen.max(seen);
-        if is_connected {
+        watched.forget(place);
+        let offline_at = match connected {
+            Connected::Now => None,
+            Connected::Until(then) => Some(then + delay(&key)),
+            Connected::LongAgo => Some(now.instant),
+        };
+        if offline_at.is_none() {
             watched.comes(now);
         } else if watched.is_online.is_none() {
-            // Perhaps a session of theirs is on its way here from a former leader.
-            watched.offline_at.get_or_insert(now.instant + delay(&key));
+            watched.offline_at = offline_at;
+            watched.stays_away(&key, now);
         }
-        watched.forget(place);
         watched.tell(&outlet, place);
         watched.watchers.insert(place, outlet);
     }
@@ -273,9 +290,17 @@ mod tests {
             Self { presence: Presence::default(), heard: Arc::default(), now }
         }
 
+        /// At a home that has just begun.
         fn watch(&mut self, session: u64, is_connected: bool) -> Vec<String> {
+            self.watch_one_who_was(
+                session,
+                if is_connected { Connected::Now } else { Connected::Until(self.now.instant) },
+            )
+        }
+
+        fn watch_one_who_was(&mut self, session: u64, connected: Connected) -> Vec<String> {
             let watcher = ((LinkId(1), SessionId(session)), self.heard.clone() as Arc<dyn Outlet>);
-            self.presence.watch(watcher, "bob".parse().unwrap(), (is_connected, None), self.now);
+            self.presence.watch(watcher, "bob".parse().unwrap(), (connected, None), self.now);
             self.heard()
         }
 
@@ -297,7 +322,7 @@ mod tests {
         fn watch_many(&mut self, users: usize, link: u64) {
             for number in 0..users {
                 let watcher = ((LinkId(link), SessionId(1)), self.heard.clone() as Arc<dyn Outlet>);
-                self.presence.watch(watcher, format!("u{number}").parse().unwrap(), (true, None), self.now);
+                self.presence.watch(watcher, format!("u{number}").parse().unwrap(), (Connected::Now, None), self.now);
             }
             self.heard();
         }
@@ -333,6 +358,17 @@ mod tests {
         assert!(world.watch(1, false).is_empty());
         assert!(world.pass(5, false).is_empty());
         assert_eq!(world.pass(1, true), ["bob on"]);
+    }
+
+    #[test]
+    fn the_time_counts_from_when_somebody_went_and_not_from_when_somebody_asks() {
+        let mut world = World::new();
+        assert_eq!(world.watch_one_who_was(1, Connected::LongAgo), ["bob off"]);
+        let mut world = World::new();
+        let went = Connected::Until(world.now.instant);
+        world.pass(29, false);
+        assert!(world.watch_one_who_was(1, went).is_empty());
+        assert_eq!(world.pass(11, false), ["bob off"]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The home as a service: takes what gateways say, tells them what happened.
 
+use std::collections::HashSet;
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
@@ -12,7 +13,7 @@ use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event};
 use cell_raft::{EffectSink, Replica, Unavailable};
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{DeviceId, KeyRange, RangeLoad, Useq, UserId};
+use cell_types::{ConversationId, DeviceId, KeyRange, RangeLoad, Useq, UserId, UserKey};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -23,10 +24,11 @@ use super::loads::{ENTRY_BYTES_MIN, Loads};
 use super::missed::{Missed, Word};
 use super::outlet::{LinkId, Outlet};
 use super::pacing::Pacing;
-use super::presence::{Moment, Presence};
+use super::presence::{Connected, Moment, Presence};
 use super::refusal::{elsewhere, unavailable};
 use super::revoking::end_revoked;
 use super::table::{Place, Table};
+use super::tenure::Tenure;
 use crate::courier::Courier;
 use crate::ops::Meters;
 use crate::pushes::Pushes;
@@ -64,6 +66,9 @@ pub(super) struct Inner {
     pub(super) table: Table,
     pub(super) acks: PendingAcks,
     pub(super) presence: Presence,
+    pub(super) tenure: Tenure,
+    /// Who was said to type where, since the last second began. Commands over HTTP have no session that could remember it.
+    pub(super) typed: HashSet<(UserKey, ConversationId)>,
     pub(super) missed: Missed,
     /// The last term in which this replica led and had applied all that its predecessors had.
     pub(super) caught_up_in: Option<u64>,
@@ -188,7 +193,9 @@ impl Home {
             ToHome::Watch { session, user, by: None } => self.lock().presence.forget((link, session), &user.key()),
             ToHome::Typing { session, user, conversation } => {
                 let company = self.replica.query(|state| state.company(&user, conversation));
-                if let Some(to) = company.filter(|company| !company.is_empty()) {
+                if let Some(to) = company.filter(|company| !company.is_empty())
+                    && self.lock().typed.insert((user.key(), conversation))
+                {
                     outlet.push(FromHome::TellTyping { session, from: user, conversation, to });
                 }
             }
@@ -246,8 +253,11 @@ impl Home {
         if !may_see {
             return inner.presence.turn_away((place, outlet.clone()), user);
         }
-        let is_connected = inner.table.has(&user.key());
-        inner.presence.watch((place, outlet.clone()), user, (is_connected, seen), now);
+        let key = user.key();
+        let until = inner.table.went_at(&key).max(inner.tenure.since(key.placement, now.instant));
+        let connected =
+            if inner.table.has(&key) { Connected::Now } else { until.map_or(Connected::LongAgo, Connected::Until) };
+        inner.presence.watch((place, outlet.clone()), user, (connected, seen), now);
     }
 
     pub(super) fn moment(&self) -> Moment {
@@ -362,7 +372,7 @@ impl Home {
 
     fn applied(&self, effects: Vec<Effect>) {
         let mut inner = self.lock();
-        let Inner { table, acks, presence, .. } = &mut *inner;
+        let Inner { table, acks, presence, tenure, .. } = &mut *inner;
         let mut got_messages = Vec::new();
         for effect in effects {
             match effect {
@@ -412,6 +422,7 @@ impl Home {
                     self.loads.expect(range, load);
                     // Whoever asked before now was judged without the user's rows.
                     presence.send_away(range);
+                    tenure.begin(range, Instant::now());
                     if let Some(pushes) = self.pushes() {
                         pushes.scan(range);
                     }

@@ -8,6 +8,7 @@ use cell_types::{DeviceId, UserKey};
 use tokio::time::Instant;
 
 use super::outlet::LinkId;
+use super::presence::OFFLINE_AFTER_MAX;
 use super::subscription::{HelloOrder, Subscription};
 
 /// Hellos closer together than this count in the order in which they arrive: gateways' clocks tell no more, and a client
@@ -27,6 +28,8 @@ pub(super) struct Table {
     users: HashMap<UserKey, Vec<Place>>,
     /// Those who poll count as connected for a while after each look.
     polled: BTreeMap<UserKey, Instant>,
+    /// When the last session or poll of a user ended, if that was lately.
+    went: HashMap<UserKey, Instant>,
     /// Of each link the session that was caught up last when the link had room again.
     turns: BTreeMap<LinkId, Place>,
     /// Subscriptions of one user; any number if none.
@@ -107,6 +110,7 @@ impl Table {
             places.retain(|other| *other != place);
             if places.is_empty() {
                 self.users.remove(&subscription.key);
+                self.went.insert(subscription.key, Instant::now());
             }
         }
         Some(subscription)
@@ -134,14 +138,20 @@ impl Table {
         self.users.contains_key(user) || self.polled.contains_key(user)
     }
 
+    /// Since when that is not so any more. None: for longer than it takes to call anybody offline.
+    pub(super) fn went_at(&self, user: &UserKey) -> Option<Instant> {
+        self.went.get(user).copied()
+    }
+
     /// A poll of this user has ended; the next one is due by then.
     pub(super) fn note_polled(&mut self, user: UserKey, next: Instant) {
         self.polled.insert(user, next);
     }
 
     /// Time has passed: whoever has not polled again is not connected any more.
-    pub(super) fn forget_polled(&mut self, now: Instant) {
-        self.polled.retain(|_, next| *next > now);
+    pub(super) fn forget_old(&mut self, now: Instant) {
+        self.went.retain(|_, at| now < *at + OFFLINE_AFTER_MAX);
+        self.went.extend(self.polled.extract_if(.., |_, next| *next <= now).map(|(user, _)| (user, now)));
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Subscription> {
@@ -209,6 +219,22 @@ mod tests {
         let Entered::In { replaced } = table.enter(place(2, 1), subscription("phone", 20)) else { panic!("refused") };
         assert_eq!(replaced[0].0, place(1, 1));
         assert_eq!(table.len(), 1);
+    }
+
+    #[test]
+    fn when_the_last_session_or_poll_ended_is_known_for_a_while() {
+        let (mut table, key) = (Table::default(), subscription("phone", 10).key);
+        table.enter(place(1, 1), subscription("phone", 10));
+        table.enter(place(1, 2), subscription("laptop", 10));
+        table.remove(place(1, 1));
+        assert_eq!(table.went_at(&key), None);
+        table.remove(place(1, 2));
+        let next_poll = table.went_at(&key).unwrap() + Duration::from_secs(25);
+        table.note_polled(key, next_poll);
+        table.forget_old(next_poll);
+        assert_eq!((table.has(&key), table.went_at(&key)), (false, Some(next_poll)));
+        table.forget_old(next_poll + OFFLINE_AFTER_MAX);
+        assert_eq!(table.went_at(&key), None);
     }
 
     #[test]
@@ -302,9 +328,9 @@ mod tests {
     fn whoever_polls_is_there_until_the_next_poll_is_due() {
         let (mut table, key, now) = (Table::default(), subscription("phone", 0).key, Instant::now());
         table.note_polled(key, now + Duration::from_secs(25));
-        table.forget_polled(now + Duration::from_secs(24));
+        table.forget_old(now + Duration::from_secs(24));
         assert!(table.has(&key));
-        table.forget_polled(now + Duration::from_secs(25));
+        table.forget_old(now + Duration::from_secs(25));
         assert!(!table.has(&key));
     }
 

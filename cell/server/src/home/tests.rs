@@ -19,7 +19,7 @@ use cell_types::{
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
-use tokio::time::timeout;
+use tokio::time::{Instant, interval, timeout};
 
 use super::{Home, HomeSlot, Keys, Limits, LinkId, Outlet};
 use crate::calls::{self, Call, Room};
@@ -202,6 +202,58 @@ fn a_frozen_range_shows_nobody_and_its_watchers_ask_again_when_it_stays_in_any_s
             }
         }
         assert!(process.sees_online(SessionId(3), user("bob"), user("mallory")).await);
+    });
+}
+
+#[test]
+fn somebody_is_offline_at_once_unless_they_have_just_gone_or_may_be_on_their_way() {
+    let folder = tempfile::tempdir().unwrap();
+    for is_first_life in [true, false] {
+        Process::lives(folder.path(), async |process| {
+            if is_first_life {
+                process.found().await;
+            }
+            process.connects(SessionId(1), user("bob"));
+            assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
+            let mut looks = interval(Duration::from_millis(10));
+            // Until the home has looked which ranges it has.
+            let far = Instant::now() + PATIENCE;
+            while process.home.lock().tenure.since(user("bob").placement(), far) == Some(far) {
+                looks.tick().await;
+            }
+            process.connects(SessionId(3), user("carol"));
+            process.home.take(LinkId(1), &process.outlet, ToHome::Close { session: SessionId(3) });
+            ["carol", "dave"].into_iter().for_each(|name| process.watches(SessionId(4), user(name), user("alice")));
+            let told = std::iter::from_fn(|| process.told.try_recv().ok()).filter_map(|told| match told {
+                FromHome::Presence { session: SessionId(4), view } => Some((view.user, view.online)),
+                _ => None,
+            });
+            assert_eq!(Vec::from_iter(told), Vec::from_iter(is_first_life.then(|| (user("dave"), false))));
+        });
+    }
+}
+
+#[test]
+fn typing_is_passed_on_once_a_second_whatever_sessions_say_it() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        let conversation = process.makes_group(vec![user("bob")]).await;
+        let mut passed_on = |name| {
+            for session in (0..5).map(SessionId) {
+                process.home.take(
+                    LinkId(1),
+                    &process.outlet,
+                    ToHome::Typing { session, user: user(name), conversation },
+                );
+            }
+            std::iter::from_fn(|| process.told.try_recv().ok()).count()
+        };
+        assert_eq!(["alice", "bob", "alice"].map(&mut passed_on), [1, 1, 0]);
+        let mut tries = interval(Duration::from_millis(50));
+        while passed_on("alice") == 0 {
+            tries.tick().await;
+        }
     });
 }
 

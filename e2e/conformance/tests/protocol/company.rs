@@ -12,10 +12,14 @@ pub(crate) async fn whoever_watches_hears_who_comes_online(world: World) -> anyh
     let mut wanda = world.open("wendeline", "phone", 0).await?;
     let _here = world.open("wilhelmina", "phone", 1).await?;
     let answer = wanda.ask(json!({"t": "watch", "users": ["wilhelmina", "wolfram"]})).await?;
-    assert_eq!((&answer["t"], &answer["users"]), (&json!("pres"), &json!([{"user": "wilhelmina", "on": true}])));
+    let [here, away] = [json!({"user": "wilhelmina", "on": true}), json!({"user": "wolfram", "on": false})];
+    // A home that has just begun cannot know yet that somebody is away.
+    assert!(answer["t"] == "pres" && [json!([here]), json!([here, away])].contains(&answer["users"]), "{answer}");
     let _comes = world.open("wolfram", "phone", 2).await?;
     // A stream of events is also told what the request was answered that said whom to watch.
-    let is_news = |frame: &Value| is_a("pres")(frame) && frame["users"] != answer["users"];
+    let is_new = |user: &Value| *user != here && *user != away;
+    let is_news =
+        |frame: &Value| is_a("pres")(frame) && frame["users"].as_array().is_some_and(|all| all.iter().any(is_new));
     let news = wanda.expect_that(is_news).await?;
     assert_eq!((&news["users"], &news["id"]), (&json!([{"user": "wolfram", "on": true}]), &Value::Null));
     assert_eq!(wanda.ask(json!({"t": "watch", "users": []})).await?["users"], json!([]));
