@@ -12,6 +12,8 @@ const SILENCE_MAX_MS = 50_000;
 const POLL_WAIT_MS = 25_000;
 /** Polls that are ended early and bring nothing follow each other no faster. */
 const POLL_PAUSE_MS = 1000;
+/** While polls bring news, it is asked no more often who is online. */
+const WATCH_PAUSE_MS = 10_000;
 /** What a WebSocket would be closed with, where the answer does not say it. */
 const CLOSE_CODES: Record<number, number> = { 400: 4400, 401: 4403, 413: 4413, 503: 4100 };
 /** Something answered that is no server of ours. */
@@ -197,6 +199,7 @@ class Polls extends HttpChannel {
   protected async listen({ dev, tok, resume }: Hello): Promise<void> {
     let ep = resume?.ep;
     let received = (this.#acked = resume?.useq ?? 0);
+    let watchedAt = performance.now();
     for (let isFirst = true; !this.isOver; isFirst = false) {
       const begun = performance.now();
       const cursor = ep === undefined ? undefined : { ep, useq: this.#acked };
@@ -218,9 +221,12 @@ class Polls extends HttpChannel {
       // Nothing is acked before it is stored.
       while (this.#acked < received) await new Promise<void>((resolve) => (this.#wake = resolve));
       // `live`, or nothing at all.
-      if (isFirst || frames.length > 1) continue;
-      if (this.#watch) super.command({ t: "watch" }, this.#watch);
-      if (performance.now() - begun < POLL_PAUSE_MS) await new Promise((resolve) => setTimeout(resolve, POLL_PAUSE_MS));
+      const isEmpty = !isFirst && frames.length <= 1;
+      if (this.#watch && (isEmpty || performance.now() - watchedAt >= WATCH_PAUSE_MS)) {
+        watchedAt = performance.now();
+        super.command({ t: "watch" }, this.#watch);
+      }
+      if (isEmpty && performance.now() - begun < POLL_PAUSE_MS) await new Promise((resolve) => setTimeout(resolve, POLL_PAUSE_MS));
     }
   }
 

@@ -210,6 +210,28 @@ test("polls that are ended early are not repeated at once, and ask again who is 
   assert.equal((await next()).path, "poll");
 });
 
+test("polls that bring news all the time ask now and then who is there", async (t) => {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const client = new Client(polls(() => undefined));
+  (await next()).answer({ frames: [{ t: "live", u: 7 }] });
+  let poll = await next();
+  client.say({ t: "watch", id: 1, users: ["bob"] });
+  (await next()).answer({ frames: [] });
+  const watched: number[] = [];
+  for (let u = 8; u < 14; u++) {
+    now += 4000;
+    poll.answer({ frames: [{ t: "ev", u }, { t: "live", u }] });
+    client.say({ t: "ack", u });
+    poll = await next();
+    await settled();
+    if (!asked.length) continue;
+    watched.push(now);
+    (await next()).answer({ frames: [] });
+  }
+  assert.deepEqual(watched, [12_000, 24_000]);
+});
+
 /** A WebSocket that does what the test says. */
 class Socket {
   static all: Socket[] = [];
