@@ -38,8 +38,8 @@ pub struct Options {
     /// Log entries kept in memory, in bytes: what followers and apply read without touching the file. A second or two of
     /// a cell at full load; a follower that is further behind is served from the file.
     pub log_cache_bytes: usize,
-    /// A checkpoint is due after this many bytes of commands: replay after a crash reads about as much log. A follower takes no more
-    /// entries while so much waits to be applied.
+    /// A checkpoint is due after this many bytes of commands: replay after a crash reads about as much log. A follower takes one
+    /// append a second while so much waits to be applied.
     pub checkpoint_bytes: u64,
     /// Log kept behind the last checkpoint, in bytes: a follower that was away for a moment needs no snapshot.
     pub log_tail_bytes: u64,

@@ -9,6 +9,7 @@ use cell_types::ReplicaName;
 use futures_util::{StreamExt, stream};
 use openraft::raft::{AppendEntriesRequest, AppendError};
 use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{Instant, sleep};
 
 use super::frame::{self, Frame};
 use super::message::Appended;
@@ -23,12 +24,15 @@ type Raft = openraft::Raft<TypeConfig, Machine>;
 /// Between two looks at a backlog: about what one entry takes to apply.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
+/// An append waits no longer: a leader that gets no answer for 3 s lets its log go, and then sends a snapshot.
+const HELD_MAX: Duration = Duration::from_secs(1);
+
 /// What answers questions.
 pub(crate) trait Handler: Send + Sync + 'static {
     /// The running Raft of the node `to`, or why there is none.
     fn raft(&self, to: u64) -> Result<Raft, Refusal>;
 
-    /// Whether so much of the log waits to be applied that no more is taken for now.
+    /// Whether so much of the log waits to be applied that more is taken slowly.
     fn has_backlog(&self) -> bool;
 
     fn answer(&self, from: &ReplicaName, to: u64, request: Request) -> impl Future<Output = Response> + Send;
@@ -118,18 +122,20 @@ impl Session {
     }
 }
 
-/// openraft reads what it has to apply into memory ahead of `apply`, after a start all at once. So entries wait while that is much; heartbeats
-/// come on another connection. None when the leader has given this session up.
+/// openraft reads what it has to apply into memory ahead of `apply`, after a start all at once. So entries trickle in while that is much;
+/// heartbeats come on another connection.
 async fn next_append(
     handler: &impl Handler,
     waiting: &mut mpsc::Receiver<AppendEntriesRequest<TypeConfig>>,
 ) -> Option<AppendEntriesRequest<TypeConfig>> {
     let append = waiting.recv().await?;
-    while !append.entries.is_empty() && handler.has_backlog() {
+    let since = Instant::now();
+    while !append.entries.is_empty() && handler.has_backlog() && since.elapsed() < HELD_MAX {
         if waiting.is_closed() {
+            // Its leader has given this session up.
             return None;
         }
-        tokio::time::sleep(BACKLOG_PAUSE).await;
+        sleep(BACKLOG_PAUSE).await;
     }
     Some(append)
 }

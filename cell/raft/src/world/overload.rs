@@ -158,28 +158,37 @@ fn one_slow_disk_of_three_delays_no_write_though_it_is_the_leaders() {
 }
 
 #[test]
-fn a_follower_whose_apply_stands_still_takes_little_more_of_the_log() {
+fn a_follower_whose_apply_stands_still_takes_the_log_slowly_and_needs_no_snapshot() {
     run(|| async {
-        let mut world = World::founded(3).await;
+        let mut world = World::new(3);
+        for n in 0..3 {
+            // The leader keeps 32 MiB for a slow follower then.
+            world.slots[n].log_tail_bytes = 6 << 20;
+            world.start(n).await;
+        }
+        world.found(3).await;
+        world.eventually("all are ready", |world| (0..3).all(|n| world.status(n).is_ready())).await;
         world.send().await;
+        world.agree().await;
         let leader = world.leader().await;
         let (slow, term) = ((leader + 1) % 3, world.status(leader).term);
         let (process, follower) = world.slots[slow].process.clone().unwrap();
-        process.set_disk_delay(Duration::from_secs(40));
+        process.set_disk_delay(Duration::from_secs(8));
         let sending = async {
             sleep(Duration::from_millis(1)).await;
             process.set_disk_delay(Duration::ZERO);
-            for _ in 0..300 {
+            for _ in 0..400 {
                 world.send_many(1, 60_000).await;
-                sleep(Duration::from_millis(100)).await;
+                sleep(Duration::from_millis(2)).await;
             }
+            sleep(Duration::from_secs(5)).await;
             world.status(slow)
         };
         let (_, status) = tokio::join!(process.clone().scope(follower.checkpoint()), sending);
-        // It applies 2 MiB until the next checkpoint is due, and so much may wait.
-        assert!(status.applied < 50 && (3..6).contains(&(status.log_bytes >> 20)), "{status:?}");
+        // Of 23 MiB it applies 2 until the next checkpoint is due, so much may wait, and one may come in each second.
+        assert!(status.applied < 50 && status.log_bytes >> 20 <= 10, "{status:?}");
         world.send().await;
         world.agree().await;
-        assert_eq!(world.status(leader).term, term);
+        assert_eq!((world.status(leader).term, world.net.bulk_carried()), (term, 0));
     });
 }
