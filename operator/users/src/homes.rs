@@ -47,7 +47,17 @@ impl<C: Cells> Homes<C> {
         key: PlacementKey,
         call: impl AsyncFn(&Client) -> Result<T, Error>,
     ) -> anyhow::Result<T> {
-        let deadline = Instant::now() + PATIENCE;
+        self.ask_within(PATIENCE, key, call).await
+    }
+
+    /// The same, and for so long.
+    pub(crate) async fn ask_within<T>(
+        &mut self,
+        patience: Duration,
+        key: PlacementKey,
+        call: impl AsyncFn(&Client) -> Result<T, Error>,
+    ) -> anyhow::Result<T> {
+        let deadline = Instant::now() + patience;
         loop {
             let failed = match self.leader_of(key) {
                 None => "no cell says that it leads there".to_owned(),

@@ -3,6 +3,7 @@
 use std::io::Stdout;
 use std::time::Duration;
 
+use cell_admin::Client;
 use cell_admin::users::{Found, PersonsConversation};
 use cell_types::{ConversationId, UserId};
 use operator_show::progress::Progress;
@@ -12,6 +13,9 @@ use crate::homes::{Cells, Homes};
 
 /// After each page of some hundred conversations: others are served as well.
 const PAUSE: Duration = Duration::from_millis(5);
+
+/// With a cell that is down: the search may have taken hours, and would begin anew.
+const PATIENCE: Duration = Duration::from_secs(600);
 
 /// Looks at every conversation of the cluster. Also finds groups from which the user was erased.
 pub(crate) async fn search(
@@ -23,8 +27,8 @@ pub(crate) async fn search(
     while let Some(from) = rest {
         let percent = from.home().get() / (u64::MAX / 100);
         progress.draw(&format!("searching all conversations: {percent} %"), &format!("{} tenths", percent / 10))?;
-        let Found { conversations, next } =
-            homes.ask(from.home(), async |owner| owner.search_conversations(user, from).await).await?;
+        let ask = async |owner: &Client| owner.search_conversations(user, from).await;
+        let Found { conversations, next } = homes.ask_within(PATIENCE, from.home(), ask).await?;
         all.extend(conversations);
         rest = next;
         sleep(PAUSE).await;
