@@ -64,7 +64,7 @@ abstract class HttpChannel implements Channel {
       this.#attempt(() => this.listen(frame));
     } else if (frame.t === "ping") {
       // It asks whether the server is there, not whether it is done with what came before.
-      this.#attempt(() => this.#post(text));
+      this.aside(text);
     } else if (frame.t) {
       this.command(frame, text);
     }
@@ -83,6 +83,11 @@ abstract class HttpChannel implements Channel {
     if (this.#isPosting) return;
     this.#isPosting = true;
     this.#attempt(() => this.#postAll());
+  }
+
+  /** A command that waits for no other, and holds none up. */
+  protected aside(text: string): void {
+    this.#attempt(() => this.#post(text));
   }
 
   protected end(code?: number): void {
@@ -224,7 +229,7 @@ class Polls extends HttpChannel {
       const isEmpty = !isFirst && frames.length <= 1;
       if (this.#watch && (isEmpty || performance.now() - watchedAt >= WATCH_PAUSE_MS)) {
         watchedAt = performance.now();
-        super.command({ t: "watch" }, this.#watch);
+        this.aside(this.#watch);
       }
       if (isEmpty && performance.now() - begun < POLL_PAUSE_MS) await new Promise((resolve) => setTimeout(resolve, POLL_PAUSE_MS));
     }

@@ -35,6 +35,8 @@ impl Home {
         let mut inner = self.lock();
         inner.acks.clear();
         inner.missed = Missed::default();
+        // For a watcher who is being answered right now.
+        inner.tenure.begin(KeyRange::ALL, Instant::now());
         // If it leads again already, watchers have come back by now. They are asked to come again once it has caught up.
         if !self.leads() {
             let presence = take(&mut inner.presence);
