@@ -223,13 +223,16 @@ test("polls that bring news all the time ask now and then who is there", async (
     now += 4000;
     poll.answer({ frames: [{ t: "ev", u }, { t: "live", u }] });
     client.say({ t: "ack", u });
-    poll = await next();
     await settled();
-    if (!asked.length) continue;
-    watched.push(now);
-    (await next()).answer({ frames: [] });
+    for (const request of asked.splice(0)) {
+      if (request.path === "poll") poll = request;
+      else watched.push(now);
+    }
   }
   assert.deepEqual(watched, [12_000, 24_000]);
+  client.say({ t: "send", id: 2 });
+  assert.deepEqual((await next()).body, { cmds: [{ t: "send", id: 2 }] }, "it does not wait for their answers");
+  client.channel.close();
 });
 
 /** A WebSocket that does what the test says. */
