@@ -171,6 +171,13 @@ impl Presence {
         }
     }
 
+    /// The user was erased, and with that whom they hid from.
+    pub(super) fn forget_seen(&mut self, user: &UserKey) {
+        if let Some(watched) = self.watched.get_mut(user) {
+            watched.seen = None;
+        }
+    }
+
     pub(super) fn forget_link(&mut self, link: LinkId) {
         if !self.watched.is_empty() {
             self.ended.insert(link);
@@ -369,6 +376,15 @@ mod tests {
         world.pass(29, false);
         assert!(world.watch_one_who_was(1, went).is_empty());
         assert_eq!(world.pass(11, false), ["bob off"]);
+    }
+
+    #[test]
+    fn nobody_hears_when_an_erased_user_was_there() {
+        let mut world = World::new();
+        world.watch(1, true);
+        world.pass(1, false);
+        world.presence.forget_seen(&"bob".parse::<UserId>().unwrap().key());
+        assert_eq!(world.pass(60, false), ["bob off"]);
     }
 
     #[test]

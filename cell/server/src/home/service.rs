@@ -409,6 +409,7 @@ impl Home {
                     }
                 }
                 Effect::Rewound { user } => {
+                    presence.forget_seen(&user);
                     let mut all = Vec::new();
                     table.for_user(&user, |place, _| all.push(place));
                     all.into_iter().for_each(|place| close_trimmed(table, place));
