@@ -53,7 +53,11 @@ impl Faults {
         self.0.send_if_modified(|first| {
             let is_first = first.is_none();
             if is_first {
-                tracing::error!(?fault, "this replica stops");
+                if fault == Fault::Removed {
+                    tracing::info!("the cell has removed this replica");
+                } else {
+                    tracing::error!(?fault, "this replica stops");
+                }
                 *first = Some(fault);
             }
             is_first

@@ -65,6 +65,9 @@ impl Base {
     }
 }
 
+/// The one reason to set a volume aside at which nobody need look: a cell that is to have fewer replicas gives it, too.
+const REPLACED: &str = "the cell has replaced this replica";
+
 /// How a run ended.
 enum End {
     Stopped,
@@ -105,7 +108,11 @@ pub(crate) async fn run(inner: Arc<Inner>, mut orders: mpsc::Receiver<FoundOrder
 async fn set_aside_volume(inner: &Inner, reason: &str) -> std::io::Result<()> {
     let volume = inner.seams.volume.clone();
     let name = run_blocking(move || volume::set_aside(&*volume)).await?;
-    tracing::error!(%name, %reason, "the volume was set aside; the replica is rebuilt from its peers");
+    if reason == REPLACED {
+        tracing::warn!(%name, %reason, "the volume was set aside; the replica joins again if the cell wants it");
+    } else {
+        tracing::error!(%name, %reason, "the volume was set aside; the replica is rebuilt from its peers");
+    }
     inner.note(format!("the volume was set aside as {name}: {reason}"));
     Ok(())
 }
@@ -367,7 +374,7 @@ async fn ended(inner: &Inner, fault: Fault) -> End {
             mark(DIVERGED_MARKER, &reason).await;
             End::Failed(reason)
         }
-        Fault::Removed => End::SetAside("the cell has replaced this replica".to_owned()),
+        Fault::Removed => End::SetAside(REPLACED.to_owned()),
         Fault::RolledBack => End::SetAside("a peer knows a later start: the volume was rolled back".to_owned()),
         Fault::Storage(reason) => End::Failed(reason),
         Fault::Panicked => {
