@@ -9,6 +9,7 @@ mod command;
 mod duration;
 mod local;
 mod show;
+mod signals;
 
 use std::process::ExitCode;
 

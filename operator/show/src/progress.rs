@@ -11,8 +11,8 @@ use crate::terminal::{ERASE, fit, width};
 #[derive(Debug)]
 pub struct Progress<W> {
     out: W,
-    /// None: through a pipe, where nothing can be drawn anew.
-    columns: Option<usize>,
+    /// Asked each time, since windows change. None: through a pipe, where nothing can be drawn anew.
+    columns: Option<fn() -> usize>,
     /// What the lines that stay are about.
     said: BTreeSet<String>,
     /// What stands on the last line.
@@ -22,13 +22,13 @@ pub struct Progress<W> {
 impl Progress<io::Stdout> {
     /// For this process's own output.
     pub fn to_stdout() -> Self {
-        let columns = io::stdout().is_terminal().then(width);
+        let columns = io::stdout().is_terminal().then_some(width as fn() -> usize);
         Self::new(io::stdout(), columns)
     }
 }
 
 impl<W: Write> Progress<W> {
-    fn new(out: W, columns: Option<usize>) -> Self {
+    fn new(out: W, columns: Option<fn() -> usize>) -> Self {
         Self { out, columns, said: BTreeSet::new(), drawn: String::new() }
     }
 
@@ -45,7 +45,7 @@ impl<W: Write> Progress<W> {
 
     /// How it is at this moment. Through a pipe it is a line of its own whenever `milestone` changes.
     pub fn draw(&mut self, line: &str, milestone: &str) -> io::Result<()> {
-        let drawn = self.columns.map_or_else(|| milestone.to_owned(), |columns| fit(line, columns));
+        let drawn = self.columns.map_or_else(|| milestone.to_owned(), |columns| fit(line, columns()));
         if drawn == self.drawn {
             return Ok(());
         }
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn on_a_terminal_one_line_is_drawn_anew_below_those_that_stay() {
-        let mut progress = Progress::new(Vec::new(), Some(20));
+        let mut progress = Progress::new(Vec::new(), Some(|| 20));
         progress.draw("10 % of a long line that wraps", "10").unwrap();
         progress.say("split", "split c0").unwrap();
         progress.say("split", "split c0 again").unwrap();

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
 /// Goes to the start of the line and erases it.
 pub const ERASE: &str = "\r\x1b[K";
@@ -60,6 +60,8 @@ impl Keys {
         let mut silent = before.clone();
         // Ctrl-C stays a signal.
         silent.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
+        // Ctrl-Z does not: the shell would get a terminal without an echo.
+        silent.special_codes[SpecialCodeIndex::VSUSP] = 0;
         tcsetattr(&stdin, OptionalActions::Now, &silent)?;
         Ok(Self { before: Some(before) })
     }

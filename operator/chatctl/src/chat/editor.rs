@@ -45,7 +45,11 @@ impl Editor {
     pub(super) fn feed(&mut self, byte: u8) -> Edit {
         match (&self.escape, byte) {
             (Escape::Begun, b'[' | b'O') => self.escape = Escape::Inside,
-            (Escape::Begun, _) => self.escape = Escape::None,
+            // The key by itself: the next one counts.
+            (Escape::Begun, _) | (Escape::Inside, 0..=0x1f) => {
+                self.escape = Escape::None;
+                return self.feed(byte);
+            }
             (Escape::Inside, 0x40..=0x7e) => self.escape = Escape::None,
             (Escape::Inside, _) => {}
             (Escape::None, ESCAPE) => self.escape = Escape::Begun,
@@ -103,6 +107,11 @@ mod tests {
     #[test]
     fn arrows_and_other_keys_type_nothing() {
         assert_eq!(typed(b"a\x1b[A\x1b[1;5C\x1bOPb\x01"), ("ab".into(), vec![]));
+    }
+
+    #[test]
+    fn escape_by_itself_takes_no_other_key() {
+        assert_eq!(typed(b"\x1bhi\x1b\x1b[A\x1b\x03\x1b[\x03"), ("hi".into(), vec![Edit::Leave, Edit::Leave]));
     }
 
     #[test]

@@ -19,9 +19,9 @@ use cell_client::{
 };
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep_until};
 
+use crate::signals::Endings;
 use input::{Input, Typed};
 use screen::Screen;
 use talk::{Do, Talk};
@@ -54,7 +54,7 @@ type Asked = Pin<Box<dyn Future<Output = Answered>>>;
 
 /// Until the person leaves, the input ends, or the client stops for good.
 pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Option<UserId>) -> anyhow::Result<()> {
-    let mut terminate = signal(SignalKind::terminate())?;
+    let mut endings = Endings::listen(Screen::is_there())?;
     let mut screen = Screen::open()?;
     let is_person = screen.is_terminal();
     let mut input = Input::open(is_person);
@@ -90,7 +90,7 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
                 None => break Ok(()),
             },
             Some(answered) = shell.asked.next(), if !shell.asked.is_empty() => shell.take(answered),
-            _ = terminate.recv() => vec![Do::Leave],
+            () = endings.next() => vec![Do::Leave],
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                 let why = "not everything was answered in time; messages stay in the outbox and are sent next time";
                 vec![Do::Complain(why.to_owned()), Do::Leave]
@@ -104,6 +104,9 @@ pub(crate) async fn run(client: Client, mut events: Events, me: UserId, to: Opti
     };
     lines.iter().for_each(|line| eprintln!("chatctl: not sent: {line}"));
     screen.close()?;
+    if is_person && !shell.talk.is_all_sent(None) {
+        eprintln!("chatctl: messages without a tick stay in the outbox, and are sent next time");
+    }
     shell.client.close().await;
     if let Err(why) = ended {
         bail!("the chat has ended: {why}");
@@ -248,9 +251,10 @@ impl Shell {
         match self.client.send(to, text.as_str()).await {
             Ok(handle) => {
                 let mid = handle.mid();
+                let waits = self.talk.without_connection(&text).filter(|_| self.is_person);
                 self.talk.in_outbox(mid, conversation, text);
                 self.asked.push(Box::pin(async move { Answered::Sent(mid, handle.await) }));
-                None
+                waits
             }
             Err(error) => Some(Do::Complain(format!("not sent: {text}: {error}"))),
         }

@@ -14,9 +14,14 @@ pub(super) struct Screen {
 }
 
 impl Screen {
+    /// Whether it will be a terminal.
+    pub(super) fn is_there() -> bool {
+        io::stdin().is_terminal() && io::stdout().is_terminal()
+    }
+
     pub(super) fn open() -> io::Result<Self> {
         let stdin = io::stdin();
-        if !stdin.is_terminal() || !io::stdout().is_terminal() {
+        if !Self::is_there() {
             return Ok(Self { before: None, prompted: String::new() });
         }
         let before = tcgetattr(&stdin)?;
@@ -44,7 +49,7 @@ impl Screen {
         if !self.is_terminal() {
             return Ok(());
         }
-        let shown = format!("{prompt}{}", tail(typed, width().saturating_sub(prompt.len() + 1)));
+        let shown = last_line(prompt, typed, width());
         if shown != self.prompted {
             self.prompted = shown;
             let mut out = io::stdout();
@@ -72,12 +77,25 @@ impl Drop for Screen {
     }
 }
 
-/// The end of a text that fits: a line that wraps could not be erased. Characters outside ASCII may be two columns wide.
+/// The prompt gets half of the columns at most, and the cursor the last one: a line that wraps could not be erased.
+fn last_line(prompt: &str, typed: &str, columns: usize) -> String {
+    let end = tail(prompt, columns / 2);
+    let prompt = if end == prompt { end.to_owned() } else { format!("…{end}") };
+    let left = columns.saturating_sub(prompt.chars().map(columns_of).sum::<usize>() + 1);
+    prompt + tail(typed, left)
+}
+
+/// At most.
+fn columns_of(c: char) -> usize {
+    if c.is_ascii() { 1 } else { 2 }
+}
+
+/// The end of a text that fits.
 fn tail(text: &str, columns: usize) -> &str {
     let mut left = columns;
     let mut start = text.len();
     for (at, c) in text.char_indices().rev() {
-        let width = if c.is_ascii() { 1 } else { 2 };
+        let width = columns_of(c);
         if width > left {
             break;
         }
@@ -97,5 +115,12 @@ mod tests {
         assert_eq!(tail("hello", 3), "llo");
         assert_eq!(tail("名前x", 3), "前x");
         assert_eq!(tail("x", 0), "");
+    }
+
+    #[test]
+    fn a_long_name_leaves_room_for_what_is_typed() {
+        assert_eq!(last_line("bob> ", "hello", 80), "bob> hello");
+        assert_eq!(last_line("名前名前> ", "hello", 20), "名前名前> hello");
+        assert_eq!(last_line("a very long name of a group> ", "hello world", 20), "… a group> o world");
     }
 }

@@ -157,6 +157,11 @@ impl Talk {
         self.unechoed.insert(mid);
     }
 
+    /// What stands for a message whose tick cannot come soon: else it would seem lost, and be typed again.
+    pub(super) fn without_connection(&self, text: &str) -> Option<Do> {
+        (self.connection != Connection::Live).then(|| print(format!("  … (waits for the connection) {text}")))
+    }
+
     /// No message that was typed here waits for its answer: none to this conversation, or none at all.
     pub(super) fn is_all_sent(&self, to: Option<ConversationId>) -> bool {
         self.waiting.values().all(|(waits_for, _)| to.is_some_and(|to| to != *waits_for))

@@ -11,12 +11,12 @@ use operator_show::screen::Screen;
 use operator_show::table::align;
 use operator_show::terminal::Keys;
 use tokio::io::AsyncReadExt;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::EXIT_NOTHING_RUNS;
 use crate::cli::Data;
 use crate::local::view::View;
 use crate::show::moves;
+use crate::signals::Endings;
 
 const PERIOD: Duration = Duration::from_secs(1);
 
@@ -46,14 +46,12 @@ async fn draw(args: &Data, period: Option<Duration>) -> anyhow::Result<ExitCode>
 }
 
 async fn live(args: &Data) -> anyhow::Result<ExitCode> {
-    // First: a signal that ended the process would leave the terminal without its echo.
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut endings = Endings::listen(true)?;
     let keys = Keys::open()?;
     tokio::select! {
         ended = draw(args, Some(PERIOD)) => return ended,
         pressed = q_is_pressed(&keys) => pressed?,
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
+        () = endings.next() => {}
     }
     Ok(ExitCode::SUCCESS)
 }

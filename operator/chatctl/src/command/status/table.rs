@@ -24,7 +24,7 @@ pub(super) fn of(view: &View) -> Vec<Vec<String>> {
         lines.push("  a rebalance is under way".to_owned());
     }
     lines.extend(view.drained().map(|line| format!("  {line}")));
-    let heads = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNECTIONS", "COMMITTED", "APPLIED"];
+    let heads = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNS", "COMMITTED", "APPLIED"];
     let mut rows = vec![heads.map(str::to_owned)];
     rows.extend(
         view.cluster.replicas.iter().map(|(replica, addresses)| row(view, replica, addresses.client.to_string())),
