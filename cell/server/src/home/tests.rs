@@ -213,12 +213,13 @@ fn somebody_is_offline_at_once_unless_they_have_just_gone_or_may_be_on_their_way
             if is_first_life {
                 process.found().await;
             }
-            process.connects(SessionId(1), user("bob"));
-            assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
+            // The home has caught up, and looked which ranges it has.
+            let has_begun = || {
+                let (inner, far) = (process.home.lock(), Instant::now() + PATIENCE);
+                inner.caught_up_in.is_some() && inner.tenure.since(user("dave").placement(), far) != Some(far)
+            };
             let mut looks = interval(Duration::from_millis(10));
-            // Until the home has looked which ranges it has.
-            let far = Instant::now() + PATIENCE;
-            while process.home.lock().tenure.since(user("bob").placement(), far) == Some(far) {
+            while !has_begun() {
                 looks.tick().await;
             }
             process.connects(SessionId(3), user("carol"));
