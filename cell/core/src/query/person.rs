@@ -1,7 +1,7 @@
 //! What a user's home knows of the user, and what it has yet to hear, for administrators.
 
 use cell_types::{
-    Audience, ConversationId, ConversationKind, Cseq, DeviceId, PlacementKey, Timestamp, UserId, UserKey,
+    Audience, ConversationId, ConversationKind, Cseq, DeviceId, KeyRange, PlacementKey, Timestamp, UserId, UserKey,
 };
 
 use crate::row::{GroupViewKey, Member, MemberKey, OutboxKey, PersonalDueKey, PersonalViewKey};
@@ -78,8 +78,7 @@ impl State {
         user: &UserId,
         from: PlacementKey,
     ) -> Result<(Vec<ConversationId>, Option<PlacementKey>), Rejection> {
-        self.tables.check_owner(from)?;
-        let (range, _) = self.ranges().iter().find(|(range, _)| range.contains(from)).ok_or(Rejection::NotOwner)?;
+        let range = self.served_range(from)?;
         let member = user.key();
         let named = |key: &DueKey| {
             let events = OutboxKey::from_bytes(&key.0).map(|key| (key.member, key.conversation));
@@ -96,6 +95,12 @@ impl State {
             waiting.extend(named(name).filter(is_new).map(|(_, id)| id));
         }
         Ok((waiting, u64::try_from(range.end()).ok().map(PlacementKey::new)))
+    }
+
+    /// The range that has this key, if it is served here.
+    pub(super) fn served_range(&self, key: PlacementKey) -> Result<KeyRange, Rejection> {
+        self.tables.check_owner(key)?;
+        self.ranges().iter().map(|(range, _)| *range).find(|range| range.contains(key)).ok_or(Rejection::NotOwner)
     }
 
     /// Direct conversations that are there only because the user blocks somebody who has never written, nor been written to; or

@@ -27,11 +27,9 @@ impl State {
     /// Conversations in which the user can read or has decided something, and groups that the user was ever in; from an id on, which
     /// need not be one of a conversation, and at most to the end of its range.
     pub fn search(&self, user: &UserId, from: ConversationId) -> Result<Result<Searched, Rejection>, Error> {
-        if let Err(rejection) = self.tables.check_owner(from.home()) {
-            return Ok(Err(rejection));
-        }
-        let Some((range, _)) = self.ranges().iter().find(|(range, _)| range.contains(from.home())) else {
-            return Ok(Err(Rejection::NotOwner));
+        let range = match self.served_range(from.home()) {
+            Ok(range) => range,
+            Err(rejection) => return Ok(Err(rejection)),
         };
         let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
         while let Some(entity) = next {
@@ -50,7 +48,7 @@ impl State {
                     None => self.in_direct(user, id, &conversation)?,
                 });
             }
-            next = next_entity(&self.tables, entity, *range)?;
+            next = next_entity(&self.tables, entity, range)?;
         }
         let behind = u64::try_from(range.end()).ok().map(PlacementKey::new);
         Ok(Ok(Searched { conversations: found, next: behind.map(|key| Entity::before(key).conversation_at_most()) }))

@@ -3,7 +3,7 @@
 use anyhow::Context;
 use cell_client::{ClientEvent, Events, Page, from_body};
 use cell_types::{ConversationId, GroupHistory};
-use e2e_faults::status::Status;
+use e2e_faults::status::{Replica, Status};
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
 use tokio::time::timeout;
 
@@ -48,11 +48,7 @@ async fn the_users_of_a_cell_of_which_nothing_is_left_begin_anew_in_another() ->
     let anew = timeout(HEAL_LIMIT, loser.send(alice.clone(), "anew").await?).await??;
     assert_eq!(anew.cseq.get(), 1);
     hears(&mut events, "anew").await?;
-    await_condition("nothing stays due for the lost cell", HEAL_LIMIT, async || {
-        let due = metrics::value(&gateway.metrics, "chatcells_courier_due").await;
-        if matches!(due, Ok(0)) { Ok(()) } else { Err(format!("{due:?}")) }
-    })
-    .await?;
+    nothing_is_due(gateway).await?;
     let mut chat = Chat::start(&mut cluster).await?;
     chat.goes_on().await?;
     chat.end().await.assert_clean();
@@ -106,11 +102,7 @@ async fn a_search_finds_and_erases_what_the_home_of_a_user_has_lost() -> anyhow:
     quiet.close().await;
     hears(&mut events, "secret").await?;
     tokio::spawn(async move { while events.next().await.is_some() {} });
-    await_condition("his home has taken all", HEAL_LIMIT, async || {
-        let due = metrics::value(&stays.replicas[0].metrics, "chatcells_courier_due").await;
-        if matches!(due, Ok(0)) { Ok(()) } else { Err(format!("{due:?}")) }
-    })
-    .await?;
+    nothing_is_due(&stays.replicas[0]).await?;
     cluster.wipe_together(&[&lost.replicas[0].name]).await?;
     let order = way_out(&mut cluster, &lost.name).await?;
     cluster.recover(&order).await?;
@@ -136,6 +128,14 @@ async fn a_search_finds_and_erases_what_the_home_of_a_user_has_lost() -> anyhow:
         assert!(matches!(&history.messages[..], [message] if from_body::<String>(message).is_none()), "{history:?}");
     }
     cluster.finish().await
+}
+
+async fn nothing_is_due(leader: &Replica) -> anyhow::Result<()> {
+    await_condition("nothing stays due for another cell", HEAL_LIMIT, async || {
+        let due = metrics::value(&leader.metrics, "chatcells_courier_due").await;
+        if matches!(due, Ok(0)) { Ok(()) } else { Err(format!("{due:?}")) }
+    })
+    .await
 }
 
 /// The arguments by which a cell is given up, as a person is told them.
