@@ -65,14 +65,27 @@ impl Base {
     }
 }
 
-/// The one reason to set a volume aside at which nobody need look: a cell that is to have fewer replicas gives it, too.
-const REPLACED: &str = "the cell has replaced this replica";
+/// Why a volume is set aside.
+#[derive(Debug, thiserror::Error)]
+enum Reason {
+    /// Nobody need look at that: a cell that is to have fewer replicas gives it, too.
+    #[error("the cell has replaced this replica")]
+    Replaced,
+    #[error("{0}")]
+    Unfit(String),
+}
 
 /// How a run ended.
 enum End {
     Stopped,
-    SetAside(String),
+    SetAside(Reason),
     Failed(String),
+}
+
+impl End {
+    fn unfit(why: String) -> Self {
+        Self::SetAside(Reason::Unfit(why))
+    }
 }
 
 /// Runs until the replica stops or fails.
@@ -105,10 +118,10 @@ pub(crate) async fn run(inner: Arc<Inner>, mut orders: mpsc::Receiver<FoundOrder
     }
 }
 
-async fn set_aside_volume(inner: &Inner, reason: &str) -> std::io::Result<()> {
+async fn set_aside_volume(inner: &Inner, reason: &Reason) -> std::io::Result<()> {
     let volume = inner.seams.volume.clone();
     let name = run_blocking(move || volume::set_aside(&*volume)).await?;
-    if reason == REPLACED {
+    if matches!(reason, Reason::Replaced) {
         tracing::warn!(%name, %reason, "the volume was set aside; the replica joins again if the cell wants it");
     } else {
         tracing::error!(%name, %reason, "the volume was set aside; the replica is rebuilt from its peers");
@@ -192,7 +205,7 @@ fn verdict(inner: &Inner, error: &volume::Error) -> End {
              volume, or empty it to begin a new cell without its data"
         ));
     }
-    End::SetAside(error.to_string())
+    End::unfit(error.to_string())
 }
 
 /// A node id that may be used: stored or just given, and confirmed. Also a given one: a volume that was put back from a
@@ -237,10 +250,10 @@ async fn get_node(
             Ok(node)
         }
         Confirmation::RolledBack => {
-            Err(End::SetAside(format!("a peer knows a later start of node {node}: the volume was rolled back")))
+            Err(End::unfit(format!("a peer knows a later start of node {node}: the volume was rolled back")))
         }
         Confirmation::Stranger => {
-            Err(End::SetAside(format!("a peer knows another volume as node {node}: this one is of a foreign cell")))
+            Err(End::unfit(format!("a peer knows another volume as node {node}: this one is of a foreign cell")))
         }
     }
 }
@@ -264,7 +277,7 @@ async fn be_given_a_node(
     let given = joining::wait_for_node(options, entropy, &inner.links, base, orders, say).await;
     match given.map_err(|error| End::Failed(format!("failed to access the volume: {error}")))? {
         Given::Node(node) => Ok(node),
-        Given::Retired => Err(End::SetAside("the cell gave this volume up while it was joining".to_owned())),
+        Given::Retired => Err(End::unfit("the cell gave this volume up while it was joining".to_owned())),
     }
 }
 
@@ -374,8 +387,8 @@ async fn ended(inner: &Inner, fault: Fault) -> End {
             mark(DIVERGED_MARKER, &reason).await;
             End::Failed(reason)
         }
-        Fault::Removed => End::SetAside(REPLACED.to_owned()),
-        Fault::RolledBack => End::SetAside("a peer knows a later start: the volume was rolled back".to_owned()),
+        Fault::Removed => End::SetAside(Reason::Replaced),
+        Fault::RolledBack => End::unfit("a peer knows a later start: the volume was rolled back".to_owned()),
         Fault::Storage(reason) => End::Failed(reason),
         Fault::Panicked => {
             End::Failed("a part of this replica panicked; that is a bug, please report it with this log".to_owned())
