@@ -46,8 +46,7 @@ const RECORD_FORMAT: u8 = 1;
 impl Batch {
     /// One byte of format version, then postcard.
     pub fn encode(&self) -> Bytes {
-        let weight: u64 = self.commands.iter().map(Command::weight).sum();
-        let mut start = Vec::with_capacity(16 + weight as usize);
+        let mut start = Command::buffer_for(&self.commands);
         start.push(RECORD_FORMAT);
         postcard::to_extend(self, start).expect("writing to memory cannot fail").into()
     }
@@ -93,6 +92,13 @@ impl Command {
             _ => 64,
         };
         bytes as u64
+    }
+
+    /// Empty, and nearly always large enough for their bytes. Those are a little more than their [`Self::weight`], and a buffer that grows
+    /// at its end is copied whole.
+    pub fn buffer_for(commands: &[Self]) -> Vec<u8> {
+        let weight: u64 = commands.iter().map(Self::weight).sum();
+        Vec::with_capacity(64 + (weight + weight / 2) as usize)
     }
 
     /// About how long `apply` may take for it, in messages between two. How large a group is, only the state knows: so this is more

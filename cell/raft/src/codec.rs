@@ -19,26 +19,47 @@ const MEMBERSHIP: u8 = 2;
 const HEAD_LEN: usize = 2 + 3 * 8;
 const CHECKSUM_LEN: usize = 8;
 
+/// Copies nothing if the entry was decoded or [`seal`]ed under the same id.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
-    let membership;
-    let (kind, payload): (u8, &[u8]) = match &entry.payload {
-        EntryPayload::Blank => (BLANK, &[]),
-        EntryPayload::Normal(record) => (COMMANDS, &record.bytes),
-        EntryPayload::Membership(m) => {
-            membership = encode_membership(m);
-            (MEMBERSHIP, &membership)
-        }
-    };
-    let mut out = BytesMut::with_capacity(HEAD_LEN + payload.len() + CHECKSUM_LEN);
+    match &entry.payload {
+        EntryPayload::Blank => join(head(BLANK, entry), &[]),
+        EntryPayload::Normal(record) if record.stored.starts_with(&head(COMMANDS, entry)) => record.stored.clone(),
+        EntryPayload::Normal(record) => join(head(COMMANDS, entry), &record.bytes),
+        EntryPayload::Membership(membership) => join(head(MEMBERSHIP, entry), &encode_membership(membership)),
+    }
+}
+
+/// Encodes an entry, which keeps these bytes in place of its own: every follower gets the same.
+pub(crate) fn seal(entry: &mut Entry) -> Bytes {
+    let stored = encode_entry(entry);
+    if let EntryPayload::Normal(record) = &mut entry.payload {
+        (record.bytes, record.stored) = (payload_of(&stored), stored.clone());
+    }
+    stored
+}
+
+fn head(kind: u8, entry: &Entry) -> [u8; HEAD_LEN] {
+    let mut head = [0; HEAD_LEN];
+    let mut out = &mut head[..];
     out.put_u8(FORMAT);
     out.put_u8(kind);
     out.put_u64_le(entry.log_id.leader_id.term);
     out.put_u64_le(entry.log_id.leader_id.node_id);
     out.put_u64_le(entry.log_id.index);
+    head
+}
+
+fn join(head: [u8; HEAD_LEN], payload: &[u8]) -> Bytes {
+    let mut out = BytesMut::with_capacity(HEAD_LEN + payload.len() + CHECKSUM_LEN);
+    out.put_slice(&head);
     out.put_slice(payload);
     let checksum = xxh3_64(&out);
     out.put_u64_le(checksum);
     out.freeze()
+}
+
+fn payload_of(stored: &Bytes) -> Bytes {
+    stored.slice(HEAD_LEN..stored.len() - CHECKSUM_LEN)
 }
 
 /// Decodes and verifies; a commands payload stays a slice of `bytes`.
@@ -57,10 +78,10 @@ pub(crate) fn decode_entry(bytes: &Bytes) -> io::Result<Entry> {
     let kind = head.get_u8();
     let leader_id = LeaderId { term: head.get_u64_le(), node_id: head.get_u64_le() };
     let log_id = LogId { leader_id, index: head.get_u64_le() };
-    let payload = bytes.slice(HEAD_LEN..bytes.len() - CHECKSUM_LEN);
+    let payload = payload_of(bytes);
     let payload = match kind {
         BLANK => EntryPayload::Blank,
-        COMMANDS => EntryPayload::Normal(Record::received(payload)),
+        COMMANDS => EntryPayload::Normal(Record::within(bytes.clone(), payload)),
         MEMBERSHIP => EntryPayload::Membership(decode_membership(&payload)?),
         _ => return Err(corrupt("a log entry has an unknown kind")),
     };
@@ -110,11 +131,15 @@ mod tests {
         Entry { log_id: LogId { leader_id: LeaderId { term: 3, node_id: 2 }, index: 70 }, payload }
     }
 
+    fn commands() -> Entry {
+        entry(EntryPayload::Normal(Record::received(Bytes::from_static(b"commands"))))
+    }
+
     #[test]
     fn an_entry_survives_its_bytes() {
         for payload in [
             EntryPayload::Blank,
-            EntryPayload::Normal(Record::received(Bytes::from_static(b"commands"))),
+            commands().payload,
             EntryPayload::Membership(Membership::new_with_defaults(vec![[1, 2].into()], [3])),
         ] {
             let entry = entry(payload);
@@ -123,8 +148,26 @@ mod tests {
     }
 
     #[test]
+    fn an_entry_is_encoded_once_for_the_leader_and_its_followers() {
+        let mut entry = commands();
+        let stored = seal(&mut entry);
+        assert_eq!(entry, commands());
+        for entry in [entry, decode_entry(&stored).unwrap()] {
+            assert_eq!(encode_entry(&entry).as_ptr_range(), stored.as_ptr_range());
+        }
+    }
+
+    #[test]
+    fn commands_under_another_id_are_encoded_anew() {
+        let mut entry = commands();
+        seal(&mut entry);
+        entry.log_id.index += 1;
+        assert_eq!(decode_entry(&encode_entry(&entry)).unwrap(), entry);
+    }
+
+    #[test]
     fn a_flipped_bit_anywhere_in_an_entry_is_noticed() {
-        let bytes = encode_entry(&entry(EntryPayload::Normal(Record::received(Bytes::from_static(b"commands")))));
+        let bytes = encode_entry(&commands());
         for at in 0..bytes.len() * 8 {
             let mut flipped = bytes.to_vec();
             flipped[at / 8] ^= 1 << (at % 8);

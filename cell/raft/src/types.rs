@@ -49,16 +49,22 @@ impl Default for Member {
 #[derive(Clone)]
 pub(crate) struct Record {
     pub(crate) bytes: Bytes,
+    /// The whole entry that `bytes` are a part of, once it has been encoded or decoded; empty before.
+    pub(crate) stored: Bytes,
     decoded: Option<Arc<Mutex<Option<Batch>>>>,
 }
 
 impl Record {
     pub(crate) fn proposed(batch: Batch) -> Self {
-        Self { bytes: batch.encode(), decoded: Some(Arc::new(Mutex::new(Some(batch)))) }
+        Self { bytes: batch.encode(), stored: Bytes::new(), decoded: Some(Arc::new(Mutex::new(Some(batch)))) }
     }
 
     pub(crate) fn received(bytes: Bytes) -> Self {
-        Self { bytes, decoded: None }
+        Self::within(Bytes::new(), bytes)
+    }
+
+    pub(crate) fn within(stored: Bytes, bytes: Bytes) -> Self {
+        Self { bytes, stored, decoded: None }
     }
 
     /// The batch, decoded now unless this replica proposed it.

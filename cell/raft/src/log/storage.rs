@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::writer::Write;
 use super::{Log, UNFLUSHED_KIB_MAX};
-use crate::codec::encode_entry;
+use crate::codec::seal;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 /// A winner is waited for twice as long as a vote took to be saved here, and so long at most: one stall says little of its disk.
@@ -48,8 +48,8 @@ impl RaftLogStorage<TypeConfig> for Log {
         let (mut rows, mut end, mut bytes) = (Vec::new(), 0, 0);
         let truncations = {
             let mut cached = self.shared.cached();
-            for entry in entries {
-                let row = encode_entry(&entry);
+            for mut entry in entries {
+                let row = seal(&mut entry);
                 bytes += row.len();
                 end = entry.log_id.index + 1;
                 cached.append(entry, row.len());

@@ -83,13 +83,11 @@ type AppendHead = (Vote, Option<LogId>, Option<LogId>);
 /// Entries travel in their stored form, so that a follower checks the leader's checksum.
 pub(super) fn encode_append(request: &AppendEntriesRequest<TypeConfig>) -> Bytes {
     let head = encode::<AppendHead>(&(request.vote, request.prev_log_id, request.leader_commit));
-    let mut out = BytesMut::new();
-    out.put_u32_le(u32::try_from(head.len()).expect("a head is small"));
-    out.put_slice(&head);
-    for entry in &request.entries {
-        let row = encode_entry(entry);
-        out.put_u32_le(u32::try_from(row.len()).expect("an entry is far below 4 GiB"));
-        out.put_slice(&row);
+    let parts: Vec<_> = [head].into_iter().chain(request.entries.iter().map(encode_entry)).collect();
+    let mut out = BytesMut::with_capacity(parts.iter().map(|part| size_of::<u32>() + part.len()).sum());
+    for part in &parts {
+        out.put_u32_le(u32::try_from(part.len()).expect("an entry is far below 4 GiB"));
+        out.put_slice(part);
     }
     out.freeze()
 }
