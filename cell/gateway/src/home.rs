@@ -226,9 +226,14 @@ pub enum HomeCommand {
 impl HomeCommand {
     /// Whose home carries it out: the conversation's, or the user's own.
     pub fn placement(&self, user: &UserId) -> PlacementKey {
+        self.decided_by(user).map_or_else(|| user.placement(), ConversationId::home)
+    }
+
+    /// The conversation whose home answers it; `None`: the user's own does.
+    pub(crate) fn decided_by(&self, user: &UserId) -> Option<ConversationId> {
         match self {
-            Self::Send { to, .. } => to.conversation(user).home(),
-            Self::MakeGroup { mid, .. } => ConversationId::group(user, *mid).home(),
+            Self::Send { to, .. } => Some(to.conversation(user)),
+            Self::MakeGroup { mid, .. } => Some(ConversationId::group(user, *mid)),
             Self::History { conversation, .. }
             | Self::Read { conversation, .. }
             | Self::AddMembers { conversation, .. }
@@ -241,15 +246,15 @@ impl HomeCommand {
             | Self::Delete { conversation, .. }
             | Self::React { conversation, .. }
             | Self::Hide { conversation, .. }
-            | Self::SetTimer { conversation, .. } => conversation.home(),
-            Self::Block { user: other, .. } => ConversationId::direct(user, other).home(),
+            | Self::SetTimer { conversation, .. } => Some(*conversation),
+            Self::Block { user: other, .. } => Some(ConversationId::direct(user, other)),
             Self::Conversations { .. }
             | Self::Acknowledge { .. }
             | Self::RegisterPush { .. }
             | Self::Arrange { .. }
             | Self::ShowPresence { .. }
             | Self::WatchAs { .. }
-            | Self::Admit { .. } => user.placement(),
+            | Self::Admit { .. } => None,
         }
     }
 }

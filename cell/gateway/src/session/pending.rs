@@ -1,7 +1,7 @@
 //! Commands without an answer yet, in the order in which they came.
 //!
 //! **Invariant:** sends to one conversation take effect in the order in which they came, however often they are sent. So does any other
-//! change, among all changes and sends of its placement key; only a send may pass a `set` of another conversation.
+//! change, among all changes and sends of its placement key; only what concerns another conversation may pass a `set`.
 //!
 //! The way to a home can change between two commands, and a home can refuse one and take the next. So order does not rely on the way:
 //! a send names the unanswered one before it, and the replicated state takes it only after that one. Other changes can name nothing:
@@ -32,8 +32,8 @@ pub(super) struct Pending {
     key: PlacementKey,
     pub(super) command: HomeCommand,
     pub(super) deadline_ms: u64,
-    /// Of a send: where it goes, and its `mid`.
-    message: Option<(ConversationId, MessageId)>,
+    /// The one whose home answers it.
+    conversation: Option<ConversationId>,
     /// How often it has reached its home before the one that it comes after.
     times_early: u8,
     /// Of a `set` whose conversation the user's home does not know: that one's home is asked whether it is on its way.
@@ -125,8 +125,13 @@ impl Pending {
         self.after().map_or(self.times_early < 2, |after| after == before)
     }
 
+    /// Of a send: where it goes, and its `mid`.
+    fn message(&self) -> Option<(ConversationId, MessageId)> {
+        if let HomeCommand::Send { mid, .. } = self.command { self.conversation.zip(Some(mid)) } else { None }
+    }
+
     fn is_send_to(&self, conversation: ConversationId) -> bool {
-        self.message.is_some_and(|(to, _)| to == conversation)
+        self.message().is_some_and(|(to, _)| to == conversation)
     }
 
     fn is_page(&self) -> bool {
@@ -153,13 +158,13 @@ impl Pending {
         if self.key != earlier.key || !self.is_ordered() || earlier.is_page() {
             return false;
         }
-        // A `set` has the user's key, but may wait for its conversation's home: that must not hold up messages to others.
-        if let (Some((to, _)), HomeCommand::Arrange { conversation, .. }) = (self.message, &earlier.command)
-            && to != *conversation
+        // A `set` has the user's key, but may wait for its conversation's home: that must not hold up other conversations.
+        if let (Some(own), HomeCommand::Arrange { conversation, .. }) = (self.conversation, &earlier.command)
+            && own != *conversation
         {
             return false;
         }
-        let are_sends = self.message.is_some() && earlier.message.is_some();
+        let are_sends = self.message().is_some() && earlier.message().is_some();
         earlier.state != State::Sent || (earlier.is_ordered() && !are_sends)
     }
 }
@@ -183,11 +188,8 @@ impl PendingCommands {
     }
 
     pub(super) fn push(&mut self, id: u32, user: &UserId, command: HomeCommand, deadline_ms: u64) {
-        let message = match &command {
-            HomeCommand::Send { to, mid, .. } => Some((to.conversation(user), *mid)),
-            _ => None,
-        };
-        let key = message.map_or_else(|| command.placement(user), |(conversation, _)| conversation.home());
+        let conversation = command.decided_by(user);
+        let key = conversation.map_or_else(|| user.placement(), ConversationId::home);
         self.requests += 1;
         let request = RequestId(self.requests);
         self.unsent += 1;
@@ -198,7 +200,7 @@ impl PendingCommands {
             key,
             command,
             deadline_ms,
-            message,
+            conversation,
             times_early,
             is_in_doubt,
             overdue_at_ms: None,
@@ -252,21 +254,21 @@ impl PendingCommands {
 
     /// Of a send: the last one before it into the same conversation that has no answer yet.
     fn send_before(&self, at: usize) -> Option<(MessageId, State)> {
-        let (conversation, _) = self.commands[at].message?;
+        let (conversation, _) = self.commands[at].message()?;
         let earlier = self.commands.range(..at).rfind(|earlier| earlier.is_send_to(conversation))?;
-        earlier.message.map(|(_, mid)| (mid, earlier.state))
+        earlier.message().map(|(_, mid)| (mid, earlier.state))
     }
 
     /// Of a send: a later one into its conversation is at the home. What becomes of that is waited for.
     fn is_followed(&self, at: usize) -> bool {
-        let Some((conversation, _)) = self.commands[at].message else { return false };
+        let Some((conversation, _)) = self.commands[at].message() else { return false };
         self.commands.range(at + 1..).any(|later| later.state == State::Sent && later.is_send_to(conversation))
     }
 
     /// A refused send that `stored` has overtaken, which order forbids to send again. That takes a repeat between the two: naming a
     /// message that is there already holds nothing back.
     pub(super) fn take_overtaken(&mut self, stored: &Pending) -> Option<Pending> {
-        let (conversation, _) = stored.message.filter(|_| self.unsent > 0)?;
+        let (conversation, _) = stored.message().filter(|_| self.unsent > 0)?;
         let mut earlier = self.commands.iter().take_while(|pending| pending.request < stored.request);
         let at = earlier.position(|pending| pending.state != State::Sent && pending.is_send_to(conversation))?;
         self.unsent -= 1;

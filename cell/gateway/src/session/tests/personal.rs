@@ -67,16 +67,19 @@ fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
 }
 
 #[test]
-fn a_send_waits_only_for_a_set_of_its_own_conversation() {
+fn a_send_or_a_change_waits_only_for_a_set_of_its_own_conversation() {
     let group = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1));
     assert_eq!(with_bob().home(), key("alice"), "else the send would not wait anyway");
     assert_ne!(group.home(), key("alice"));
-    for (conversation, sent) in [(group, vec![2]), (with_bob(), vec![])] {
+    let delete = json!({"t": "del", "id": 6, "conv": with_bob().to_string(), "cseq": 1}).to_string();
+    let later = [send(6, "bob"), delete, json!({"t": "block", "id": 6, "user": "bob"}).to_string()];
+    let cases = later.iter().flat_map(|later| [(later, group, vec![2]), (later, with_bob(), vec![])]);
+    for (later, conversation, sent) in cases {
         let mut rig = Rig::live_at(0);
         rig.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
         rig.home(failed(1, ErrorCode::NotFound, false));
         assert_eq!(rig.requests(), [1, 1 | 1 << 63], "the conversation's home is asked, and says nothing");
-        rig.text(&send(6, "bob"));
-        assert_eq!(rig.requests(), sent);
+        rig.text(later);
+        assert_eq!(rig.requests(), sent, "{later}");
     }
 }
