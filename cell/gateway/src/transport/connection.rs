@@ -163,7 +163,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             let result = self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written);
             count(&self.shared.counters().bytes_out, written as u64);
             if written > 0 {
-                *deadline_ms = now.monotonic_ms + HANDSHAKE_MS;
+                *deadline_ms = now.monotonic_ms + HANDSHAKE_MS + self.outgoing.excused_ms(&result);
             }
             match result {
                 Poll::Ready(Ok(())) => {}
@@ -369,10 +369,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn finish(&mut self, cx: &mut Context<'_>, now: Now) -> bool {
         let Stage::Closing { deadline_ms, is_shut, discarded } = &mut self.stage else { return false };
         drop(self.mailbox.take());
-        let mut written = 0;
         let mut is_over = false;
         if !*is_shut {
-            match self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written) {
+            let mut written = 0;
+            let result = self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written);
+            // The answer to a request is of no use in part. A session's client resumes.
+            if written > 0 && self.session.is_none() {
+                *deadline_ms = now.monotonic_ms + CLOSING_MS + self.outgoing.excused_ms(&result);
+            }
+            match result {
                 Poll::Pending => {}
                 Poll::Ready(Err(_)) => is_over = true,
                 Poll::Ready(Ok(())) => match Pin::new(&mut self.stream).poll_shutdown(cx) {
@@ -382,10 +387,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 },
             }
             count(&self.shared.counters().bytes_out, written as u64);
-        }
-        // The answer to a request is of no use in part. A session's client resumes.
-        if written > 0 && self.session.is_none() {
-            *deadline_ms = now.monotonic_ms + CLOSING_MS;
         }
         is_over |= *deadline_ms <= now.monotonic_ms;
         let mut has_more = false;

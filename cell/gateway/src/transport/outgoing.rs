@@ -17,6 +17,9 @@ const WIRE_LEN_MAX: usize = 256 << 10;
 /// A buffer that is empty and larger than this is given back; a heartbeat fits.
 const IDLE_CAPACITY_MAX: usize = 128;
 
+/// For what TLS has taken and not sent yet: rustls keeps up to 64 KiB, and does not say how they go. Enough at 32 kbit/s.
+const UNSENT_MS: u64 = 16_000;
+
 /// How a session's bytes go out.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Framing {
@@ -100,6 +103,11 @@ impl Outgoing {
             self.written += written;
             *count += written;
         }
+    }
+
+    /// How much longer than usual a reader may seem to take nothing, after [`Self::poll_write`] has said this.
+    pub(super) fn excused_ms(&self, result: &Poll<io::Result<()>>) -> u64 {
+        if result.is_pending() && self.len() == 0 { UNSENT_MS } else { 0 }
     }
 
     fn refill(&mut self, lines: &mut Vec<u8>) {

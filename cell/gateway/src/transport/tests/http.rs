@@ -1,7 +1,7 @@
 //! Clients that speak the protocol without a WebSocket.
 
 use serde_json::json;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 
 use super::*;
 use crate::test_support::send;
@@ -215,6 +215,23 @@ async fn the_last_answer_of_a_connection_takes_as_long_as_it_is_read() {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     assert_eq!(kinds(&browser.answer().await), ["page"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_an_answer_that_tls_still_holds_is_waited_for_but_not_for_ever() {
+    let world = World::with(Options::default(), keyring(), 10_000);
+    for header in ["", "Connection: close\r\n"] {
+        for (pause_s, is_whole) in [(1, true), (30, false)] {
+            let (socket, server) = tokio::io::duplex(1_024);
+            world.gateway.serve(BufWriter::with_capacity(64 << 10, server), "192.0.2.1:5000".parse().unwrap());
+            let mut browser = Browser { socket, received: Vec::new() };
+            browser.write(&page_request(header)).await;
+            while !browser.is_hung_up().await {
+                tokio::time::sleep(Duration::from_secs(pause_s)).await;
+            }
+            assert_eq!(browser.received.ends_with(b"}]}"), is_whole, "{header:?}, {pause_s} s between reads");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
