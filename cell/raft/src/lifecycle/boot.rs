@@ -25,6 +25,8 @@ pub(super) enum Confirmation {
     Confirmed,
     RolledBack,
     Stranger,
+    /// Its own voters are content, as the only one always is, but most of the cell's replicas know another volume.
+    Disowned,
 }
 
 /// Asks until a majority of `voters`, this replica included, has confirmed this start, or one knows better, or a majority
@@ -54,8 +56,8 @@ pub(super) async fn confirm(
         while let Some((peer, answer)) = asked.next().await {
             match answer {
                 Ok(Response::Boot(BootAnswer::RolledBack)) => return Confirmation::RolledBack,
-                _ if !voters.contains(peer) => {}
                 Ok(Response::Boot(BootAnswer::Stranger)) => drop(estranged.insert(peer.clone())),
+                _ if !voters.contains(peer) => {}
                 // The whole round is heard out: one that knows better outweighs any number that do not.
                 Ok(Response::Boot(BootAnswer::Confirmed)) => heard.push(peer.clone()),
                 Ok(_) | Err(_) => {}
@@ -63,9 +65,10 @@ pub(super) async fn confirm(
         }
         confirmed.extend(heard);
         if confirmed.len() >= needed {
-            return Confirmation::Confirmed;
+            let replicas = others.len() + 1;
+            return if estranged.len() > replicas / 2 { Confirmation::Disowned } else { Confirmation::Confirmed };
         }
-        if estranged.len() > voters.len() / 2 {
+        if estranged.intersection(voters).count() > voters.len() / 2 {
             return Confirmation::Stranger;
         }
         tokio::time::sleep(ROUND_PAUSE).await;

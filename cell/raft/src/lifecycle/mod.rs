@@ -255,6 +255,11 @@ async fn get_node(
         Confirmation::Stranger => {
             Err(End::unfit(format!("a peer knows another volume as node {node}: this one is of a foreign cell")))
         }
+        // Not set aside: if it is the others who are foreign, this is the only copy.
+        Confirmation::Disowned => Err(End::Failed(format!(
+            "most replicas of the cell know another volume as node {node}: either this volume is of another cell of the same \
+             name, or theirs are. Nothing was touched; empty those that do not belong here"
+        ))),
     }
 }
 

@@ -311,13 +311,14 @@ fn the_volume_of_a_foreign_cell_is_set_aside_also_when_all_start_at_the_same_tim
 }
 
 #[test]
-fn a_foreign_cell_that_has_shrunk_to_one_retires_nobody_here() {
+fn a_foreign_cell_that_has_shrunk_to_one_does_not_lead_and_retires_nobody_here() {
     run(|| async {
         let mut other = World::founded(3).await;
         other.commit(cell_core::Command::ChangeSetting(cell_core::view::Setting::Voters(1))).await;
         let slot = other.leader().await;
         other.until(slot, "it is alone", |status| status.voters.len() == 1).await;
         tokio::time::sleep(Duration::from_secs(5)).await;
+        let foreign = other.slots[slot].volume_id();
         (0..3).for_each(|n| other.kill(n));
 
         let mut world = World::founded(3).await;
@@ -329,6 +330,9 @@ fn a_foreign_cell_that_has_shrunk_to_one_retires_nobody_here() {
         world.start(slot).await;
         tokio::time::sleep(Duration::from_secs(10)).await;
         assert_eq!(own.map(|n| world.slots[n].volume_id()), volumes);
+        let status = world.until(slot, "it stops", |status| status.lifecycle == Lifecycle::Failed).await;
+        assert!(status.fatal.unwrap().contains("most replicas of the cell know another volume"));
+        assert_eq!(world.slots[slot].volume_id(), foreign, "it is not set aside");
     });
 }
 
