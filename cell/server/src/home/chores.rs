@@ -238,7 +238,7 @@ impl Home {
 
     /// A replica that has started again applies up to half a minute of its log as a leader: that is no load of now, and until then
     /// it does not know who may see whom.
-    async fn begin_when_caught_up(self: Arc<Self>, term: u64) {
+    pub(super) async fn begin_when_caught_up(self: Arc<Self>, term: u64) {
         while self.leads() && self.replica.status().borrow().term == term {
             if self.replica.read_index().await.is_ok() {
                 self.measure_anew(term);

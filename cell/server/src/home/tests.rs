@@ -222,6 +222,12 @@ fn somebody_is_offline_at_once_unless_they_have_just_gone_or_may_be_on_their_way
             while !has_begun() {
                 looks.tick().await;
             }
+            if !is_first_life {
+                // As if it had followed for long: just after a start, its ranges are new for other reasons too.
+                process.home.lock().tenure.look(&[(KeyRange::ALL, Epoch::new(1))], Instant::now() + PATIENCE);
+                let term = process.home.replica.status().borrow().term;
+                process.home.clone().begin_when_caught_up(term).await;
+            }
             process.connects(SessionId(3), user("carol"));
             process.home.take(LinkId(1), &process.outlet, ToHome::Close { session: SessionId(3) });
             ["carol", "dave"].into_iter().for_each(|name| process.watches(SessionId(4), user(name), user("alice")));
