@@ -99,6 +99,8 @@ impl<'a> Copy<'a> {
 
     pub(super) async fn run(mut self, line: &mut Line) -> Result<Ready, Stop> {
         self.offer(line).await?;
+        // A former leader's copy is not brought to its end in vain.
+        self.known_changes()?;
         self.find_horizon().await;
         // Links to the target take their time, and a light range is frozen within milliseconds of the hint below.
         self.tools.caller.board.expect(&self.outgoing.to);
@@ -339,18 +341,23 @@ impl<'a> Copy<'a> {
     }
 
     /// Keys of the rows that changed since the target has them, and up to which entry.
-    fn changed(&mut self) -> Result<(ChangedRows, u64), Stop> {
-        let Self { outgoing, progress, .. } = &*self;
+    fn known_changes(&self) -> Result<(ChangedRows, u64), Stop> {
+        let Self { outgoing, progress, .. } = self;
         let changed = self.tools.caller.replica.read(|state| {
             let changed = state.changed_rows(outgoing.attempt, progress.as_of);
             changed
                 .map(|changed| (changed, state.applied_index()))
                 .ok_or_else(|| state.changes_overflowed(outgoing.attempt))
         });
-        let (changed, applied) = changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
+        changed.ok_or(Stop::Ended)?.map_err(|has_overflowed| match has_overflowed {
             true => self.outrun("too much has changed"),
             false => Stop::GivenUp("what has changed is not known after a restart or a snapshot"),
-        })?;
+        })
+    }
+
+    /// The same for a round that sends them.
+    fn changed(&mut self) -> Result<(ChangedRows, u64), Stop> {
+        let (changed, applied) = self.known_changes()?;
         let changed = changed.without_transient_after(self.horizon);
         self.horizon = self.horizon.max(applied);
         Ok((changed, applied))
