@@ -6,6 +6,7 @@
 
 mod carrier;
 mod plan;
+mod retry;
 mod scans;
 mod service;
 mod turns;

@@ -16,6 +16,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::carrier::Carrier;
 use super::plan::{GRACE, Plan, grace_left, plan};
+use super::retry::{Retry, TRIES_MAX};
 use super::scans::Scans;
 use super::turns::Turns;
 use super::waiting::Waiting;
@@ -30,13 +31,6 @@ const LOOKS_MAX: usize = 1_000;
 
 /// Outcomes in one command, and so in one round: no more users can be looked at after them.
 const SETTLED_MAX: usize = LOOKS_MAX;
-
-/// The first pause after a push that failed; each further one is twice as long.
-const RETRY_FIRST: Duration = Duration::from_secs(5);
-const RETRY_MAX: Duration = Duration::from_secs(3600);
-
-/// Twelve tries take about two and a half hours. Then somebody has to look.
-const TRIES_MAX: u32 = 12;
 
 /// Tells devices of users who are away.
 pub(crate) struct Pushes {
@@ -62,7 +56,7 @@ struct Inner {
 impl Inner {
     /// Nothing is due for the user: what has failed does not count against the next push.
     fn forget_failures(&mut self, user: UserKey) {
-        self.forget(user, |_, trying| !trying.is_under_way);
+        self.forget(user, |_, trying| matches!(trying, Trying::Again(_)));
     }
 
     fn forget(&mut self, user: UserKey, is_over: impl Fn(&DeviceId, &Trying) -> bool) {
@@ -75,11 +69,9 @@ impl Inner {
 }
 
 /// A device between the first push to it and what came of it.
-#[derive(Debug, Clone, Copy, Default)]
-struct Trying {
-    failures: u32,
-    is_under_way: bool,
-    not_before: Option<Instant>,
+enum Trying {
+    UnderWay,
+    Again(Retry),
 }
 
 /// Everything that one device is to be told now.
@@ -215,27 +207,28 @@ impl Pushes {
             Plan::Tell(news) => news.into_iter().map(|(news, notification)| (news.clone(), notification)).collect(),
         };
         let mut inner = self.lock();
-        let trying = inner.devices.get(&user).and_then(|known| known.get(&device.device)).copied().unwrap_or_default();
-        if trying.is_under_way {
-            return None;
-        }
-        if let Some(later) = trying.not_before.filter(|at| *at > now) {
-            inner.waiting.note(user, later);
+        let (failures, at) = match inner.devices.get(&user).and_then(|known| known.get(&device.device)) {
+            Some(Trying::UnderWay) => return None,
+            Some(Trying::Again(retry)) if retry.is_for(device) => (retry.failures, retry.at),
+            _ => (0, now),
+        };
+        if at > now {
+            inner.waiting.note(user, at);
             return None;
         }
         if !inner.turns.entry(device.registration.provider.clone()).or_default().begin(user) {
             return None;
         }
-        inner.devices.entry(user).or_default().insert(device.device.clone(), Trying { is_under_way: true, ..trying });
+        inner.devices.entry(user).or_default().insert(device.device.clone(), Trying::UnderWay);
         let (name, head) = (due.user.clone(), due.head);
-        Some(Job { user, name, device: device.clone(), head, news, failures: trying.failures })
+        Some(Job { user, name, device: device.clone(), head, news, failures })
     }
 
     async fn tell(self: Arc<Self>, job: Job) {
         let Job { user, name, device: PushDevice { device, registration, told: before }, head, news, failures } = job;
         let mut settled =
             SettledPush { user: name, device: device.clone(), upto: before, gone: None, dead: Vec::new() };
-        let mut later = None;
+        let mut retry = None;
         for (news, notification) in news {
             let outcome = self.carrier.push(&registration, notification, self.replica.time()).await;
             self.meters.pushed(&registration.provider, &outcome);
@@ -247,7 +240,9 @@ impl Pushes {
                 }
                 Outcome::Later { after, why } if failures + 1 < TRIES_MAX => {
                     tracing::debug!(provider = %registration.provider, why, "a push is tried again");
-                    later = Some(after.unwrap_or_default().max(pause(failures)));
+                    let device =
+                        PushDevice { device: device.clone(), registration: registration.clone(), told: settled.upto };
+                    retry = Some(Retry::new(device, failures, after, Instant::now()));
                     break;
                 }
                 Outcome::Later { why, .. } | Outcome::Refused { why } => Some(why),
@@ -261,10 +256,10 @@ impl Pushes {
                 settled.dead.push(DeadPush { device: device.clone(), conversation, useq, at, why: why.into() });
             }
         }
-        if later.is_none() && settled.gone.is_none() {
+        if retry.is_none() && settled.gone.is_none() {
             settled.upto = head;
         }
-        self.ended(user, &registration.provider, settled, (later, failures));
+        self.ended(user, &registration.provider, settled, retry);
         self.pass_on(&registration.provider).await;
     }
 
@@ -279,21 +274,16 @@ impl Pushes {
         }
     }
 
-    fn ended(&self, user: UserKey, provider: &str, settled: SettledPush, (later, failures): (Option<Duration>, u32)) {
+    fn ended(&self, user: UserKey, provider: &str, settled: SettledPush, retry: Option<Retry>) {
         let mut inner = self.lock();
         if let Some(turns) = inner.turns.get_mut(provider) {
             turns.end();
         }
-        if let Some(later) = later {
-            let at = Instant::now() + later;
-            let trying = Trying { failures: failures + 1, is_under_way: false, not_before: Some(at) };
-            inner.devices.entry(user).or_default().insert(settled.device.clone(), trying);
-            inner.waiting.note(user, at);
+        let is_done = retry.is_none();
+        if let Some(retry) = retry {
+            inner.waiting.note(user, retry.at);
+            inner.devices.entry(user).or_default().insert(settled.device.clone(), Trying::Again(retry));
         }
-        inner.settled.push_back((settled, later.is_none()));
+        inner.settled.push_back((settled, is_done));
     }
-}
-
-fn pause(failures: u32) -> Duration {
-    RETRY_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(RETRY_MAX)
 }

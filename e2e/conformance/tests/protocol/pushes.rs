@@ -8,6 +8,8 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::http::header::RETRY_AFTER;
+use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use e2e_conformance::{Session, World};
@@ -21,6 +23,9 @@ const TOLD_WITHIN: Duration = Duration::from_secs(40);
 
 /// Long enough for a push that should not come.
 const NOT_TOLD_FOR: Duration = Duration::from_secs(7);
+
+/// A token for which the provider has no time within the hour.
+const THROTTLED: &str = "throttled";
 
 /// What the provider was asked, and whether it works.
 #[derive(Clone, Default)]
@@ -68,12 +73,17 @@ impl Hook {
     }
 }
 
-async fn take(State(hook): State<Hook>, Json(push): Json<Value>) -> StatusCode {
+async fn take(State(hook): State<Hook>, Json(push): Json<Value>) -> Response {
     if hook.is_down.load(Ordering::Relaxed) {
-        return StatusCode::SERVICE_UNAVAILABLE;
+        return StatusCode::SERVICE_UNAVAILABLE.into_response();
     }
+    let is_throttled = push["token"] == THROTTLED;
     hook.heard.lock().expect("no panic happens under this lock").push(push);
-    StatusCode::OK
+    if is_throttled {
+        (StatusCode::TOO_MANY_REQUESTS, [(RETRY_AFTER, "3600")]).into_response()
+    } else {
+        ().into_response()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -127,6 +137,20 @@ async fn who_is_still_to_be_told_is_told_by_their_next_home() -> anyhow::Result<
     hook.is_down.store(false, Ordering::Relaxed);
     for user in &users {
         hook.tells(&format!("{user}'s phone"), 1).await?;
+    }
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_token_does_not_wait_for_the_next_try_of_the_old_one() -> anyhow::Result<()> {
+    let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
+    let mut cluster = LocalCluster::start(Options { replicas: 1, ..hook.options(folder.path()).await? }).await?;
+    let world = World::of(&mut cluster).await?;
+    let (mut alice, mut phone) = (world.open("alice", "phone", 0).await?, world.open("bob", "phone", 0).await?);
+    for token in [THROTTLED, "new"] {
+        assert_eq!(phone.ask(json!({"t": "push.reg", "provider": "webhook", "token": token})).await?["t"], "ok");
+        alice.say("bob", "hello").await?;
+        hook.tells(token, 1).await?;
     }
     cluster.finish().await
 }
