@@ -10,6 +10,10 @@ use clap::Args;
 
 use crate::os::key_set::KeySet;
 
+/// Two parts of openraft log as errors what they also return, and what is none here: a call that meets the end of the process, and a
+/// change of members by a leader that has lost its majority.
+const LOG_FILTER: &str = "info,openraft=error,openraft::raft::stream_append=off,openraft::raft::api::management=off";
+
 /// Flags of one replica.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
@@ -113,7 +117,7 @@ pub struct Options {
     #[arg(long, default_value_t = 75)]
     pub heartbeat_ms: u64,
     /// Log filter, for example info or cell_raft=debug. openraft tells people on call little that this process does not.
-    #[arg(long, default_value = "info,openraft=error")]
+    #[arg(long, default_value = LOG_FILTER)]
     pub log: String,
     /// How log lines look.
     #[arg(long, value_enum, default_value_t = LogFormat::Text)]

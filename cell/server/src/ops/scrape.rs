@@ -201,7 +201,7 @@ impl Write<'_> {
     }
 
     fn gateway(&mut self, counts: &CountersSnapshot) -> fmt::Result {
-        self.gauge("connections", "Open WebSockets", counts.connections)?;
+        self.gauge("connections", "Open WebSockets, streams and polls", counts.connections)?;
         self.gauge("handshakes", "Connections that are not WebSockets yet", counts.handshakes)?;
         self.counter("connections_accepted", "WebSockets opened", counts.accepted)?;
         self.counter("sessions_resumed", "Sessions whose cursor was honoured", counts.resumed)?;
