@@ -210,19 +210,15 @@ impl WantedMove {
         owned.iter().filter(|owned| owned.range.overlaps(self.range)).filter(goes).map(|owned| owned.range).collect()
     }
 
-    fn is_copied(&self, owned: &Owned<'_>) -> bool {
-        owned
-            .status
-            .moves
-            .iter()
-            .any(|one| one.range == owned.range && one.to == self.to && one.phase == MovePhase::Copying)
+    fn is_at(&self, phase: MovePhase, owned: &Owned<'_>) -> bool {
+        owned.status.moves.iter().any(|one| one.range == owned.range && one.to == self.to && one.phase == phase)
     }
 
     fn next_among(&self, owned: &[Owned<'_>], observed: &Observed, turns: &mut Turns) -> Vec<Action> {
         let (mut actions, target) = (Vec::new(), observed.cells.get(&self.to));
         let pieces = || owned.iter().filter(|owned| owned.range.overlaps(self.range));
-        if let Some((copied, why)) = pieces().find(|owned| self.is_copied(owned)).zip(target.and_then(room::stops_copy))
-        {
+        let copied = pieces().find(|owned| self.is_at(MovePhase::Copying, owned));
+        if let Some((copied, why)) = copied.zip(target.and_then(room::stops_copy)) {
             let verb = Verb::TakeBack { cell: copied.cell.clone(), leader: copied.leader.clone(), range: copied.range };
             return vec![Action { verb, why }];
         }
@@ -237,7 +233,12 @@ impl WantedMove {
                 return vec![room::blocked(unfit, &format!("{} does not go there", self.range))];
             } else if !self.can_arrive(observed) {
                 // A copy would be tried for a minute, again and again, and its cell could send nothing else.
-                let why = format!("it has no leader that serves, and {} is to go there", self.range);
+                let why = match pieces().find(|owned| self.is_at(MovePhase::HandingOver, owned)) {
+                    Some(Owned { range, .. }) => {
+                        format!("it has no leader that serves, and {range} is frozen for it: nobody there is served")
+                    }
+                    None => format!("it has no leader that serves, and {} is to go there", self.range),
+                };
                 return vec![Action { verb: Verb::Wait { object: Object::Cell(self.to.clone()) }, why }];
             } else if observed.serves(owned.cell) {
                 actions.extend(self.next_of(owned, observed, turns));

@@ -71,6 +71,17 @@ fn pieces_leave_a_cell_and_come_to_one_after_the_other() {
 }
 
 #[test]
+fn who_waits_for_a_target_that_is_down_hears_whether_users_wait_too() {
+    let mut seen = observed(&[("c0", &[LOW, HIGH]), ("c1", &[])]);
+    status(&mut seen, "c1").serving = false;
+    for (phase, said) in [(MovePhase::Copying, "is to go there"), (MovePhase::HandingOver, "nobody there is served")] {
+        status(&mut seen, "c0").moves = vec![under_way(LOW, "c1", phase, 1_000)];
+        let waits = wanted(LOW, "c1").next(&seen);
+        assert!(matches!(&waits[..], [only] if only.why.ends_with(said)), "{waits:?}");
+    }
+}
+
+#[test]
 fn the_planner_leaves_both_cells_alone_between_which_a_move_waits_and_no_others() {
     let last = "40-10000000000000000";
     let mut seen = observed(&[("c0", &["0-10", "10-20"]), ("c1", &["20-30"]), ("c2", &["30-40"]), ("c3", &[last])]);

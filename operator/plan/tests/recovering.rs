@@ -164,6 +164,18 @@ fn the_source_of_a_range_that_a_lost_cell_may_have_served_can_be_recovered_first
 }
 
 #[test]
+fn who_has_to_recover_the_target_of_a_move_is_told_which_cell_goes_first() {
+    let mut seen = observed(&[("c0", &[UPPER]), ("c1", &[])]);
+    let mut target = lost();
+    target.status(1).voters = ["c1-0", "c1-1", "c1-2"].map(|name| name.parse().unwrap()).into();
+    put(&mut seen, "c1", target);
+    let planned = |seen: &Observed| format!("{:?}", operator_plan::plan(&wish(2, 3), seen));
+    assert!(planned(&seen).contains("`recover c1`") && !planned(&seen).contains("source first"), "{}", planned(&seen));
+    status(&mut seen, "c0").moves = vec![under_way(UPPER, "c1", MovePhase::HandingOver, 1_000)];
+    assert!(planned(&seen).contains("recover its source first"), "{}", planned(&seen));
+}
+
+#[test]
 fn a_range_is_raised_above_later_owners_only_if_they_have_ended_and_nobody_else_has_it() {
     let outranked = |by: &str, change: fn(&mut Observed)| {
         let mut seen = observed(&[("c0", &[UPPER]), ("c1", &["0-80"])]);

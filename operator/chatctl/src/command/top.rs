@@ -9,7 +9,7 @@ use operator_plan::asked::{owned, unowned};
 use operator_show::amount::{bar, bytes, counted, percent, share, thousandths};
 use operator_show::screen::Screen;
 use operator_show::table::align;
-use operator_show::terminal::Keys;
+use operator_show::terminal::{Keys, width};
 use tokio::io::AsyncReadExt;
 
 use super::EXIT_NOTHING_RUNS;
@@ -21,6 +21,8 @@ use crate::signals::Endings;
 const PERIOD: Duration = Duration::from_secs(1);
 
 const HEADS: [&str; 7] = ["CELL", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS", "SHARE"];
+
+type Row = [String; HEADS.len()];
 
 /// Only its leader says what a cell carries.
 const UNKNOWN: &str = "unknown";
@@ -71,11 +73,21 @@ fn parts(view: &View) -> [Vec<String>; 3] {
     let cells = counted(view.observed.cells.len(), "cell");
     let first = format!("cluster {}: {ready}, {cells}", view.cluster.cluster);
     let head = [first].into_iter().chain(view.drained()).chain([String::new()]).collect();
-    [head, table(&view.observed), moves::lines(view).collect()]
+    let columns = if io::stdout().is_terminal() { width() } else { usize::MAX };
+    [head, fit(&rows(&view.observed), columns), moves::lines(view).collect()]
 }
 
-/// Shares are of the messages, and of the users while nobody sends any, or some cell does not say how many.
-fn table(observed: &Observed) -> Vec<String> {
+/// Only the load where there is no room for more: a table whose lines wrap cannot be read.
+fn fit(rows: &[Row], columns: usize) -> Vec<String> {
+    let whole = align(rows);
+    if whole.iter().all(|line| line.chars().count() < columns) {
+        return whole;
+    }
+    align(&Vec::from_iter(rows.iter().cloned().map(|[cell, _, _, messages, _, _, share]| [cell, messages, share])))
+}
+
+/// Heads first. Shares are of the messages, and of the users while nobody sends any, or some cell does not say how many.
+fn rows(observed: &Observed) -> Vec<Row> {
     let owned = owned(observed);
     let load = |cell| -> Load {
         let ranges = owned.iter().filter(|owned| owned.cell == cell);
@@ -108,7 +120,7 @@ fn table(observed: &Observed) -> Vec<String> {
             format!("{} {}", bar(share), percent(share)),
         ]
     });
-    align(&[HEADS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>())
+    [HEADS.map(str::to_owned)].into_iter().chain(rows).collect()
 }
 
 #[derive(Default)]
@@ -126,6 +138,16 @@ mod tests {
 
     use super::*;
     use crate::local::example::{observed, range, status};
+
+    fn table(observed: &Observed) -> Vec<String> {
+        fit(&rows(observed), 80)
+    }
+
+    #[test]
+    fn a_narrow_terminal_has_one_line_for_each_cell() {
+        let lines = fit(&rows(&observed(&[("c0", &["0-10000000000000000"])])), 40);
+        assert_eq!(lines, ["CELL  MESSAGES/S  SHARE", "c0    0.0         [##########] 100 %"]);
+    }
 
     #[test]
     fn a_cell_s_share_is_that_of_the_messages_or_else_of_the_users() {

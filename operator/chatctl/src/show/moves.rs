@@ -11,7 +11,14 @@ pub(crate) fn lines(view: &View) -> impl Iterator<Item = String> {
         .waiting_moves()
         .into_iter()
         .map(|(from, wanted)| format!("{} {} {from} to {}: waiting {}", bar(0), percent(0), wanted.to, wanted.range));
-    view.moves().map(|(from, under_way)| line(from, under_way)).chain(waiting)
+    let lines = |(from, under_way)| [Some(line(from, under_way)), outage(view, under_way)];
+    view.moves().flat_map(lines).flatten().chain(waiting)
+}
+
+/// Its source seems well meanwhile.
+fn outage(view: &View, MoveStatus { to, phase, .. }: &MoveStatus) -> Option<String> {
+    (*phase == MovePhase::HandingOver && !view.observed.serves(to))
+        .then(|| format!("  frozen: its users are not served until {to} has a leader again"))
 }
 
 /// Short enough for a terminal of 80 columns.
@@ -35,7 +42,7 @@ pub(crate) fn in_words(from: &CellName, under_way: &MoveStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::example::{cell, under_way};
+    use crate::local::example::{cell, observed, status, under_way};
 
     #[test]
     fn a_move_says_how_far_it_is_and_where_it_goes() {
@@ -48,6 +55,19 @@ mod tests {
     fn a_full_bar_says_why_the_move_goes_on() {
         let swept = under_way("10-20", "c1", MovePhase::Copying, 1_000);
         assert!(in_words(&cell("c0"), &swept).starts_with("c0 to c1: catching up "));
+    }
+
+    #[test]
+    fn a_range_that_is_frozen_for_a_cell_that_is_down_is_called_an_outage() {
+        let said = |phase, serving| {
+            let mut view = View { observed: observed(&[("c0", &["10-20"]), ("c1", &[])]), ..View::example() };
+            status(&mut view.observed, "c0").moves = vec![under_way("10-20", "c1", phase, 1_000)];
+            status(&mut view.observed, "c1").serving = serving;
+            lines(&view).nth(1)
+        };
+        let outage = said(MovePhase::HandingOver, false).unwrap();
+        assert_eq!(outage, "  frozen: its users are not served until c1 has a leader again");
+        assert_eq!([said(MovePhase::HandingOver, true), said(MovePhase::Copying, false)], [None, None]);
     }
 
     #[test]

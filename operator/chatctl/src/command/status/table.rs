@@ -18,7 +18,7 @@ pub(super) fn of(view: &View) -> Vec<Vec<String>> {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let mut lines = vec![format!("cluster {}: {ready}", view.cluster.cluster)];
     for condition in view.health.conditions.iter().filter(|condition| worth_a_line(condition)) {
-        lines.push(format!("  {}: {}", condition.kind, condition.message));
+        lines.push(format!("  {}{}: {}", if condition.holds { "" } else { "Not " }, condition.kind, condition.message));
     }
     if view.cluster.rebalancing {
         lines.push("  a rebalance is under way".to_owned());
