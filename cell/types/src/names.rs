@@ -41,6 +41,12 @@ number! {
     /// Tells two cells apart that had the same name one after the other; carried by every call.
     Incarnation(u64)
 }
+
+impl Incarnation {
+    /// Of a cell that was never recovered.
+    pub const FIRST: Self = Self(1);
+}
+
 number! {
     /// How often a process has started on a volume; peers remember it, which unmasks a volume that was rolled back.
     BootCount(u64)

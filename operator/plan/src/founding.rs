@@ -1,12 +1,12 @@
 //! Founding happens once per cell: existing volumes are asked first, founders are recorded before they are told, and a
 //! recorded cell is never founded again.
 
-use cell_types::{Epoch, KeyRange, Lifecycle, ReplicaName};
+use cell_types::{Epoch, Incarnation, KeyRange, Lifecycle, ReplicaName};
 
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::number;
-use crate::{Action, FIRST_INCARNATION, FoundingRecord, Object, ReplicaStatus, Restart, Verb};
+use crate::{Action, FoundingRecord, Object, ReplicaStatus, Restart, Verb};
 
 /// The first cell, `c0`: it is born with the whole key space, every later one with nothing.
 const FIRST: u32 = 0;
@@ -65,7 +65,7 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
     let record = FoundingRecord {
         cluster: cell.desired.cluster.clone(),
         cell: cell.name.clone(),
-        incarnation: FIRST_INCARNATION,
+        incarnation: Incarnation::FIRST,
         founders: wanted.into_iter().filter_map(volume).collect(),
         voters: cell.desired.replicas,
         ranges: if first { vec![(KeyRange::ALL, Epoch::ZERO.next())] } else { Vec::new() },

@@ -33,7 +33,7 @@ pub use action::{Action, Object, Restart, Verb};
 pub use desired::{Desired, Error, Limits, Policy, Retention, Tokens};
 pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use observed::{FoundingRecord, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
-pub use recovery::{FIRST_INCARNATION, Recovery, recover};
+pub use recovery::{Recovery, recover};
 
 use std::cell::LazyCell;
 

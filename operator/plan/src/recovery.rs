@@ -17,9 +17,6 @@ use crate::{Action, Observed, ObservedCell, Process, ReplicaStatus, Restart, Ver
 
 pub use refusal::Refusal;
 
-/// Of a cell that was never recovered.
-pub const FIRST_INCARNATION: Incarnation = Incarnation::new(1);
-
 /// So many claims are some kilobytes on a command line.
 const CLAIMS_FEW: usize = 128;
 
@@ -70,7 +67,7 @@ impl fmt::Display for Order {
 impl Recovery {
     /// Which cell of its name one is after its last recovery, if there was any.
     pub fn incarnation_after(last: Option<&Self>) -> Incarnation {
-        last.map_or(FIRST_INCARNATION, |recovery| recovery.incarnation)
+        last.map_or(Incarnation::FIRST, |recovery| recovery.incarnation)
     }
 
     /// The ranges that it makes this cell's, which is the one that is recovered. No other recovery may begin them.

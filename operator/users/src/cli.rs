@@ -8,6 +8,8 @@ use clap::{Args, Subcommand};
 /// What to do to whom.
 #[derive(Debug, Subcommand)]
 pub enum UsersCommand {
+    /// Says in which cell a user is at home, and by which key
+    Locate(LocateArgs),
     /// Refuses every token that a user was given so far, and ends the sessions that they opened
     Revoke(RevokeArgs),
     /// Writes everything that the cluster keeps of a user into a file
@@ -18,6 +20,12 @@ pub enum UsersCommand {
     Erase(EraseArgs),
     /// Shows the push notifications to a user that were given up, and tries them again
     Pushes(PushesArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct LocateArgs {
+    /// Whom to look for; any id has a home, also one that was never used
+    pub(crate) user: UserId,
 }
 
 #[derive(Debug, Args)]

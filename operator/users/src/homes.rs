@@ -1,13 +1,14 @@
 //! Finds the cell that a user or a conversation belongs to, and asks its leader.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::future::Future;
 use std::time::Duration;
 
 use anyhow::bail;
 use cell_admin::client::Error;
 use cell_admin::{Client, Refusal, Status};
-use cell_types::{Epoch, PlacementKey, ReplicaName, Role, UserId};
+use cell_types::{CellName, Epoch, Incarnation, PlacementKey, ReplicaName, Role, UserId};
 use tokio::time::{Instant, sleep};
 
 /// Longer than elections and the moment in which a range changes hands.
@@ -27,6 +28,16 @@ pub trait Cells {
 
     /// The command that says more when nobody answers.
     fn says_more(&self) -> &'static str;
+}
+
+/// The error of somebody who has tried for as long as they wanted: later it may work.
+#[derive(Debug)]
+pub(crate) struct Unanswered(String);
+
+impl fmt::Display for Unanswered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
 }
 
 /// The cells, and what they said last of what they own.
@@ -69,7 +80,7 @@ impl<C: Cells> Homes<C> {
             };
             if Instant::now() > deadline {
                 let more = self.cells.says_more();
-                bail!("the cell that owns {key} cannot be asked now: {failed}; look at `{more}`");
+                bail!(Unanswered(format!("the cell that owns {key} cannot be asked now: {failed}; look at `{more}`")));
             }
             if !self.statuses.is_empty() {
                 sleep(BETWEEN_ATTEMPTS).await;
@@ -81,11 +92,19 @@ impl<C: Cells> Homes<C> {
     /// A user's home is asked for their conversations. What a person has to hear if it may have lost some; after it was asked.
     pub(crate) fn doubt(&self, user: &UserId) -> Option<String> {
         let (epoch, _) = self.owner_of(user.placement())?;
-        (epoch.generation() > 0).then(|| {
+        // Of any cell: the range may have moved since.
+        let is_recovered = self.statuses.values().any(|status| status.identity.incarnation > Incarnation::FIRST);
+        (is_recovered || epoch.generation() > 0).then(|| {
             format!(
-                "warning: a recovery may have begun the home of {user} anew. Conversations from before in which nothing was said since are then not found; run this again with `--search` to find them"
+                "warning: after a recovery, the home of {user} may have forgotten conversations in which nothing was said since; run this again with `--search` to find them"
             )
         })
+    }
+
+    /// The cell that was asked for this key last, and its leader.
+    pub(crate) fn home_of(&self, key: PlacementKey) -> Option<(&CellName, &ReplicaName)> {
+        let (_, leader) = self.owner_of(key)?;
+        Some((&self.statuses.get(leader)?.identity.cell, leader))
     }
 
     fn leader_of(&self, key: PlacementKey) -> Option<&Client> {

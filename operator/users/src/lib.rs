@@ -9,6 +9,7 @@ mod erase;
 mod export;
 mod file;
 mod homes;
+mod locate;
 mod pushes;
 mod revoke;
 mod search;
@@ -38,6 +39,7 @@ pub async fn run<C: Cells>(
     let Some(cells) = cells().await? else { return Ok(Done::NoCluster) };
     let homes = Homes::new(cells);
     match command {
+        UsersCommand::Locate(args) => locate::locate(homes, &args).await?,
         UsersCommand::Revoke(args) => revoke::revoke(homes, &args).await?,
         UsersCommand::Export(args) => export::export(homes, &args).await?,
         UsersCommand::Verify(_) => {}

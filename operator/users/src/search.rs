@@ -9,7 +9,7 @@ use cell_types::{ConversationId, UserId};
 use operator_show::progress::Progress;
 use tokio::time::sleep;
 
-use crate::homes::{Cells, Homes};
+use crate::homes::{Cells, Homes, Unanswered};
 
 /// After each page of some hundred conversations: others are served as well.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -28,7 +28,14 @@ pub(crate) async fn search(
         let percent = from.home().get() / (u64::MAX / 100);
         progress.draw(&format!("searching all conversations: {percent} %"), &format!("{} tenths", percent / 10))?;
         let ask = async |owner: &Client| owner.search_conversations(user, from).await;
-        let Found { conversations, next } = homes.ask_within(PATIENCE, from.home(), ask).await?;
+        let Found { conversations, next } = match homes.ask(from.home(), ask).await {
+            Err(error) if error.is::<Unanswered>() => {
+                let waits = format!("the search waits up to {} s: {error}", PATIENCE.as_secs());
+                progress.draw(&waits, &waits)?;
+                homes.ask_within(PATIENCE, from.home(), ask).await?
+            }
+            found => found?,
+        };
         all.extend(conversations);
         rest = next;
         sleep(PAUSE).await;

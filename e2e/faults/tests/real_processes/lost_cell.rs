@@ -116,7 +116,7 @@ async fn a_search_finds_and_erases_what_the_home_of_a_user_has_lost() -> anyhow:
         anyhow::Ok(String::from_utf8(output.stdout)?)
     };
     let said = run("users export USER --out known").await?;
-    assert!(said.contains("warning: a recovery may have begun") && !said.contains("3 messages"), "{said}");
+    assert!(said.contains("warning: after a recovery") && !said.contains("3 messages"), "{said}");
     let said = run("users export USER --out found --search").await?;
     assert!(said.contains("3 conversations") && said.contains("3 messages") && !said.contains("warning"), "{said}");
     let said = run("users erase USER --yes --search").await?;

@@ -19,6 +19,7 @@ async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()
     assert!(said.contains("durable as number 2 of "), "{said}");
     let refused = cluster.recover("c0").await.unwrap_err().to_string();
     assert!(refused.contains("does not need it"), "{refused}");
+    assert!(!an_export_warns(&cluster).await?);
 
     // A leader has everything that was acked.
     let left = cluster.leader().await?.name;
@@ -32,6 +33,7 @@ async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()
     cluster.wait_whole(HEAL_LIMIT).await?;
     let said = say_hello(&mut cluster).await?;
     assert!(said.contains("durable as number 3 of "), "{said}");
+    assert!(an_export_warns(&cluster).await?);
     let mut chat = Chat::start(&mut cluster).await?;
     chat.goes_on().await?;
     chat.end().await.assert_clean();
@@ -211,6 +213,14 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
     let again = numbers.windows(2).find(|pair| pair[1] != pair[0] + 1);
     assert_eq!(again, None, "a number is given again when its message is lost");
     cluster.finish().await
+}
+
+/// That it may have missed conversations.
+async fn an_export_warns(cluster: &LocalCluster) -> anyhow::Result<bool> {
+    let folder = tempfile::tempdir()?;
+    let output = cluster.command(&["users", "export", "bob", "--out", "bob"]).current_dir(&folder).output().await?;
+    anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?.contains("run this again with `--search`"))
 }
 
 /// The status leaves out a range that another cell owns by a later epoch; the cell's own metrics count it.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cell_types::PlacementKey;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, await_condition};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
@@ -113,5 +114,19 @@ async fn people_see_the_load_and_how_far_a_move_is() -> anyhow::Result<()> {
     timeout(HEAL_LIMIT, shown).await??;
     watch.kill().await?;
     chat.end().await.assert_clean();
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_is_found_wherever_their_range_has_gone() -> anyhow::Result<()> {
+    let options = Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() };
+    let mut cluster = LocalCluster::start(options).await?;
+    cluster.scale(2).await?;
+    let key = PlacementKey::of_user("alice");
+    for home in ["c0", "c1"] {
+        cluster.move_range(&format!("{key}-{:x}", key.get() + 1), home).await?;
+        let said = String::from_utf8(cluster.command(&["users", "locate", "alice"]).output().await?.stdout)?;
+        assert_eq!(said, format!("alice has the key {key} and is at home in {home}, whose leader is {home}-0\n"));
+    }
     cluster.finish().await
 }

@@ -9,7 +9,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::jiff::Timestamp;
 use operator_adapter::Look;
-use operator_plan::{FIRST_INCARNATION, Observed, Process};
+use operator_plan::{Observed, Process};
 
 use super::dereference::Found;
 use super::names::{CELL_LABEL, INCARNATION_LABEL, Names, PODS_MAX};
@@ -137,7 +137,7 @@ fn is_outdated(pod: &Pod, set: &StatefulSet) -> bool {
 /// The incarnation that a pod's process was told.
 fn started_as(pod: &Pod) -> Incarnation {
     let told = pod.metadata.labels.as_ref().and_then(|labels| labels.get(INCARNATION_LABEL)?.parse().ok());
-    told.map_or(FIRST_INCARNATION, Incarnation::new)
+    told.map_or(Incarnation::FIRST, Incarnation::new)
 }
 
 /// Why no node takes a pod, in the scheduler's words: none has room, or each has another replica already and they must not share one.

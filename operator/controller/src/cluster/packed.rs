@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use cell_types::{CellName, ClusterId, ReplicaCount, ReplicaName, VolumeId};
+use cell_types::{CellName, ClusterId, Incarnation, ReplicaCount, ReplicaName, VolumeId};
 use operator_adapter::number_of;
-use operator_plan::{FIRST_INCARNATION, FoundingRecord};
+use operator_plan::FoundingRecord;
 use serde::{Deserialize, Serialize};
 
 use super::record::Record;
@@ -76,6 +76,6 @@ fn founded_by(cluster: &ClusterId, number: u32, volumes: &[VolumeId]) -> Option<
     let voters = ReplicaCount::try_from(u32::try_from(volumes.len()).ok()?).ok()?;
     let founders: BTreeMap<ReplicaName, VolumeId> =
         (0..).zip(volumes).map(|(ordinal, volume)| (ReplicaName::in_cell(&cell, ordinal), *volume)).collect();
-    let (cluster, incarnation, ranges) = (cluster.clone(), FIRST_INCARNATION, Vec::new());
+    let (cluster, incarnation, ranges) = (cluster.clone(), Incarnation::FIRST, Vec::new());
     Some(FoundingRecord { cluster, cell, incarnation, founders, voters, ranges })
 }
