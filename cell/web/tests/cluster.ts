@@ -1,6 +1,5 @@
 /** The local cluster that `run.mjs` has started for these tests: who is where, and what can happen to it. */
 import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
@@ -19,8 +18,6 @@ interface Cell {
   readonly name: string;
   /** The name of a replica. */
   readonly leader: string | null;
-  /** Of keys of users, the end exclusive. */
-  readonly ranges: readonly { readonly start: string; readonly end: string }[];
   readonly replicas: readonly { readonly name: string; readonly pid: number; readonly client: string }[];
 }
 
@@ -65,14 +62,13 @@ export function name(who: string): string {
   return `${who}-${process.pid.toString(36)}${(++count).toString(36)}`;
 }
 
-/** A user's place among all of them, as `status` shows the ends of ranges. */
-export function keyOf(user: string): string {
-  return createHash("sha256").update(user).digest("hex").slice(0, 16);
+/** A user's place among all of them, and the cell that they live in. */
+export async function locate(user: string): Promise<{ key: bigint; home: Cell }> {
+  const [, key, cell] = /key (\w+) and is at home in (\w+),/.exec(await patiently("users", "locate", user))!;
+  return { key: BigInt(`0x${key}`), home: (await cells()).find(({ name }) => name === cell)! };
 }
 
-/** The cell that a user lives in. */
-export function homeOf(user: string, all: readonly Cell[]): Cell {
-  // The end of the last range has a digit more.
-  const isIn = ({ start, end }: { start: string; end: string }) => start <= keyOf(user) && (end.length > 16 || keyOf(user) < end);
-  return all.find((cell) => cell.ranges.some(isIn))!;
+/** Any but this one. */
+export async function otherThan(cell: Cell): Promise<Cell> {
+  return (await cells()).find(({ name }) => name !== cell.name)!;
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { as, field, message, open, texts } from "./browser.ts";
-import { cells, homeOf, keyOf, move, name, skip } from "./cluster.ts";
+import { locate, move, name, otherThan, skip } from "./cluster.ts";
 
 const MESSAGES = 60;
 
@@ -12,22 +12,21 @@ const text = (who: string, at: number) => `${who} ${at} of ${MESSAGES}`;
 
 /** Kills the leader of the cell in which `user` lives. Another one takes over, and `up` starts the killed one again. */
 async function killLeader(user: string): Promise<void> {
-  const { leader, replicas } = homeOf(user, await cells());
+  const { leader, replicas } = (await locate(user)).home;
   process.kill(replicas.find((replica) => replica.name === leader)!.pid, "SIGKILL");
 }
 
 /** Moves an eighth of all people to the other cell, `user` among them. */
 async function moveAway(user: string): Promise<void> {
-  const all = await cells();
-  const to = all.find((cell) => cell !== homeOf(user, all))!;
-  const eighth = BigInt(`0x${keyOf(user)}`) >> 61n;
+  const { key, home } = await locate(user);
+  const [to, eighth] = [await otherThan(home), key >> 61n];
   await move(eighth << 61n, (eighth + 1n) << 61n, to);
-  assert.equal(homeOf(user, await cells()).name, to.name);
+  assert.equal((await locate(user)).home.name, to.name);
 }
 
 test("every message comes exactly once and in order, whatever happens to the servers", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
-  const { replicas } = homeOf(alice, await cells());
+  const { replicas } = (await locate(alice)).home;
   // Each at a replica of its own: one of three is about to die.
   const pages = await Promise.all([
     open(t, as(alice, bob), { at: replicas[0]!.client, isCutOff: true }),

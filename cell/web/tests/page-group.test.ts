@@ -2,15 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { as, assertAccessible, message, open, texts, write } from "./browser.ts";
-import { cells, homeOf, keyOf, move, name, skip } from "./cluster.ts";
+import { locate, move, name, otherThan, skip } from "./cluster.ts";
 
 /** Moves `user` alone, unless the two live in different cells already. */
 async function moveApart(user: string, other: string): Promise<void> {
-  const all = await cells();
-  const home = homeOf(user, all);
-  if (home !== homeOf(other, all)) return;
-  const key = BigInt(`0x${keyOf(user)}`);
-  await move(key, key + 1n, all.find((cell) => cell !== home)!);
+  const { key, home } = await locate(user);
+  if (home.name === (await locate(other)).home.name) await move(key, key + 1n, await otherThan(home));
 }
 
 test("a group across cells is made, talks, and is left", { skip }, async (t) => {

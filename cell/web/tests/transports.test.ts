@@ -4,7 +4,7 @@ import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Chat, open, type Options } from "../client/index.ts";
 import { memoryStore } from "../client/memory.ts";
-import { address, cells, homeOf, name, skip, token } from "./cluster.ts";
+import { address, locate, name, skip, token } from "./cluster.ts";
 import { proxyTo } from "./proxy.ts";
 import { until } from "./until.ts";
 
@@ -39,7 +39,7 @@ async function assertComplete(chat: Chat, users: readonly [string, string], coun
 for (const transport of ["stream", "poll"] as const) {
   test(`a ${transport} loses, doubles and reorders nothing when its replica is killed`, { skip }, async (t) => {
     const users = [name("alice"), name("bob")] as const;
-    const { leader, replicas } = homeOf(users[0], await cells());
+    const { leader, replicas } = (await locate(users[0])).home;
     const { client, pid } = replicas.find((replica) => replica.name === leader)!;
     const [a, b] = await Promise.all([opened(t, users[0], { transport, urls: [`http://${client}`] }), opened(t, users[1])]);
     let breaks = 0;
