@@ -67,7 +67,7 @@ impl Pods {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("failed to open a port of this machine")?;
         let address = listener.local_addr()?.to_string();
         self.forwarded.spawn(forward(listener, self.place.api(), name.clone(), port));
-        let incarnation = of.get(&cell).copied().unwrap_or(Incarnation::new(1));
+        let incarnation = of.get(&cell).copied().unwrap_or(Incarnation::FIRST);
         let cluster = self.place.name.parse().context("the ChatCluster's name is no cluster's")?;
         let fence = Fence { identity: CellIdentity { cluster, cell, incarnation }, term: OperatorTerm::new(0) };
         self.clients.insert(replica.clone(), (uid.clone(), Client::new(&address, &self.token, fence)?));

@@ -281,8 +281,7 @@ impl WantedMove {
             return vec![wait(&range, why)];
         }
         // That lasts as long as the outage, so it takes no turn.
-        let is_stuck = |one: &&MoveStatus| one.phase == MovePhase::HandingOver && !observed.serves(&one.to);
-        if let Some(MoveStatus { range: frozen, to, .. }) = status.moves.iter().find(is_stuck) {
+        if let Some(MoveStatus { range: frozen, to, .. }) = status.moves.iter().find(|one| observed.is_stuck(one)) {
             return vec![wait(&range, format!("{cell} hands {frozen} over to {to}, which has no leader that serves"))];
         }
         let why_not = turns.why_not(&cell, &self.to);

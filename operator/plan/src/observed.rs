@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{
-    ArrivedMove, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, RangeLoad,
-    ReplicaCount, ReplicaName, Role, VolumeId,
+    ArrivedMove, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MovePhase, MoveStatus, NodeId,
+    RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId,
 };
 
 use crate::Recovery;
@@ -22,6 +22,11 @@ impl Observed {
     /// Whether this cell has a leader that can do what it is asked.
     pub fn serves(&self, cell: &CellName) -> bool {
         self.cells.get(cell).and_then(ObservedCell::serving_leader).is_some()
+    }
+
+    /// Whether the move's range is frozen for a cell that does not serve: then nobody serves that range either.
+    pub fn is_stuck(&self, under_way: &MoveStatus) -> bool {
+        under_way.phase == MovePhase::HandingOver && !self.serves(&under_way.to)
     }
 }
 

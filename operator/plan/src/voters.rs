@@ -157,11 +157,15 @@ fn quorum_lost(cell: &Cell<'_>, is_target: bool) -> Option<Action> {
         cell.name,
         list(gone)
     );
+    let order = if is_target {
+        ". If a range is frozen for this cell, recover its source first, with `--from` and its leader: else devices can skip messages"
+    } else {
+        ""
+    };
     let clears = match left {
         0 if is_target => "Put the files of these replicas back. If they are lost for good, a range that is frozen for this cell stays with its source when that is recovered: see the command `recover`".to_owned(),
         0 => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` says how the other cells go on without what they held", cell.name),
-        _ if is_target => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` goes on without what only they had. If a range is frozen for this cell, recover its source first, with `--from` and its leader: else devices can skip messages", cell.name),
-        _ => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` goes on without what only they had", cell.name),
+        _ => format!("Put the files of these replicas back. If they are lost for good, the command `recover {}` goes on without what only they had{order}", cell.name),
     };
     Some(Action {
         verb: Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), clears },

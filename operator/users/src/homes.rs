@@ -1,7 +1,6 @@
 //! Finds the cell that a user or a conversation belongs to, and asks its leader.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::future::Future;
 use std::time::Duration;
 
@@ -31,14 +30,9 @@ pub trait Cells {
 }
 
 /// The error of somebody who has tried for as long as they wanted: later it may work.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(crate) struct Unanswered(String);
-
-impl fmt::Display for Unanswered {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 /// The cells, and what they said last of what they own.
 pub(crate) struct Homes<C> {

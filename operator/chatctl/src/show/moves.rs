@@ -16,9 +16,9 @@ pub(crate) fn lines(view: &View) -> impl Iterator<Item = String> {
 }
 
 /// Its source seems well meanwhile.
-fn outage(view: &View, MoveStatus { to, phase, .. }: &MoveStatus) -> Option<String> {
-    (*phase == MovePhase::HandingOver && !view.observed.serves(to))
-        .then(|| format!("  frozen: its users are not served until {to} has a leader again"))
+fn outage(view: &View, under_way: &MoveStatus) -> Option<String> {
+    let line = || format!("  frozen: its users are not served until {} has a leader again", under_way.to);
+    view.observed.is_stuck(under_way).then(line)
 }
 
 /// Short enough for a terminal of 80 columns.
