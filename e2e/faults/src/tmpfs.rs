@@ -51,9 +51,9 @@ impl SmallDisk {
         Ok(ballast.set_len(ballast.metadata()?.len().saturating_sub(free_mib << 20))?)
     }
 
-    /// Gives the space back.
+    /// Gives the space back at once. Removing the file would not: a child that another thread is just starting may have it open.
     pub fn free(&self) -> anyhow::Result<()> {
-        fs::remove_file(self.ballast()).context("failed to free the disk")
+        File::options().write(true).open(self.ballast())?.set_len(0).context("failed to free the disk")
     }
 
     fn ballast(&self) -> PathBuf {
@@ -88,6 +88,7 @@ mod tests {
         let path = folder.path().join("disk");
         let disk = SmallDisk::mount(&path, 1).unwrap();
         disk.fill().unwrap();
+        let _as_a_child_that_is_being_started = File::open(disk.ballast()).unwrap();
         assert_eq!(fs::write(path.join("a"), b"a").unwrap_err().kind(), ErrorKind::StorageFull);
         disk.free().unwrap();
         fs::write(path.join("a"), b"a").unwrap();

@@ -26,7 +26,7 @@ pub struct FileStore {
     path: PathBuf,
     file: File,
     /// Held for its lock, which ends with the process.
-    _lock: File,
+    lock: File,
     saved: Saved,
     len: usize,
     /// Length right after the last rewrite.
@@ -50,7 +50,7 @@ impl FileStore {
         let saved = read(&path).map_err(at)?;
         // Written anew, the file ends with a whole line, so that what is appended is never part of a torn one.
         let (file, len) = rewrite(&path, &saved).map_err(at)?;
-        Ok(Self { path, file, _lock: lock, saved, len, compact_len: len })
+        Ok(Self { path, file, lock, saved, len, compact_len: len })
     }
 
     fn try_append(&mut self, records: &[Record], durability: Durability) -> io::Result<()> {
@@ -67,6 +67,15 @@ impl FileStore {
         records.iter().for_each(|record| self.saved.apply(record));
         self.len += lines.len();
         Ok(())
+    }
+}
+
+impl Drop for FileStore {
+    /// Closing the file is not enough: a child that the application is just starting has it open too.
+    fn drop(&mut self) {
+        if let Err(error) = self.lock.unlock() {
+            tracing::warn!(%error, path = %self.path.display(), "failed to unlock the outbox");
+        }
     }
 }
 
@@ -166,6 +175,16 @@ mod tests {
 
     fn mids(store: &FileStore) -> Vec<u128> {
         store.load().sends.iter().map(|send| send.mid.as_u128()).collect()
+    }
+
+    #[test]
+    fn a_file_is_free_at_once_though_a_child_is_being_started() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("outbox");
+        let first = FileStore::open(&path).unwrap();
+        let _inherited = first.lock.try_clone().unwrap();
+        drop(first);
+        FileStore::open(&path).unwrap();
     }
 
     #[test]

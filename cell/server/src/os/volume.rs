@@ -18,7 +18,7 @@ const LOCK: &str = "lock";
 pub struct FolderVolume {
     folder: PathBuf,
     /// The lock ends with the process, however it ends.
-    _lock: File,
+    lock: File,
 }
 
 impl FolderVolume {
@@ -33,7 +33,7 @@ impl FolderVolume {
         let lock = File::options().write(true).create(true).truncate(false).open(folder.join(LOCK))?;
         match lock.try_lock() {
             Ok(()) => {
-                let volume = Self { folder: folder.to_owned(), _lock: lock };
+                let volume = Self { folder: folder.to_owned(), lock };
                 // The last process may have been killed between a rename and its sync.
                 volume.sync_folder()?;
                 Ok(volume)
@@ -48,6 +48,15 @@ impl FolderVolume {
 
     fn sync_folder(&self) -> io::Result<()> {
         File::open(&self.folder)?.sync_all()
+    }
+}
+
+impl Drop for FolderVolume {
+    /// Closing the file is not enough: a child that is just being started has it open too.
+    fn drop(&mut self) {
+        if let Err(error) = self.lock.unlock() {
+            tracing::warn!(%error, "failed to unlock the data folder, which is free when this process has ended");
+        }
     }
 }
 
@@ -116,6 +125,15 @@ mod tests {
         assert!(volume.exists("b").unwrap() && !volume.exists("a").unwrap());
         volume.remove("b").unwrap();
         assert!(volume.list().unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_folder_is_free_at_once_though_a_child_is_being_started() {
+        let folder = tempfile::tempdir().unwrap();
+        let first = FolderVolume::open(folder.path()).unwrap();
+        let _inherited = first.lock.try_clone().unwrap();
+        drop(first);
+        FolderVolume::open(folder.path()).unwrap();
     }
 
     #[test]
