@@ -24,7 +24,7 @@ use crate::os::entropy::SystemEntropy;
 use crate::os::tls::{Certificate, CertificateFiles};
 use crate::os::volume::FolderVolume;
 use crate::os::wire::TcpWire;
-use crate::os::{clients, key_set, listen, process, signals};
+use crate::os::{clients, key_set, listen, process, signals, watchdog};
 use crate::peers::Belonging;
 use crate::pushes::Carrier;
 use crate::site::{SignIn, Website};
@@ -41,16 +41,24 @@ const PLANNER_PROBED_AFTER: Duration = Duration::from_secs(60);
 /// Open files that clients never get: for the store, peers, planners and probes. A quarter of all at most.
 const FILES_KEPT: usize = 256;
 
-/// Runs a replica until it is asked to end. Errors if it cannot start, or cannot go on.
+/// Runs a replica until it is asked to end. Errors if it cannot start, or cannot go on. For a `main`: the process is ended some seconds
+/// after this returns.
 pub fn run(options: Options) -> anyhow::Result<()> {
     if let Some(parent) = options.die_with_parent {
         process::die_with_parent(parent).context("failed to tie this replica's life to its parent's")?;
     }
     let logs = logs::start(&options.log, options.log_format)?;
+    watchdog::watch_panics();
+    let result = run_logged(options, &logs);
+    watchdog::watch_end(i32::from(result.is_err()));
+    result
+}
+
+fn run_logged(options: Options, logs: &logs::Logs) -> anyhow::Result<()> {
     let files_max = process::raise_open_files().context("failed to raise the limit of open files")?;
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(workers()).enable_all().build().context("failed to start")?;
-    let result = runtime.block_on(serve(options, files_max, &logs));
+    let result = runtime.block_on(serve(options, files_max, logs));
     // Connections that would not end must not keep the process.
     runtime.shutdown_timeout(Duration::from_millis(200));
     result

@@ -14,4 +14,5 @@ pub mod process;
 pub mod signals;
 pub mod tls;
 pub mod volume;
+pub mod watchdog;
 pub mod wire;
