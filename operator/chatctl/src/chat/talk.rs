@@ -69,6 +69,8 @@ pub(super) struct Talk {
     revised: VecDeque<(ConversationId, Cseq, u32)>,
     /// Answered; the newest last.
     followed: VecDeque<Own>,
+    /// Marks that came while messages waited: an answer can be heard after the ticks of its message.
+    early: BTreeMap<(ConversationId, Ticks), Cseq>,
     /// Up to where each conversation was shown.
     shown: BTreeMap<ConversationId, Cseq>,
     /// Where there were unread messages that were only counted, and up to where.
@@ -102,6 +104,7 @@ impl Talk {
             unechoed: BTreeSet::new(),
             revised: VecDeque::new(),
             followed: VecDeque::new(),
+            early: BTreeMap::new(),
             shown: BTreeMap::new(),
             counted: BTreeMap::new(),
             connection: Connection::NotYet,
@@ -153,6 +156,9 @@ impl Talk {
 
     /// The message is durable here; its handle will tell more.
     pub(super) fn in_outbox(&mut self, mid: MessageId, to: ConversationId, text: String) {
+        if self.waiting.is_empty() {
+            self.early.clear();
+        }
         self.waiting.insert(mid, (to, text));
         self.unechoed.insert(mid);
     }
@@ -173,10 +179,12 @@ impl Talk {
         if self.followed.len() == FOLLOWED_MAX {
             self.followed.pop_front();
         }
-        let line = print(tick_line(Ticks::Sent, &text));
         let Sent { conversation, cseq, .. } = sent;
-        self.followed.push_back(Own { conversation, cseq, text, ticks: Ticks::Sent });
-        vec![line]
+        let is_early = |ticks: &Ticks| self.early.get(&(conversation, *ticks)).is_some_and(|upto| cseq <= *upto);
+        let early: Vec<_> = [Ticks::Delivered, Ticks::Read].into_iter().filter(is_early).collect();
+        let lines = [Ticks::Sent].iter().chain(&early).map(|ticks| print(tick_line(*ticks, &text))).collect();
+        self.followed.push_back(Own { conversation, cseq, text, ticks: early.last().copied().unwrap_or(Ticks::Sent) });
+        lines
     }
 
     pub(super) fn not_sent(&mut self, mid: MessageId, why: &str) -> Vec<Do> {
@@ -256,6 +264,7 @@ impl Talk {
         if matches!(why, WhyFresh::Epoch | WhyFresh::Ahead) {
             self.shown.clear();
             self.followed.clear();
+            self.early.clear();
             self.revised.clear();
         }
         self.counted.clear();
@@ -334,6 +343,10 @@ impl Talk {
     fn ticked(&mut self, conversation: ConversationId, by: &UserId, upto: Cseq, ticks: Ticks) -> Vec<Do> {
         if *by == self.me {
             return Vec::new();
+        }
+        if !self.is_all_sent(Some(conversation)) {
+            let early = self.early.entry((conversation, ticks)).or_insert(upto);
+            *early = upto.max(*early);
         }
         let news = self
             .followed

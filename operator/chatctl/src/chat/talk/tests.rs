@@ -84,6 +84,19 @@ fn an_own_message_is_ticked_when_sent_delivered_and_read_once_each() {
 }
 
 #[test]
+fn ticks_that_overtake_the_answer_are_shown_after_it() {
+    let mut talk = alice_with_bob();
+    let mid = MessageId::from_u128(7);
+    talk.in_outbox(mid, conversation(), "hi".to_owned());
+    let (conversation, upto) = (conversation(), Cseq::new(1));
+    assert!(talk.heard(ClientEvent::Delivered { conversation, user: user("bob"), upto }).is_empty());
+    assert!(talk.heard(ClientEvent::Read { conversation, user: user("bob"), upto }).is_empty());
+    let answer = Sent { mid, conversation, cseq: upto, ts: Timestamp::from_millis(0) };
+    assert_eq!(printed(talk.sent(mid, answer)), ["  ✓ hi", "  ✓✓ hi", "  ✓✓ (read) hi"]);
+    assert_eq!(printed(sent(&mut talk, 2, "again")), ["  ✓ again"]);
+}
+
+#[test]
 fn ones_own_reading_ticks_nothing() {
     let mut talk = alice_with_bob();
     sent(&mut talk, 1, "hi");
