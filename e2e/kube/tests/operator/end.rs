@@ -50,6 +50,8 @@ async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
     let export = async |file: &str| cluster.kubectl(&format!("chat users export {USER} --out {file}")).await;
     let exported = export(&file("before")).await?;
     ensure!(exported.contains(" 1 conversation, ") && !exported.contains(" 0 messages"), "{exported}");
+    let located = cluster.kubectl(&format!("chat users locate {USER}")).await?;
+    ensure!(located.contains(" is at home in c"), "{located}");
     for command in ["pushes", "revoke"] {
         tell(cluster.chatctl(&format!("users {command} {USER}")).await?.trim());
     }
