@@ -6,6 +6,7 @@ use std::process::Command;
 
 use crate::tmpfs::{SmallDisk, unmount};
 use crate::tool::run;
+use crate::{HEAL_LIMIT, await_condition};
 
 const SIZE_MIB: u32 = 16;
 
@@ -45,9 +46,11 @@ impl ThinDisk {
         self.pool.free()
     }
 
-    /// The kernel forgets what it has cached, as when the machine starts again. No file may be open.
-    pub fn remount(&self) -> anyhow::Result<()> {
-        run(Command::new("umount").arg(&self.folder))?;
+    /// The kernel forgets what it has cached, as when the machine starts again. No file may be open; a child that another
+    /// thread is starting has those that were, for a moment.
+    pub async fn remount(&self) -> anyhow::Result<()> {
+        let unmounted = async || run(Command::new("umount").arg(&self.folder)).map_err(|error| format!("{error:#}"));
+        await_condition("the disk is unmounted", HEAL_LIMIT, unmounted).await?;
         mount_image(&self.image, &self.folder)
     }
 }

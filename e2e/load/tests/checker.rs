@@ -33,6 +33,11 @@ async fn report_on(manners: Manners, change: impl FnOnce(&mut Config)) -> Report
     run(config).await.unwrap()
 }
 
+/// For who counts every message: the time must not be over first, though the machine stalls.
+fn ends_by_count(config: &mut Config) {
+    config.seconds = 60.0;
+}
+
 /// Runs against a server that lies and breaks connections now and then.
 async fn lied_to(lie: Lie) -> Report {
     report_on(Manners { lie: Some(lie), breaks_every: Some(101), ..Manners::default() }, |_| {}).await
@@ -47,7 +52,7 @@ fn assert_saw(report: &Report, kinds: &[Kind]) {
 
 #[tokio::test]
 async fn an_honest_server_passes() {
-    let report = report_on(Manners::default(), |_| {}).await;
+    let report = report_on(Manners::default(), ends_by_count).await;
     report.assert_clean();
     assert_eq!((report.total.sent, report.total.acked, report.total.done), (900, 900, 900));
     assert_eq!((report.total.delivered, report.total.echoed), (1800, 1800));
@@ -59,7 +64,7 @@ async fn an_honest_server_passes() {
 async fn an_honest_server_passes_through_broken_connections_refusals_and_goaways() {
     let manners =
         Manners { breaks_every: Some(37), refuses_every: Some(23), goaway_after: Some(29), ..Manners::default() };
-    let report = report_on(manners, |_| {}).await;
+    let report = report_on(manners, ends_by_count).await;
     report.assert_clean();
     assert_eq!((report.total.acked, report.total.done, report.history.messages), (900, 900, 900));
     let total = report.total;
@@ -117,13 +122,16 @@ async fn an_open_loop_keeps_its_schedule() {
     let open = Load::Open { inflight: 16, per_sender_per_s: 50.0 };
     let report = report_on(Manners::default(), |config| {
         config.load = open;
-        config.messages_per_sender = None;
+        config.messages_per_sender = Some(100);
+        ends_by_count(config);
     })
     .await;
     report.assert_clean();
-    // 6 senders, 50/s each, 2 s.
-    assert!((590..=606).contains(&report.total.sent), "{:?}", report.total);
-    assert!(report.to_ack.quantiles().p50_ms < 500.0);
+    // 6 senders, 50/s each, 2 s. Times to an ack count from when a message was due, so a stall of the machine is in them.
+    assert_eq!(report.total.sent, 600);
+    let (to_ack, seconds) = (report.to_ack.quantiles(), report.measured_seconds);
+    assert!(seconds >= 1.95 && seconds - 1.01 * to_ack.max_ms / 1000.0 < 2.05, "{seconds} s, {to_ack:?}");
+    assert!(to_ack.p50_ms < 500.0);
 }
 
 #[tokio::test]

@@ -43,7 +43,8 @@ async fn resumes_at_a_rate_are_spread_evenly() {
     let server = FakeServer::start(Manners::default(), 1).await;
     let config = resume::Config { rate_per_s: Some(40.0), ..resume_config(&server) };
     let report = resume::run(&config).await.unwrap();
-    assert!((18..=20).contains(&report.resumes), "{}", report.resumes);
+    assert_eq!(report.resumes, 20);
+    assert!(report.seconds >= 0.475, "the last one was due after 475 ms: {report:?}");
 }
 
 #[tokio::test]

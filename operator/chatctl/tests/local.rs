@@ -150,15 +150,10 @@ async fn a_cluster_that_is_started_again_has_the_same_addresses_and_founding() {
 #[tokio::test]
 async fn when_up_is_killed_its_replicas_end_and_the_next_up_goes_on() {
     let folder = Folder::new();
-    let mut up = folder.up(ANY_PORT).await;
+    let up = folder.up(ANY_PORT).await;
     let pids: Vec<u32> = replicas(&folder.status().await.1).iter().map(pid_of).collect();
-    signal(up.pid(), Signal::KILL);
-    up.ended().await;
-    let deadline = Instant::now() + PATIENCE;
-    while pids.iter().any(|pid| is_alive(*pid)) {
-        assert!(Instant::now() < deadline, "replicas outlive `up`");
-        sleep(std::time::Duration::from_millis(50)).await;
-    }
+    up.kill().await;
+    assert!(!pids.into_iter().any(is_alive), "replicas outlive `up`");
     assert_eq!(folder.status().await.0, 4);
     let _up = folder.up(&[]).await;
 }
@@ -176,7 +171,7 @@ async fn a_new_cluster_is_ready_only_when_every_cell_has_a_leader() {
 #[tokio::test]
 async fn a_replica_whose_folder_is_gone_heals() {
     let folder = Folder::new();
-    drop(folder.up(ANY_PORT).await);
+    folder.up(ANY_PORT).await.kill().await;
     std::fs::remove_dir_all(folder.path().join("c0-2")).unwrap();
     let _up = folder.up(&[]).await;
     let well = |status: &Value| {
@@ -208,7 +203,7 @@ async fn a_cell_of_one_says_what_it_cannot_survive() {
 #[tokio::test]
 async fn the_number_of_replicas_changes_at_a_later_start() {
     let folder = Folder::new();
-    drop(folder.up(ONE_REPLICA).await);
+    folder.up(ONE_REPLICA).await.kill().await;
     let three = |code: i32, status: &Value| {
         code == 0 && replicas(status).len() == 3 && replicas(status).iter().all(|replica| replica["role"] != "down")
     };
@@ -223,7 +218,7 @@ async fn the_number_of_replicas_changes_at_a_later_start() {
             three(code, status) && converged
         })
         .await;
-    drop(up);
+    up.kill().await;
     let mut up = folder.up(&["--replicas", "1"]).await;
     up.line_with("its cell needs the files of c0-2 no more").await;
     up.line_with("its cell needs the files of c0-1 no more").await;

@@ -6,8 +6,8 @@ use e2e_faults::{ThinDisk, may_administer};
 
 const LEN: usize = 64 << 10;
 
-#[test]
-fn after_a_failed_sync_the_next_start_reads_only_what_is_on_the_disk() -> anyhow::Result<()> {
+#[tokio::test]
+async fn after_a_failed_sync_the_next_start_reads_only_what_is_on_the_disk() -> anyhow::Result<()> {
     if !may_administer("a thin disk") {
         return Ok(());
     }
@@ -31,7 +31,7 @@ fn after_a_failed_sync_the_next_start_reads_only_what_is_on_the_disk() -> anyhow
 
     disk.replenish()?;
     let trusted = found()?;
-    disk.remount()?;
+    disk.remount().await?;
     assert_eq!(found()?, trusted, "the last byte that is not zero");
     Ok(())
 }

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::cast::{BODY_LEN_MIN, Cast, Side};
 use crate::check::{Kind, Violations};
-use crate::clock::{Clock, SECOND};
+use crate::clock::{Clock, MILLI, SECOND};
 use crate::measure::{Histogram, ProcessSample, Quantiles, own_cpu_ms};
 use crate::net::session::{self, Opening};
 use crate::net::{Buffers, Session, Target};
@@ -176,6 +176,8 @@ fn opening(config: &Config, index: u32, token: String, resume: Option<Resume>) -
 /// One lane has every `step`-th user, so that no device is opened twice at a time.
 async fn resume_in_turn(config: &Config, sleepers: &[Sleeper], lane: u32, step: u32, clock: Clock) -> Tally {
     let end = (config.seconds * SECOND as f64) as u64;
+    // Turns that are overdue at the end are still taken, or a stall then would not show in the times.
+    let end_of_overdue = end + config.answer_limit_ms * MILLI;
     let interval = config.rate_per_s.map(|rate| (SECOND as f64 * f64::from(step) / rate) as u64);
     let mut tally = Tally::default();
     for (turn, index) in (lane..config.users).step_by(step as usize).cycle().enumerate() {
@@ -183,7 +185,7 @@ async fn resume_in_turn(config: &Config, sleepers: &[Sleeper], lane: u32, step: 
         // With a rate, time counts from when the device was to come back.
         let due =
             interval.map_or(now, |interval| interval * turn as u64 + interval * u64::from(lane) / u64::from(step));
-        if due.max(now) >= end {
+        if due >= end || now >= end_of_overdue {
             break;
         }
         tokio::time::sleep_until(clock.at(due)).await;

@@ -138,6 +138,17 @@ impl Up {
     pub(crate) async fn ended(&mut self) -> Option<i32> {
         timeout(PATIENCE, self.child.wait()).await.unwrap().unwrap().code()
     }
+
+    /// Kills it, and waits until its replicas have ended with it: till then they hold their folders and ports.
+    pub(crate) async fn kill(mut self) {
+        signal(self.pid(), Signal::KILL);
+        self.ended().await;
+        let deadline = Instant::now() + PATIENCE;
+        while replica_pids(&self.folder).into_iter().any(is_alive) {
+            assert!(Instant::now() < deadline, "replicas outlive `up`");
+            sleep(BETWEEN_LOOKS).await;
+        }
+    }
 }
 
 impl Drop for Up {
