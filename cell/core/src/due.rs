@@ -1,5 +1,7 @@
 //! What other cells have yet to take from this one, and members of big groups to hear: rows that an index names.
 
+use std::sync::Arc;
+
 use cell_types::{ConversationId, ConversationKind, PlacementKey};
 
 use crate::Error;
@@ -15,9 +17,9 @@ const PARTS: usize = 4_096;
 /// Rows that may always be due for the users of one part, as many again in all: a cell that is down takes no room from the others.
 const RESERVE: usize = DUE_MAX / PARTS;
 
-/// Names a row that is due: opaque outside.
+/// Names a row that is due: opaque outside. Clones share their bytes: a leader has each name three times.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
-pub struct DueKey(pub(crate) Vec<u8>);
+pub struct DueKey(pub(crate) Arc<[u8]>);
 
 impl DueKey {
     /// The big group whose members are to be told how far it has got ([`crate::record::TellHead`]), if it names one.
@@ -32,7 +34,7 @@ impl DueKey {
 
     /// Sorts before the names of all rows that are at home at this key, or at a later one.
     pub(crate) fn before(home: PlacementKey) -> Self {
-        Self(Entity::before(home).as_bytes().to_vec())
+        Self(Entity::before(home).as_bytes().into())
     }
 
     /// Of the row that it names, not of the user whom that is for.
@@ -56,11 +58,11 @@ impl IndexKey for DueKey {
     const PREFIX: &'static [u8] = b"due/";
 
     fn write(&self) -> Vec<u8> {
-        self.0.clone()
+        self.0.to_vec()
     }
 
     fn read(bytes: &[u8]) -> Option<Self> {
-        Some(Self(bytes.to_vec()))
+        Some(Self(bytes.into()))
     }
 }
 

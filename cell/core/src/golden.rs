@@ -328,7 +328,7 @@ fn commands() -> Vec<Command> {
         RefuseRange { source: c1, attempt, range: KeyRange::ALL, epoch }.into(),
         Command::RetireCell,
         TakeParcels { contents: vec![content.clone()], parcels: vec![parcel] }.into(),
-        SettleParcels { taken: vec![(crate::DueKey(vec![1, 2]), 300)] }.into(),
+        SettleParcels { taken: vec![(crate::DueKey([1, 2].into()), 300)] }.into(),
         MakeGroup {
             maker: user("alice"),
             mid: MessageId::from_u128(7),

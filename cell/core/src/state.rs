@@ -98,6 +98,7 @@ impl State {
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.settle(effects)?;
+        self.changed.0 = self.changed.0.max(work::of_due(&self.tables));
         self.advance(at, &replies, &effects[first_effect..]);
         Ok(replies)
     }
@@ -126,7 +127,8 @@ impl State {
         (self.durable.applied, self.durable.membership.clone())
     }
 
-    /// (commands, approximate bytes) applied since the last checkpoint began. One that fills many mailboxes, or removes many rows, counts as many.
+    /// (commands, approximate bytes) applied since the last checkpoint began. One that fills many mailboxes, here or in other cells, or removes many
+    /// rows, counts as many.
     pub fn since_checkpoint(&self) -> (u64, u64) {
         self.changed
     }

@@ -200,7 +200,7 @@ impl Tables {
                 self.withdrawals.has(key.as_slice())?,
             ];
             let Some(is_due) = is_due.into_iter().flatten().next() else { continue };
-            let key = DueKey(key.as_slice().to_vec());
+            let key = DueKey(key.as_slice().into());
             self.due.set(&key, is_due);
             if is_due {
                 due.insert(key);

@@ -35,6 +35,12 @@ pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, row
     ((entries / COPIES).max(1), (bytes / COPIES).max(weight) + carried.saturating_sub(NEIGHBOURS * weight) / COPIES)
 }
 
+/// As many messages between two as make the work of the rows for other cells that have come or gone since a checkpoint began. They
+/// stand for mailbox entries, but many messages may share one: so they are not counted by command.
+pub(crate) fn of_due(tables: &Tables) -> u64 {
+    tables.due.rows().changed_len() as u64 / COPIES
+}
+
 #[cfg(test)]
 mod tests {
     use cell_types::{Cseq, Epoch, KeyRange, MemberChange, MessageId};

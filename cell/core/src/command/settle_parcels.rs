@@ -11,7 +11,7 @@ use crate::{Error, Reply};
 /// Whatever has moved away meanwhile is settled by its new home, which asks again.
 pub(super) fn settle_parcels(tables: &mut Tables, settle: &SettleParcels) -> Result<Reply, Error> {
     for (due, upto) in &settle.taken {
-        let key = due.0.as_slice();
+        let key = &*due.0;
         if !tables.owns_due(due) {
             continue;
         }

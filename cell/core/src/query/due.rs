@@ -205,7 +205,7 @@ impl State {
 
     /// The placement key of the user that it is for; `None` as for [`Self::due`]. Mostly without reading a row.
     pub fn due_home(&self, key: &DueKey) -> Result<Option<PlacementKey>, Error> {
-        let bytes = key.0.as_slice();
+        let bytes = &*key.0;
         if !self.tables.owns_due(key) || !self.tables.due.rows().has(key) {
             return Ok(None);
         }
@@ -227,7 +227,7 @@ impl State {
 
     /// What is behind a name, about so many bytes of it. `None`: nothing is due there any more, or another cell sees to it.
     pub fn due(&self, key: &DueKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
-        let bytes = key.0.as_slice();
+        let bytes = &*key.0;
         if !self.tables.owns_due(key) {
             return Ok(None);
         }

@@ -65,6 +65,11 @@ impl<K: IndexKey> Index<K> {
         self.all.len()
     }
 
+    /// How many keys have come or gone since the last checkpoint began.
+    pub(crate) fn changed_len(&self) -> usize {
+        self.changed.len()
+    }
+
     /// What a checkpoint has to write: keys of the cell's own rows, and whether they are there.
     pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<K> {
         let changed = std::mem::take(&mut self.changed).into_iter();
