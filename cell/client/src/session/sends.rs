@@ -31,6 +31,9 @@ pub(super) struct Sends {
     slow: Hold,
     /// For which target it did so last: that one waits its time, whatever is accepted meanwhile.
     slowed: Option<SendTarget>,
+    /// Sends that may be in flight to targets for which it did so: one, and one more for each that is accepted (slow start, RFC 5681).
+    /// A whole backlog would be refused again and again, and use up what the server allows this user.
+    windows: BTreeMap<SendTarget, usize>,
 }
 
 #[derive(Debug)]
@@ -113,6 +116,7 @@ impl Sends {
         }
         // A new connection is a new start; what still does not work is refused and held again.
         self.holds.clear();
+        self.windows.clear();
         (self.slow, self.slowed) = (Hold::default(), None);
     }
 
@@ -140,13 +144,15 @@ impl Sends {
             }
             let Entry { send, is_saved, is_in_flight, after, is_refused, .. } = entry;
             let before = last.get(&send.to).copied();
+            let in_flight = before.map_or(0, |before| before.in_flight) + 1;
             if *is_in_flight {
-                last.insert(&send.to, Before { mid: send.mid, goes_now: false });
+                last.insert(&send.to, Before { mid: send.mid, goes_now: false, in_flight });
                 continue;
             }
             let is_held = self.holds.get(&send.to).is_some_and(|hold| !hold.is_over(now.elapsed));
             let is_alone = *is_refused && before.is_some_and(|before| !before.goes_now);
-            if is_held || is_alone || blocked.contains(&send.to) {
+            let is_beyond = self.windows.get(&send.to).is_some_and(|window| in_flight > *window);
+            if is_held || is_alone || is_beyond || blocked.contains(&send.to) {
                 blocked.insert(&send.to);
                 continue;
             }
@@ -159,7 +165,7 @@ impl Sends {
             (*is_in_flight, *is_refused) = (true, false);
             *after = before.map(|before| before.mid);
             batch.push(Outgoing { send: send.clone(), after: *after });
-            last.insert(&send.to, Before { mid: send.mid, goes_now: true });
+            last.insert(&send.to, Before { mid: send.mid, goes_now: true, in_flight });
         }
         batch
     }
@@ -184,6 +190,10 @@ impl Sends {
             None => drop(self.holds.remove(&entry.send.to)),
         }
         self.slow.backoff.reset();
+        match self.windows.get_mut(&entry.send.to) {
+            Some(window) if *window < self.entries.len() => *window += 1,
+            _ => drop(self.windows.remove(&entry.send.to)),
+        }
         Some(entry)
     }
 
@@ -209,6 +219,9 @@ impl Sends {
         let at_least = Duration::from_millis(error.retry_ms.unwrap_or(0));
         let is_slow = !self.slow.is_over(now.elapsed);
         let slowed = if error.code == ErrorCode::SlowDown { self.slowed.replace(to.clone()) } else { None };
+        if error.code == ErrorCode::SlowDown {
+            self.windows.insert(to.clone(), 1);
+        }
         let other = slowed.filter(|slowed| *slowed != to).and_then(|other| self.holds.get(&other));
         let is_second = other.is_some_and(|hold| !hold.is_over(now.elapsed));
         match error.code {
@@ -238,6 +251,8 @@ impl Sends {
 struct Before {
     mid: MessageId,
     goes_now: bool,
+    /// It, and those before it.
+    in_flight: usize,
 }
 
 impl Entry {

@@ -75,7 +75,7 @@ fn refusals_in_any_order_of_their_answers_keep_the_order_of_the_sends() {
 
 #[test]
 fn a_pipeline_that_is_refused_as_a_whole_counts_as_one_failure() {
-    for code in [ErrorCode::Unavailable, ErrorCode::SlowDown] {
+    for (code, again) in [(ErrorCode::Unavailable, 20), (ErrorCode::SlowDown, 1)] {
         let mut rig = Rig::live(9);
         for request in 1..=20 {
             rig.send(request, "bob");
@@ -85,8 +85,25 @@ fn a_pipeline_that_is_refused_as_a_whole_counts_as_one_failure() {
             rig.refuse(id, code, None);
         }
         rig.pass(Duration::from_millis(200));
-        assert_eq!(rig.sends().len(), 20, "{code:?}");
+        assert_eq!(rig.sends().len(), again, "{code:?}");
     }
+}
+
+#[test]
+fn after_slow_down_a_backlog_goes_in_rounds_that_double() {
+    let mut rig = Rig::live(9);
+    (1..=20).for_each(|request| rig.send(request, "bob"));
+    rig.forget();
+    (1..=20).for_each(|id| rig.refuse(id, ErrorCode::SlowDown, Some(500)));
+    rig.pass(Duration::from_millis(500));
+    let mut rounds = Vec::new();
+    while let sends @ [_, ..] = &rig.sends()[..] {
+        rig.forget();
+        sends.iter().for_each(|(id, request, _)| rig.ok(*id, *request));
+        rounds.push(sends.iter().map(|(_, request, _)| *request).collect::<Vec<_>>());
+    }
+    assert_eq!(rounds.iter().map(Vec::len).collect::<Vec<_>>(), [1, 2, 4, 8, 5]);
+    assert_eq!(rounds.concat(), Vec::from_iter(1..=20));
 }
 
 #[test]
