@@ -227,11 +227,9 @@ impl Home {
         }
         let home = self.clone();
         self.write(command, move |result| {
-            match &result {
-                // Gateways send these again, and would use up every token: behind one that was too fast, or in a frozen range.
-                Err(error) if error.elsewhere || error.code == ErrorCode::OutOfOrder => home.pacing.give_back(cost),
-                Err(_) | Ok(Answer::Sent { again: true, .. }) => home.pacing.give_back(cost.of_copies()),
-                Ok(_) => {}
+            // Nothing was written. Those who send again, as gateways and clients do by themselves, would use up every token.
+            if matches!(result, Err(_) | Ok(Answer::Sent { again: true, .. })) {
+                home.pacing.give_back(cost);
             }
             answer(result);
         });

@@ -45,11 +45,6 @@ impl Cost {
     pub(super) fn new(writer: UserKey, conversation: Option<ConversationId>, len: usize, mailboxes: usize) -> Self {
         Self { conversation, writer, copies_kib: ((len * mailboxes).saturating_sub(COPIES_FREE) >> 10) as u64 }
     }
-
-    /// The part that is not due where nothing was written.
-    pub(super) fn of_copies(self) -> Self {
-        Self { conversation: None, ..self }
-    }
 }
 
 impl Pacing {

@@ -8,7 +8,7 @@ use e2e_faults::{LoneReplica, await_condition};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_conversation_takes_a_burst_and_sends_that_came_early_use_none_of_it() -> anyhow::Result<()> {
+async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_none_of_it() -> anyhow::Result<()> {
     let (key, keys) = (SigningKey::new("one")?, tempfile::NamedTempFile::new()?);
     std::fs::write(&keys, json!({"keys": [key.public]}).to_string())?;
     let keys_file = keys.path().to_string_lossy();
@@ -29,7 +29,11 @@ async fn a_conversation_takes_a_burst_and_sends_that_came_early_use_none_of_it()
     for _ in 0..30 {
         assert_eq!(send(&mut client, Some(mid())).await?["name"], "out_of_order");
     }
-    for cseq in 1..=10 {
+    let first = to_user("bob", &mid(), "hi");
+    for _ in 0..30 {
+        assert_eq!(ask(&mut client, first.clone()).await?["cseq"], 1, "a repeat is no further message");
+    }
+    for cseq in 2..=10 {
         assert_eq!(send(&mut client, None).await?["cseq"], cseq);
     }
     let mut refusals = 0;
