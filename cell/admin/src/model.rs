@@ -101,7 +101,7 @@ pub struct Status {
     pub serving: bool,
     /// No leader has brought it up to date since it started, or it is cut off: its cell cannot spare another replica yet.
     pub catching_up: bool,
-    /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
+    /// It knows no key of the identity provider: only who resumes gets in there.
     pub lacks_token_keys: bool,
     /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
     pub damaged: bool,

@@ -20,8 +20,7 @@ use cell_raft::seams::Volume;
 use cell_raft::{FoundingRecord, Replica, Unavailable};
 use cell_types::{Claim, KeyRange, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId};
 
-const NO_TOKEN_KEYS: &str =
-    "nobody can sign in here: the keys of the identity provider were not read yet; the log says why";
+const NO_TOKEN_KEYS: &str = "nobody can sign in here: no key of the identity provider is known; the log says why";
 
 const CONTESTED: &str =
     "another cell owns some of this cell's ranges by a later epoch, as if volumes were put back; the log names them";

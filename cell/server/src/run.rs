@@ -172,7 +172,8 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
     let tls = tls.context("failed to start the threads for TLS")?;
     let accepting = vital::spawn(clients::accept(ports.client, tls, gateway));
     if let Some(certificate) = certificate {
-        vital::spawn(certificate.follow());
+        let replica = replica.clone();
+        vital::spawn(certificate.follow(move || replica.time()));
     }
     tracing::info!(replica = %options.replica, client = %options.client, "started");
 

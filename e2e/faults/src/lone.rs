@@ -12,6 +12,8 @@ use crate::chatctl::Chatctl;
 use crate::cluster::LocalCluster;
 use crate::logs;
 
+const LOG_FILE: &str = "c0-0.log";
+
 /// Ends with the test.
 #[derive(Debug)]
 pub struct LoneReplica {
@@ -39,7 +41,7 @@ impl LoneReplica {
         founder.forget();
 
         let [client, peer, admin, metrics] = free_ports()?;
-        let log = File::create(folder.path().join("c0-0.log"))?;
+        let log = File::create(folder.path().join(LOG_FILE))?;
         let mut command = std::process::Command::new(Chatctl::find()?.path());
         command
             .args(["cell", "--cluster", "local", "--cell", "c0", "--replica", "c0-0", "--data"])
@@ -57,6 +59,11 @@ impl LoneReplica {
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(errors.unwrap_or_else(|| log.into()));
         let child = command.spawn().context("failed to start the replica")?;
         Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, is_good: false, folder })
+    }
+
+    /// What it has logged so far.
+    pub fn log(&self) -> anyhow::Result<String> {
+        std::fs::read_to_string(self.folder.path().join(LOG_FILE)).context("failed to read the replica's log")
     }
 
     /// The end of a test that went well: nothing to print.

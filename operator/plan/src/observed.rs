@@ -214,7 +214,7 @@ pub struct ReplicaStatus {
     pub retired: bool,
     /// It takes clients, and has caught up with its cell since it started.
     pub serving: bool,
-    /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
+    /// It knows no key of the identity provider: only who resumes gets in there.
     pub lacks_token_keys: bool,
     /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
     pub damaged: bool,

@@ -176,7 +176,7 @@ pub struct StatusResponse {
     /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
     #[prost(bool, tag = "32")]
     pub measuring: bool,
-    /// It has not got the keys of the identity provider since it started: only who resumes gets in there.
+    /// It knows no key of the identity provider: only who resumes gets in there.
     #[prost(bool, tag = "33")]
     pub lacks_token_keys: bool,
     /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.

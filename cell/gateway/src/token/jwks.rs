@@ -140,12 +140,18 @@ impl JwtKeys {
         *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
     }
 
+    /// The identity provider has published no key that is of use. Tokens cannot be judged until it does, as at the beginning: it may
+    /// be a slip, for which no client should give up.
+    pub fn withdraw(&self) {
+        *self.known.write().unwrap_or_else(PoisonError::into_inner) = Self::published().known();
+    }
+
     /// Returns when a token came whose key may have been published since the last [`Self::replace`].
     pub async fn missed(&self) {
         self.missed.notified().await;
     }
 
-    /// No token can be judged yet.
+    /// No token can be judged.
     pub fn is_empty(&self) -> bool {
         self.known().keys.is_empty()
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use axum::body::Bytes;
 use axum::http::Uri;
-use cell_gateway::token::{JwtKeys, read_jwks};
+use cell_gateway::token::{JwksError, JwtKeys, read_jwks};
 use cell_types::Timestamp;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -62,7 +62,7 @@ impl Display for KeySet {
     }
 }
 
-/// Keeps the keys as they are published, for ever. While there is no answer, those that were known stay good.
+/// Keeps the keys as they are published, for ever. While there is no answer, or one that is no key set, those that were known stay good.
 pub async fn follow(set: KeySet, keys: JwtKeys, now: impl Fn() -> Timestamp) {
     let reader = Reader::new(set);
     let mut before = Bytes::new();
@@ -77,6 +77,10 @@ pub async fn follow(set: KeySet, keys: JwtKeys, now: impl Fn() -> Timestamp) {
                 if matches!(reader.set, KeySet::File(_)) { FILE_INTERVAL } else { URL_INTERVAL }
             }
             Err(error) => {
+                if matches!(error.downcast_ref(), Some(JwksError::Useless(_))) {
+                    keys.withdraw();
+                    before.clear();
+                }
                 let known = if before.is_empty() { "no token can be checked" } else { "the keys known before stay" };
                 tracing::error!(from = %reader.set, error = format!("{error:#}"), "the keys of users' tokens were not read: {known}");
                 PAUSE

@@ -7,6 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use cell_types::Timestamp;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -53,6 +54,12 @@ impl Validity {
         let validity = read.ok()?.tbs_certificate.validity;
         let [start, end] = [validity.not_before, validity.not_after].map(|time| time.to_unix_duration().as_secs());
         Some(Self { start, end })
+    }
+
+    /// Why clients would refuse the certificate at this time.
+    fn flaw(self, now: Timestamp) -> Option<&'static str> {
+        let now = now.as_millis() / 1000;
+        (now < self.start).then_some("it is not valid yet").or((now > self.end).then_some("it has expired"))
     }
 }
 
@@ -105,10 +112,13 @@ impl Certificate {
     }
 
     /// Takes what was renewed, for ever. Files that are no good are said, and the certificate that was good stays.
-    pub async fn follow(mut self) {
+    pub async fn follow(mut self, now: impl Fn() -> Timestamp) {
+        if let Some(flaw) = self.flaw(now()) {
+            tracing::error!(file = %self.files.certificate.display(), "clients will refuse the certificate: {flaw}");
+        }
         loop {
             sleep(LOOK_INTERVAL).await;
-            match self.look() {
+            match self.look(now()) {
                 Ok(true) => {
                     tracing::info!(file = %self.files.certificate.display(), "clients get a renewed certificate")
                 }
@@ -120,14 +130,22 @@ impl Certificate {
         }
     }
 
+    fn flaw(&self, now: Timestamp) -> Option<&'static str> {
+        self.validity.borrow().and_then(|validity| validity.flaw(now))
+    }
+
     /// Whether there was a new one.
-    fn look(&mut self) -> io::Result<bool> {
+    fn look(&mut self, now: Timestamp) -> io::Result<bool> {
         let texts = self.files.read()?;
         if self.texts == texts {
             return Ok(false);
         }
         let renewed = Arc::new(self.files.parse(&texts)?);
-        self.validity.send_replace(Validity::of(&renewed));
+        let validity = Validity::of(&renewed);
+        if let (Some(flaw), None) = (validity.and_then(|validity| validity.flaw(now)), self.flaw(now)) {
+            return Err(wrong(&self.files.certificate, flaw.to_owned()));
+        }
+        self.validity.send_replace(validity);
         *self.current.0.write().unwrap_or_else(PoisonError::into_inner) = renewed;
         self.texts = texts;
         Ok(true)
@@ -144,8 +162,6 @@ impl CertificateFiles {
     }
 
     fn parse(&self, (certificate, key): &(Vec<u8>, Vec<u8>)) -> io::Result<CertifiedKey> {
-        let wrong =
-            |path: &Path, why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()));
         let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate)
             .collect::<Result<_, _>>()
             .map_err(|error| wrong(&self.certificate, error.to_string()))?;
@@ -159,6 +175,10 @@ impl CertificateFiles {
             wrong(&self.key, format!("it cannot be used with {}: {error}; {KEYS_TAKEN}", self.certificate.display()))
         })
     }
+}
+
+fn wrong(file: &Path, why: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", file.display()))
 }
 
 /// Speaks TLS 1.2 and 1.3. Handshakes have threads of their own: each takes milliseconds, anybody can ask for thousands at once, and
@@ -287,6 +307,12 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         (client, acceptor.accept(listener.accept().await.unwrap().0))
+    }
+
+    #[test]
+    fn a_certificate_is_valid_from_its_first_second_to_its_last() {
+        let flaw = |seconds: u64| Validity { start: 10, end: 20 }.flaw(Timestamp::from_millis(seconds * 1000));
+        assert_eq!([9, 10, 20, 21].map(flaw), [Some("it is not valid yet"), None, None, Some("it has expired")]);
     }
 
     #[tokio::test]

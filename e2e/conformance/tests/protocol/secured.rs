@@ -73,6 +73,21 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     welcomed(&second, &two).await?;
     assert_eq!(expires().await?, 4_133_980_800);
     assert!(hello(&replica, &first, &one.token("alice")).await.is_err(), "the first certificate is still there");
+
+    // One that has expired is no renewal. And a set without keys is an answer: they are all withdrawn.
+    put_certificate(&certificate, &key, 2000)?;
+    provider.publish(Some(Vec::new()));
+    await_condition("it says why it keeps its certificate", NOTICED_WITHIN, async || {
+        let log = replica.log().map_err(|error| format!("{error:#}"))?;
+        if log.contains("tls.crt: it has expired") { Ok(()) } else { Err("it has not".to_owned()) }
+    })
+    .await?;
+    await_condition("a withdrawn key counts no more", NOTICED_WITHIN, async || {
+        let answer = hello(&replica, &second, &two.token("alice")).await.map_err(|error| format!("{error:#}"))?;
+        if answer["code"] == 503 { Ok(()) } else { Err(answer.to_string()) }
+    })
+    .await?;
+    assert_eq!((lacks_keys().await?, expires().await?), (1, 4_133_980_800));
     replica.finish();
     Ok(())
 }
