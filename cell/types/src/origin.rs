@@ -32,7 +32,9 @@ impl FromStr for Origin {
             let why = "expected for example https://chat.example, without a path";
             return Err(Error::Malformed { what: "an origin", why });
         }
-        Ok(Self(text.to_ascii_lowercase()))
+        let usual_port = if text.starts_with("https") { ":443" } else { ":80" };
+        let without_it = text.strip_suffix(usual_port).filter(|rest| !rest.ends_with('/'));
+        Ok(Self(without_it.unwrap_or(text).to_ascii_lowercase()))
     }
 }
 
@@ -66,6 +68,13 @@ mod tests {
             assert!(text.parse::<Origin>().is_err(), "{text}");
         }
         assert_eq!("https://App.example:8443".parse::<Origin>().unwrap().as_str(), "https://app.example:8443");
+        for (text, as_browsers_say) in [
+            ("https://a.example:443", "https://a.example"),
+            ("http://a.example:80", "http://a.example"),
+            ("http://a.example:443", "http://a.example:443"),
+        ] {
+            assert_eq!(text.parse::<Origin>().unwrap().as_str(), as_browsers_say);
+        }
         assert!("http://[::1]:3000".parse::<Origin>().is_ok());
     }
 }
