@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use support::{Folder, PATIENCE, Person, Up, is_alive, names, pid_of, ranges, replicas, signal};
 use tokio::io::AsyncWriteExt;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 const ANY_PORT: &[&str] = &["--listen", "127.0.0.1:0"];
 const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];

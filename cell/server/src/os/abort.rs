@@ -12,11 +12,11 @@ const PANIC_IN_A_PANIC: &str = "panic in a destructor during cleanup";
 pub fn note_on(volume: &Arc<FolderVolume>) {
     let (volume, usual) = (Arc::downgrade(volume), take_hook());
     set_hook(Box::new(move |panic| {
+        // First: the process is ended if it cannot tell of the panic.
+        let volume = volume.upgrade().filter(|_| panic.payload_as_str() == Some(PANIC_IN_A_PANIC));
+        let noted = volume.map(|volume| cell_raft::check_at_next_start(&*volume));
         usual(panic);
-        if panic.payload_as_str() == Some(PANIC_IN_A_PANIC)
-            && let Some(volume) = volume.upgrade()
-            && let Err(error) = cell_raft::check_at_next_start(&*volume)
-        {
+        if let Some(Err(error)) = noted {
             // What is logged would still wait to be written when the process ends.
             eprintln!("failed to note the abort on the volume: {error}");
         }
