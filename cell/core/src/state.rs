@@ -98,7 +98,6 @@ impl State {
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.settle(effects)?;
-        self.changed.0 = self.changed.0.max(work::of_due(&self.tables));
         self.advance(at, &replies, &effects[first_effect..]);
         Ok(replies)
     }
@@ -127,10 +126,15 @@ impl State {
         (self.durable.applied, self.durable.membership.clone())
     }
 
-    /// (commands, approximate bytes) applied since the last checkpoint began. One that fills many mailboxes, here or in other cells, or removes many
-    /// rows, counts as many.
+    /// (commands, approximate bytes) applied since the last checkpoint began. One that fills many mailboxes, or removes many rows, counts as many.
     pub fn since_checkpoint(&self) -> (u64, u64) {
         self.changed
+    }
+
+    /// About the bytes of memory in the rows that have changed since the last checkpoint began, without what those commands brought.
+    /// Differs between replicas.
+    pub fn memory_changed(&self) -> u64 {
+        work::memory(&self.tables)
     }
 
     /// Freezes what changed since the last checkpoint, to be written off the ack path. `None` while one is under way.

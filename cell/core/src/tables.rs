@@ -222,6 +222,11 @@ impl Tables {
         self.messages.take_carried() + self.mailboxes.take_carried() + self.groups.take_carried()
     }
 
+    /// See [`Table::taken_up`]; of the same tables.
+    pub(crate) fn taken_up(&self) -> u64 {
+        self.messages.taken_up() + self.mailboxes.taken_up() + self.groups.taken_up()
+    }
+
     /// A row as it is stored; `None` if there is none, as of a kind that only a newer program knows.
     pub(crate) fn row_bytes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         each_table!(self, table => if let Some(found) = table.bytes(key)? { return Ok(found) });

@@ -13,6 +13,13 @@ const COPIES: u64 = 3;
 /// A message among others of its length is the usual case. To count them made a cell a fifth slower with messages of 4,000 bytes.
 const NEIGHBOURS: u64 = 15;
 
+/// Bytes of memory, as measured: of a small row that has changed, and besides of its name if it is for another cell.
+const ROW_MEMORY: u64 = 450;
+const DUE_MEMORY: u64 = 600;
+
+/// What a block of short messages takes of memory, against the length of its contents.
+const DECODED_MULTIPLE: u64 = 2;
+
 /// Rows that have changed since a checkpoint began, before a command of which only these tell how much it does. Else `None`: counting
 /// takes a look at every table.
 pub(crate) fn rows_before(command: &Command, tables: &Tables) -> Option<usize> {
@@ -35,10 +42,12 @@ pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, row
     ((entries / COPIES).max(1), (bytes / COPIES).max(weight) + carried.saturating_sub(NEIGHBOURS * weight) / COPIES)
 }
 
-/// As many messages between two as make the work of the rows for other cells that have come or gone since a checkpoint began. They
-/// stand for mailbox entries, but many messages may share one: so they are not counted by command.
-pub(crate) fn of_due(tables: &Tables) -> u64 {
-    tables.due.rows().changed_len() as u64 / COPIES
+/// See [`crate::State::memory_changed`]. No command says that: a message between two who have just written takes next to none, and among
+/// very many users it brings their blocks into memory (ADR 0059).
+pub(crate) fn memory(tables: &Tables) -> u64 {
+    let rows = tables.rows_in_memory().0 as u64 * ROW_MEMORY;
+    let due = tables.due.rows().changed_len() as u64 * DUE_MEMORY;
+    rows + due + tables.taken_up() * DECODED_MULTIPLE
 }
 
 #[cfg(test)]
@@ -122,6 +131,20 @@ mod tests {
         (1..99).for_each(|number| drop(cell.apply(react(number))));
         let (_, bytes) = work(&mut cell, react(99).into());
         assert!(bytes * COPIES > 500_000, "{bytes}");
+    }
+
+    #[test]
+    fn a_message_holds_the_earlier_entries_of_the_blocks_that_it_brings_into_memory() {
+        let mut cell = TestCell::new();
+        let group = cell.group_of(240);
+        (0..12).for_each(|_| drop(cell.say(group, "alice", "hi")));
+        cell.checkpoint();
+        assert_eq!(cell.state.memory_changed(), 0);
+        cell.say(group, "alice", "hi");
+        let first = cell.state.memory_changed();
+        assert!(first > 240 * (4 << 10), "{first}");
+        cell.say(group, "alice", "hi");
+        assert!(cell.state.memory_changed() < first + first / 4, "they are there now");
     }
 
     #[test]

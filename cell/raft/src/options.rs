@@ -41,6 +41,9 @@ pub struct Options {
     /// A checkpoint is due after this many bytes of commands: replay after a crash reads about as much log. A follower takes one
     /// append a second while so much waits to be applied.
     pub checkpoint_bytes: u64,
+    /// And when changed rows hold about so many bytes of memory. Those of the checkpoint before stay as a cache, so a replica has twice
+    /// as much; the usual number is for a process of 1 GiB (ADR 0059).
+    pub checkpoint_memory_bytes: u64,
     /// Log kept behind the last checkpoint, in bytes: a follower that was away for a moment needs no snapshot.
     pub log_tail_bytes: u64,
 }
@@ -66,8 +69,14 @@ impl Options {
             checked_bytes_max: crate::volume::CHECK_ON_OPEN_LEN_MAX,
             log_cache_bytes: 16 << 20,
             checkpoint_bytes: 32 << 20,
+            checkpoint_memory_bytes: 176 << 20,
             log_tail_bytes: 32 << 20,
         }
+    }
+
+    /// Lets more rows gather for a checkpoint, which is faster, if the process may have more than 1 GiB.
+    pub fn use_memory(&mut self, limit_bytes: u64) {
+        self.checkpoint_memory_bytes = (self.checkpoint_memory_bytes >> 10) * (limit_bytes >> 20).max(1 << 10);
     }
 
     /// What the file of the log's entries grows by: usually 512 KiB, which take a millisecond to write. A small log has as many extents
@@ -105,5 +114,21 @@ impl Options {
             ..Default::default()
         }
         .validate()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn more_rows_gather_with_more_memory_and_no_fewer_with_less() {
+        let mib_with = |limit_mib: u64| {
+            let who = ("a".parse().unwrap(), "c0".parse().unwrap(), Incarnation::FIRST);
+            let mut options = Options::new(who, "c0-0".parse().unwrap(), Vec::new());
+            options.use_memory(limit_mib << 20);
+            options.checkpoint_memory_bytes >> 20
+        };
+        assert_eq!([256, 1_024, 4_096].map(mib_with), [176, 176, 704]);
     }
 }

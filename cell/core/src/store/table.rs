@@ -23,8 +23,16 @@ pub(crate) struct Table<K, V> {
     touched: Option<Vec<(K, Touch)>>,
     /// Keys without a row, where [`Self::remove_all`] has been: it need not pass them again, which takes as long as removing them did.
     cleared: Option<RangeInclusive<K>>,
-    /// See [`Self::take_carried`].
-    carried: u64,
+    carried: Carried,
+}
+
+/// Bytes that rows had when they were taken up to be changed.
+#[derive(Default)]
+struct Carried {
+    /// See [`Table::take_carried`].
+    unusual: u64,
+    /// See [`Table::taken_up`].
+    all: u64,
 }
 
 /// What a block of short messages has: limits on the number of commands allow for that.
@@ -58,7 +66,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
             long: LongRows::new(),
             touched,
             cleared: None,
-            carried: 0,
+            carried: Carried::default(),
         }
     }
 
@@ -80,7 +88,12 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// Bytes beyond the usual in rows that were taken up to be changed since the last call. All of such a row stays in memory, and is
     /// written again. Depends on when checkpoints began, so it differs between replicas.
     pub(crate) fn take_carried(&mut self) -> u64 {
-        std::mem::take(&mut self.carried)
+        std::mem::take(&mut self.carried.unusual)
+    }
+
+    /// All bytes of such rows, since the last [`Self::freeze`].
+    pub(crate) fn taken_up(&self) -> u64 {
+        self.carried.all
     }
 
     /// Whether an index says which of these rows there are.
@@ -251,6 +264,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     pub(crate) fn freeze(&mut self) -> Freeze<K, V> {
         let frozen = Arc::new(std::mem::take(&mut self.active));
         let old = std::mem::replace(&mut self.base, Arc::clone(&frozen));
+        self.carried.all = 0;
         Freeze { frozen, old }
     }
 
@@ -265,8 +279,10 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     }
 }
 
-fn carry<V: Row>(row: Arc<V>, carried: &mut u64) -> Value<V> {
-    *carried += row.decoded_len().saturating_sub(CONTENT_LEN_USUAL) as u64;
+fn carry<V: Row>(row: Arc<V>, carried: &mut Carried) -> Value<V> {
+    let len = row.decoded_len();
+    carried.unusual += len.saturating_sub(CONTENT_LEN_USUAL) as u64;
+    carried.all += len as u64;
     Value::Decoded(row)
 }
 

@@ -64,19 +64,20 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
 }
 
 #[test]
-fn rows_that_wait_bring_the_next_checkpoint_nearer_when_they_come_and_when_they_go() {
+fn rows_that_wait_hold_memory_until_a_checkpoint_when_they_come_and_when_they_go() {
     let mut cell = TestCell::named("c0", &["0-8000000000000000"]);
     let maker = user(&users_in(0..8).next().unwrap());
     let mid = (1..).map(MessageId::from_u128).find(|mid| cell.state.owns(ConversationId::group(&maker, *mid).home()));
     let users = users_in(8..16).take(240).map(|id| user(&id)).collect();
     cell.checkpoint();
     cell.apply(MakeGroup { maker, mid: mid.unwrap(), name: "trip".to_owned(), history: GroupHistory::Join, users });
-    assert_eq!((cell.state.due_len(), cell.state.since_checkpoint().0), (240, 80));
+    let due_and_kb_each = |cell: &TestCell| (cell.state.due_len(), cell.state.memory_changed() / 240_000);
+    assert_eq!(due_and_kb_each(&cell), (240, 1));
 
     cell.checkpoint();
     let taken = cell.state.due_keys(None, usize::MAX).into_iter().map(|key| (key, 1)).collect();
     cell.apply(SettleParcels { taken });
-    assert_eq!((cell.state.due_len(), cell.state.since_checkpoint().0), (0, 80));
+    assert_eq!(due_and_kb_each(&cell), (0, 1));
 }
 
 #[test]

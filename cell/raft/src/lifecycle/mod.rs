@@ -152,6 +152,7 @@ async fn run_once(
     let faults = Faults::new();
     let limits = Limits {
         checkpoint_bytes: inner.options.checkpoint_bytes,
+        memory_bytes: inner.options.checkpoint_memory_bytes,
         tail_bytes: inner.options.log_tail_bytes,
         ordinal: inner.options.replica.ordinal().unwrap_or(0),
     };

@@ -55,6 +55,7 @@ const SLOW_LOG_MULTIPLE: u64 = 4;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) checkpoint_bytes: u64,
+    pub(crate) memory_bytes: u64,
     pub(crate) tail_bytes: u64,
     /// Of this replica in its cell.
     pub(crate) ordinal: u32,
@@ -275,15 +276,21 @@ pub(super) struct Unwritten {
 }
 
 impl Slot {
+    /// (commands, bytes) since the last checkpoint began. Commands whose rows hold much memory count as more.
+    fn changed(&self, limits: Limits) -> (u64, u64) {
+        let (commands, bytes) = self.state.since_checkpoint();
+        (commands.max(self.state.memory_changed() * COMMANDS_MAX / limits.memory_bytes), bytes)
+    }
+
     /// Whether enough has changed for a full checkpoint.
     fn is_due(&self, limits: Limits) -> bool {
-        limits.is_due(self.state.since_checkpoint())
+        limits.is_due(self.changed(limits))
     }
 
     /// After an entry was applied. Whether the next checkpoint begins at another time now.
     pub(super) fn note_unwritten(&mut self, limits: Limits) -> bool {
         let since = self.unwritten.map_or_else(Instant::now, |unwritten| unwritten.since);
-        let age_max = limits.age_max(self.state.since_checkpoint(), self.state.stats().rows_changed as u64);
+        let age_max = limits.age_max(self.changed(limits), self.state.stats().rows_changed as u64);
         let unwritten = Unwritten { since, due_at: since + age_max };
         self.unwritten.replace(unwritten) != Some(unwritten)
     }
@@ -293,7 +300,7 @@ impl Shared {
     /// After an entry was applied. Ends the leisure of a checkpoint when the next one is half due: the load has risen, and soon all
     /// would wait for it.
     pub(super) fn press_checkpoint(&self, slot: &mut Slot) {
-        let fullness = self.limits.fullness(slot.state.since_checkpoint());
+        let fullness = self.limits.fullness(slot.changed(self.limits));
         if fullness >= 0.5 && self.is_writing.load(Ordering::SeqCst) {
             self.is_awaited.store(true, Ordering::Relaxed);
             slot.throttle.note_applied(fullness, Instant::now());
@@ -343,21 +350,26 @@ mod tests {
 
     #[test]
     fn a_checkpoint_is_early_if_it_is_worth_a_commit_and_its_rows_are_full() {
-        let limits = Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0, ordinal: 0 };
+        let limits = Limits { checkpoint_bytes: 32 << 20, memory_bytes: u64::MAX, tail_bytes: 0, ordinal: 0 };
         let age_max = |mib: u64, rows| limits.age_max((14_000, mib << 20), rows).as_secs();
         assert_eq!([age_max(3, 1), age_max(4, 5_000), age_max(4, 25_000), age_max(32, 99_000)], [30, 2, 30, 0]);
     }
 
     #[test]
     fn a_long_log_is_kept_while_it_is_less_than_a_snapshot() {
-        let limits = Limits { checkpoint_bytes: 32, tail_bytes: 32, ordinal: 0 };
+        let limits = Limits { checkpoint_bytes: 32, memory_bytes: u64::MAX, tail_bytes: 32, ordinal: 0 };
         let is_too_long = |(log, state)| limits.is_log_too_long(log, || state);
         assert_eq!([(256, 1), (257, 1), (900, 999), (900, 899)].map(is_too_long), [false, true, false, true]);
     }
 
     #[test]
     fn the_replicas_of_a_cell_write_at_different_times_unless_it_is_due() {
-        let limits = [0, 1, 2].map(|ordinal| Limits { checkpoint_bytes: 32 << 20, tail_bytes: 0, ordinal });
+        let limits = [0, 1, 2].map(|ordinal| Limits {
+            checkpoint_bytes: 32 << 20,
+            memory_bytes: u64::MAX,
+            tail_bytes: 0,
+            ordinal,
+        });
         let ages = |mib: u64| limits.map(|limits| limits.age_max((1, mib << 20), 1).as_millis() / 100);
         assert_eq!([1, 5, 6, 32].map(ages), [[300, 257, 225], [20, 23, 225], [20, 23, 26], [0; 3]]);
     }

@@ -33,6 +33,7 @@ pub(crate) struct Slot {
     pub(crate) incarnation: Incarnation,
     pub(crate) recover: Option<VolumeId>,
     pub(crate) log_tail_bytes: u64,
+    pub(crate) checkpoint_memory_bytes: Option<u64>,
     /// Its state file counts as too large to be verified when it is opened.
     pub(crate) is_large: bool,
 }
@@ -292,6 +293,7 @@ impl Slot {
             incarnation: Incarnation::new(1),
             recover: None,
             log_tail_bytes: 1 << 20,
+            checkpoint_memory_bytes: None,
             is_large: false,
         }
     }
@@ -316,6 +318,7 @@ impl Slot {
         // Small, so that a test needs little to exceed them.
         options.checkpoint_bytes = 2 << 20;
         options.log_tail_bytes = self.log_tail_bytes;
+        options.checkpoint_memory_bytes = self.checkpoint_memory_bytes.unwrap_or(options.checkpoint_memory_bytes);
         options.state_cache_bytes = 1 << 20;
         if self.is_large {
             options.checked_bytes_max = 0;

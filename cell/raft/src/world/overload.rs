@@ -192,3 +192,22 @@ fn a_follower_whose_apply_stands_still_takes_the_log_slowly_and_needs_no_snapsho
         assert_eq!((world.status(leader).term, world.net.bulk_carried()), (term, 0));
     });
 }
+
+#[test]
+fn rows_that_hold_much_memory_make_a_checkpoint_due() {
+    for (memory_bytes, is_written) in [(None, false), (Some(64 << 10), true)] {
+        run(|| async move {
+            let mut world = World::new(1);
+            world.slots[0].checkpoint_memory_bytes = memory_bytes;
+            world.start(0).await;
+            world.found(1).await;
+            let replica = world.replica(world.leader().await);
+            assert!(replica.checkpoint().await);
+            let durable = || replica.read(|state| state.durable().0).unwrap();
+            let before = durable();
+            assert!(replica.propose_many((1..=50).map(message).collect()).await.iter().all(Result::is_ok));
+            sleep(Duration::from_secs(5)).await;
+            assert_eq!(durable() > before, is_written);
+        });
+    }
+}

@@ -13,6 +13,18 @@ use rustix::process::{
 /// A thread then gets a third of what another one gets of a busy core (`sched(7)`): three replicas count as one, and none starves.
 const NICER_BY: i32 = 5;
 
+/// Where a container finds its own control group.
+pub const CGROUP: &str = "/sys/fs/cgroup";
+
+/// Control groups of version 1 say "none" by a number near 2^63.
+const MEMORY_LIMIT_MAX: u64 = 1 << 50;
+
+/// The bytes of memory that this control group may have, of version 2 or 1 (`cgroups(7)`). `None` where there is no limit to be read.
+pub fn memory_limit(cgroup: &Path) -> Option<u64> {
+    let read = |file| std::fs::read_to_string(cgroup.join(file)).ok()?.trim().parse().ok();
+    ["memory.max", "memory/memory.limit_in_bytes"].into_iter().find_map(read).filter(|bytes| *bytes < MEMORY_LIMIT_MAX)
+}
+
 /// Asks for SIGKILL when the parent ends. Call from the main thread, before others start: the kernel ties the request
 /// to the thread that makes it. Errors if the parent is gone already.
 pub fn die_with_parent(parent: u32) -> io::Result<()> {
@@ -60,4 +72,22 @@ pub fn read_secret(path: &Path) -> io::Result<String> {
 /// This process's id.
 pub fn id() -> u32 {
     std::process::id()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_of_memory_is_read_in_both_versions_and_so_is_none() {
+        for (file, none) in [("memory.max", "max\n"), ("memory/memory.limit_in_bytes", "9223372036854771712\n")] {
+            let cgroup = tempfile::tempdir().unwrap();
+            std::fs::create_dir(cgroup.path().join("memory")).unwrap();
+            assert_eq!(memory_limit(cgroup.path()), None);
+            for (text, limit) in [("4294967296\n", Some(4 << 30)), (none, None)] {
+                std::fs::write(cgroup.path().join(file), text).unwrap();
+                assert_eq!(memory_limit(cgroup.path()), limit, "{file}");
+            }
+        }
+    }
 }
