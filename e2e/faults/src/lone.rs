@@ -12,8 +12,6 @@ use crate::chatctl::Chatctl;
 use crate::cluster::LocalCluster;
 use crate::logs;
 
-const LOG_FILE: &str = "c0-0.log";
-
 /// Ends with the test.
 #[derive(Debug)]
 pub struct LoneReplica {
@@ -41,7 +39,7 @@ impl LoneReplica {
         founder.forget();
 
         let [client, peer, admin, metrics] = free_ports()?;
-        let log = File::create(folder.path().join(LOG_FILE))?;
+        let log = File::create(folder.path().join("c0-0.log"))?;
         let mut command = std::process::Command::new(Chatctl::find()?.path());
         command
             .args(["cell", "--cluster", "local", "--cell", "c0", "--replica", "c0-0", "--data"])
@@ -61,9 +59,9 @@ impl LoneReplica {
         Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, is_good: false, folder })
     }
 
-    /// What it has logged so far.
+    /// What it has logged so far, also while it was founded.
     pub fn log(&self) -> anyhow::Result<String> {
-        std::fs::read_to_string(self.folder.path().join(LOG_FILE)).context("failed to read the replica's log")
+        logs::read_all(&[self.folder.path()])
     }
 
     /// The end of a test that went well: nothing to print.

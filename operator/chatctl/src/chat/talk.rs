@@ -180,10 +180,13 @@ impl Talk {
             self.followed.pop_front();
         }
         let Sent { conversation, cseq, .. } = sent;
-        let is_early = |ticks: &Ticks| self.early.get(&(conversation, *ticks)).is_some_and(|upto| cseq <= *upto);
-        let early: Vec<_> = [Ticks::Delivered, Ticks::Read].into_iter().filter(is_early).collect();
-        let lines = [Ticks::Sent].iter().chain(&early).map(|ticks| print(tick_line(*ticks, &text))).collect();
-        self.followed.push_back(Own { conversation, cseq, text, ticks: early.last().copied().unwrap_or(Ticks::Sent) });
+        let mut lines = vec![print(tick_line(Ticks::Sent, &text))];
+        self.followed.push_back(Own { conversation, cseq, text, ticks: Ticks::Sent });
+        for ticks in [Ticks::Delivered, Ticks::Read] {
+            if let Some(&upto) = self.early.get(&(conversation, ticks)) {
+                lines.extend(self.tick(conversation, upto, ticks));
+            }
+        }
         lines
     }
 
@@ -348,6 +351,11 @@ impl Talk {
             let early = self.early.entry((conversation, ticks)).or_insert(upto);
             *early = upto.max(*early);
         }
+        self.tick(conversation, upto, ticks)
+    }
+
+    /// A line for each own message that has not had these ticks yet.
+    fn tick(&mut self, conversation: ConversationId, upto: Cseq, ticks: Ticks) -> Vec<Do> {
         let news = self
             .followed
             .iter_mut()
