@@ -48,6 +48,7 @@ impl Client {
     }
 
     /// Has messages that are sent there from now on end by themselves after a time, or stay again. In a group its admins may.
+    /// It waits for what was written there before, and what is written afterwards waits for its answer, be that an error.
     ///
     /// # Errors
     /// As for [`Self::history`].

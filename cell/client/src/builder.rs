@@ -35,7 +35,7 @@ enum StoreChoice {
 impl Builder {
     pub(crate) fn new(device: DeviceId) -> Self {
         Self {
-            config: Config { device, urls: Vec::new(), user: None, keep_cursor: false },
+            config: Config { device, urls: Vec::new(), user: None, keep_cursor: false, has_one_token: false },
             tokens: Arc::new(|| Box::pin(async { Err("the application set no token provider".into()) })),
             store: StoreChoice::Memory,
             seed: None,
@@ -69,13 +69,16 @@ impl Builder {
         T: Future<Output = Result<String, TokenError>> + Send + 'static,
     {
         self.tokens = Arc::new(move || Box::pin(provider()));
+        self.config.has_one_token = false;
         self
     }
 
-    /// One token for good, for short-lived clients.
+    /// One token for good, for short-lived clients: the client stops when it has expired.
     pub fn token(self, token: impl Into<String>) -> Self {
         let token = token.into();
-        self.tokens(move || std::future::ready(Ok(token.clone())))
+        let mut builder = self.tokens(move || std::future::ready(Ok(token.clone())));
+        builder.config.has_one_token = true;
+        builder
     }
 
     /// Whom the token must name; the client stops when it names another.
@@ -98,6 +101,9 @@ impl Builder {
 
     /// Keeps the cursor beside the outbox, so that a restarted client gets what it missed instead of a
     /// [`Reset`](crate::ClientEvent::Reset). For applications that keep what they were shown.
+    ///
+    /// The last events of a run can come again in the next: those of the last 200 ms before a crash, those taken while a large
+    /// group's messages were awaited, and those taken after the client had stopped. Know messages by conversation and `cseq`.
     pub fn keep_cursor(mut self) -> Self {
         self.config.keep_cursor = true;
         self

@@ -136,6 +136,12 @@ impl Client {
         }
     }
 
+    /// Tells the others that the user is writing; call it every few seconds while that lasts. Without a connection nothing is told.
+    pub async fn typing(&self, conversation: ConversationId) {
+        // A client that has stopped has no connection.
+        self.request(Request::Typing { conversation }).await.unwrap_or_default();
+    }
+
     /// The server's time: a round trip through whatever connection there is.
     ///
     /// # Errors

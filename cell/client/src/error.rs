@@ -28,7 +28,8 @@ pub enum Error {
     /// See [`crate::session::QUERY_TIME_MAX`].
     #[error("no answer in time")]
     TimedOut,
-    /// A send that got this as its answer stays in the outbox: whether it arrived is unknown.
+    /// From a [`SendHandle`](crate::SendHandle): the message stays in the outbox, and whether it arrived is unknown. From
+    /// [`Client::send`](crate::Client::send): it has not entered the outbox.
     #[error("the client has stopped: {0}")]
     Stopped(StopReason),
     /// The server answered something else than was asked.

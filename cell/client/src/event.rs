@@ -8,9 +8,11 @@ use cell_types::{
 };
 
 use crate::error::{SendFailure, StopReason};
+use crate::session::Sent;
 use crate::target::SendTarget;
 
-/// One thing that happened. What comes from the mailbox comes in its order, each entry once, without gaps.
+/// One thing that happened. What comes from the mailbox comes in its order, each entry once, without gaps; after a restart, see
+/// [`Builder::keep_cursor`](crate::Builder::keep_cursor).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientEvent {
     /// A server said welcome; what was missed follows, then [`ClientEvent::Live`].
@@ -62,6 +64,8 @@ pub enum ClientEvent {
     /// A message of a large group as it is now: it was edited, deleted or reacted to since it was shown, or since before the
     /// application came to know the group. May come again for the same change, and after a restart for none.
     Changed(MessageView),
+    /// A send that an earlier run left in the outbox, and for which nobody has a handle, is durable; it left the outbox.
+    Sent(Sent),
     /// This send will not be tried again; it left the outbox.
     SendFailed { mid: MessageId, to: SendTarget, why: SendFailure },
     /// Another connection of the same user and device took this one's place. The client has stopped.

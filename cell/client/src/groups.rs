@@ -26,6 +26,9 @@ pub struct ReceiptsPage {
 
 /// Changes with a `mid` are carried out once, however often they are asked for with it. So when one fails with an error
 /// that [is temporary](Error::is_temporary), ask again with the same `mid` and the same arguments.
+///
+/// Later messages and changes of a group wait for the answer to a change of its members or roles; a removal waits only if those users
+/// are being added. They go also if that answer is an error: where that matters, await it first.
 impl Client {
     /// A fresh id for a change.
     ///
@@ -55,8 +58,7 @@ impl Client {
         }
     }
 
-    /// Adds at most 256 members to a group, as an admin of it, once what was written there before has left the outbox. Later
-    /// calls can overtake it: await it before sending what the new members are to get.
+    /// Adds at most 256 members to a group, as an admin of it, once what was written there before has left the outbox.
     ///
     /// # Errors
     /// As for [`Self::history`], and [`Error::TooLarge`].

@@ -35,11 +35,11 @@ pub use builder::Builder;
 pub use cell_protocol::limits::CONVERSATIONS_LIMIT_MAX;
 pub use cell_protocol::{
     ConversationView, ErrorCode, ErrorFrame, MemberView, MessageView, Page, PageMore, PresenceView, ReceiptView,
-    Snapshot, WhyFresh,
+    Resume, Snapshot, WhyFresh,
 };
 pub use cell_types::{
-    Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, GroupHistory, MemberChange, MemberRole, MessageId,
-    Reaction, Timestamp, Ttl, Useq, UserId,
+    Audience, Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, GroupHistory, MemberChange, MemberRole,
+    MessageId, PushRegistration, QuietHours, Reaction, Timestamp, Ttl, Useq, UserId,
 };
 pub use client::{Client, ConversationsPage, HistoryPage, SendHandle};
 pub use error::{Error, SendFailure, StopReason};

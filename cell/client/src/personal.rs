@@ -1,7 +1,7 @@
-//! What an application changes for its user alone. Every device of the user hears of it, nobody else.
+//! What an application changes for its user alone. Nobody else hears of it.
 
 use cell_protocol::{Answer, Command};
-use cell_types::{Audience, ConversationId, Cseq, Timestamp, UserId};
+use cell_types::{Audience, ConversationId, Cseq, PushRegistration, Timestamp, UserId};
 
 use crate::client::Client;
 use crate::error::Error;
@@ -49,6 +49,22 @@ impl Client {
     /// As for [`Self::history`].
     pub async fn show_presence(&self, to: Audience) -> Result<(), Error> {
         self.decide(Command::ShowPresence { to }).await
+    }
+
+    /// Has this device told by push of messages that no device of the user takes. It replaces what the device registered before.
+    ///
+    /// # Errors
+    /// As for [`Self::history`]; a provider that the cluster has not set up is refused.
+    pub async fn register_push(&self, registration: PushRegistration) -> Result<(), Error> {
+        self.decide(Command::RegisterPush(registration)).await
+    }
+
+    /// Ends that. Call it when the user signs out: another user's registration of the same token does not.
+    ///
+    /// # Errors
+    /// As for [`Self::history`].
+    pub async fn unregister_push(&self) -> Result<(), Error> {
+        self.decide(Command::UnregisterPush).await
     }
 
     async fn decide(&self, command: Command) -> Result<(), Error> {

@@ -14,6 +14,16 @@ pub enum SendTarget {
     Conversation(ConversationId),
 }
 
+impl SendTarget {
+    /// Whether what `sender` sends here goes into this conversation.
+    pub(crate) fn is(&self, conversation: ConversationId, sender: &UserId) -> bool {
+        match self {
+            Self::User(user) => ConversationId::direct(sender, user) == conversation,
+            Self::Conversation(named) => *named == conversation,
+        }
+    }
+}
+
 impl From<UserId> for SendTarget {
     fn from(user: UserId) -> Self {
         Self::User(user)

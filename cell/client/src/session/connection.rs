@@ -118,10 +118,15 @@ impl Session {
             Verdict::Resume if is_planned => self.lost(now, Wait::Planned, &why),
             Verdict::Resume => self.lost(now, Wait::Backoff, &why),
             Verdict::Later => self.lost(now, Wait::Later, &why),
-            Verdict::Refresh => {
-                self.tokens.clear();
-                self.lost(now, Wait::Backoff, &why);
-            }
+            Verdict::Refresh => match refused {
+                Some((message, Freshness::Fresh)) if self.config.has_one_token => {
+                    self.stop(StopReason::TokenRefused { message });
+                }
+                _ => {
+                    self.tokens.clear();
+                    self.lost(now, Wait::Backoff, &why);
+                }
+            },
             Verdict::Resync => {
                 self.position.drop_cursor();
                 self.lost(now, Wait::Backoff, &why);
@@ -164,6 +169,10 @@ impl Session {
             State::Stopped(_) => return,
             State::Connecting { .. } | State::Open(_) => self.outputs.push(Output::Disconnect),
             State::Waiting { .. } | State::FetchingToken { .. } => {}
+        }
+        if !matches!(why, StopReason::Store { .. }) {
+            // Who has just sent hears that the message is kept, before that there is no answer.
+            self.save_sends();
         }
         let stopped = || Error::Stopped(why.clone());
         for request in self.queries.drain() {

@@ -20,7 +20,7 @@ pub(super) const UNANSWERED_MAX: usize = 8;
 pub(super) const FEED_LEN_MAX: usize =
     PULLED_MAX + UNANSWERED_MAX * HISTORY_LIMIT_MAX as usize + 2 * WINDOW_EVENTS_MAX as usize;
 
-/// News about the connection that wait for the application; the oldest go first, the latest say it all.
+/// News about the connection that wait for the application; typing goes first, then the oldest: the latest say it all.
 const NEWS_MAX: usize = 16;
 
 /// A place in the mailbox. A snapshot begins a new generation; places of earlier ones mean nothing any more.
@@ -38,7 +38,7 @@ enum Item {
     /// place: a message that a large group's head told of.
     Mail(Option<ClientEvent>, Option<Mark>),
     /// About the outbox.
-    Failure(ClientEvent),
+    Outcome(ClientEvent),
 }
 
 /// An event that the application has and did not take yet.
@@ -50,7 +50,7 @@ struct Handed {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    Failure,
+    Outcome,
     Pulled,
     Other,
 }
@@ -61,7 +61,7 @@ pub(super) struct Feed {
     handed: VecDeque<Handed>,
     /// The last place that was taken with all before it.
     taken: Option<Mark>,
-    failures: usize,
+    outcomes: usize,
     /// Messages of large groups that ever waited here.
     pulled: u64,
     /// Those of them that do not wait any more.
@@ -75,11 +75,11 @@ impl Feed {
     pub(super) fn unheard(&mut self) {
         let queued = self.queue.drain(..).filter_map(|item| match item {
             Item::Mail(_, mark) => mark,
-            Item::News(_) | Item::Failure(_) => None,
+            Item::News(_) | Item::Outcome(_) => None,
         });
         let last = self.handed.drain(..).filter_map(|handed| handed.mark).chain(queued).last();
         self.taken = last.or(self.taken);
-        (self.failures, self.pulled_taken) = (0, self.pulled);
+        (self.outcomes, self.pulled_taken) = (0, self.pulled);
         self.is_unheard = true;
     }
 
@@ -88,12 +88,20 @@ impl Feed {
             return;
         }
         let is_news = |item: &Item| matches!(item, Item::News(_));
-        if self.queue.iter().filter(|item| is_news(item)).count() >= NEWS_MAX
-            && let Some(oldest) = self.queue.iter().position(is_news)
+        let is_typing = |item: &Item| matches!(item, Item::News(ClientEvent::Typing { .. }));
+        let last = self.queue.iter_mut().rfind(|item| is_news(item) && !is_typing(item));
+        if let (Some(Item::News(ClientEvent::Presence { users: told })), ClientEvent::Presence { users }) =
+            (last, &event)
+        {
+            told.retain(|old| users.iter().all(|new| new.user != old.user));
+            return told.extend_from_slice(users);
+        }
+        self.queue.push_back(Item::News(event));
+        if self.queue.iter().filter(|item| is_news(item)).count() > NEWS_MAX
+            && let Some(oldest) = self.queue.iter().position(is_typing).or_else(|| self.queue.iter().position(is_news))
         {
             self.queue.remove(oldest);
         }
-        self.queue.push_back(Item::News(event));
     }
 
     pub(super) fn push_mail(&mut self, event: Option<ClientEvent>, mark: Mark) {
@@ -121,17 +129,17 @@ impl Feed {
         self.push_mail(Some(event), mark);
     }
 
-    pub(super) fn push_failure(&mut self, event: ClientEvent) {
+    pub(super) fn push_outcome(&mut self, event: ClientEvent) {
         if self.is_unheard {
             return;
         }
-        self.failures += 1;
-        self.queue.push_back(Item::Failure(event));
+        self.outcomes += 1;
+        self.queue.push_back(Item::Outcome(event));
     }
 
-    /// Failed sends that the application has not taken; they count against the outbox's limit.
-    pub(super) fn failures(&self) -> usize {
-        self.failures
+    /// Ends of sends that the application has not taken; they count against the outbox's limit.
+    pub(super) fn outcomes(&self) -> usize {
+        self.outcomes
     }
 
     /// How many messages of large groups were given to this feed.
@@ -161,7 +169,7 @@ impl Feed {
     pub(super) fn next(&mut self) -> Option<ClientEvent> {
         let (event, kind, mark) = match self.queue.pop_front()? {
             Item::News(event) => (Some(event), Kind::Other, None),
-            Item::Failure(event) => (Some(event), Kind::Failure, None),
+            Item::Outcome(event) => (Some(event), Kind::Outcome, None),
             Item::Mail(event, None) => (event, Kind::Pulled, None),
             Item::Mail(event, mark) => (event, Kind::Other, mark),
         };
@@ -175,7 +183,7 @@ impl Feed {
         for _ in 0..count {
             let Some(Handed { kind, mark }) = self.handed.pop_front() else { break };
             match kind {
-                Kind::Failure => self.failures = self.failures.saturating_sub(1),
+                Kind::Outcome => self.outcomes = self.outcomes.saturating_sub(1),
                 Kind::Pulled => self.pulled_taken += 1,
                 Kind::Other => {}
             }

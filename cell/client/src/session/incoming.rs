@@ -301,8 +301,9 @@ impl Session {
     fn sent(&mut self, sent: Sent) {
         let Some(entry) = self.sends.accepted(sent.mid) else { return };
         self.records.push(Record::Done(sent.mid));
-        if let Some(request) = entry.request {
-            self.outputs.push(Output::Sent { request, result: Ok(sent) });
+        match entry.request {
+            Some(request) => self.outputs.push(Output::Sent { request, result: Ok(sent) }),
+            None => self.feed.push_outcome(ClientEvent::Sent(sent)),
         }
     }
 
@@ -319,6 +320,6 @@ impl Session {
         if let Some(request) = request {
             self.outputs.push(Output::Sent { request, result: Err(Error::Send(why.clone())) });
         }
-        self.feed.push_failure(ClientEvent::SendFailed { mid: send.mid, to: send.to, why });
+        self.feed.push_outcome(ClientEvent::SendFailed { mid: send.mid, to: send.to, why });
     }
 }

@@ -19,6 +19,8 @@ pub struct Config {
     pub user: Option<UserId>,
     /// Whether the cursor goes to the store.
     pub keep_cursor: bool,
+    /// The provider always gives the same: the session stops when that has expired.
+    pub has_one_token: bool,
 }
 
 /// Both clocks, as the driver reads them.
@@ -54,6 +56,8 @@ pub enum Input {
     Send { request: RequestId, to: SendTarget, body: Body, re: Option<Cseq> },
     /// The application asks.
     Query { request: RequestId, command: Command },
+    /// The user is writing there.
+    Typing { conversation: ConversationId },
     /// The store failed at [`Output::Persist`]; the outputs behind it were not performed.
     StoreFailed { message: String },
     /// The application ends the session.

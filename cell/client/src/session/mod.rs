@@ -9,6 +9,7 @@
 
 mod addresses;
 mod backoff;
+mod changes;
 mod connection;
 mod feed;
 mod incoming;
@@ -25,10 +26,10 @@ mod tests;
 mod tokens;
 mod verdict;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_types::{MessageId, UserId};
+use cell_types::{ConversationId, MessageId, UserId};
 use rand::rngs::StdRng;
 
 pub use self::backoff::{BACKOFF_FIRST, BACKOFF_MAX};
@@ -69,6 +70,8 @@ pub struct Session {
     queries: Queries,
     pulls: Pulls,
     places: Places,
+    /// Where the user is writing, until that is told.
+    typing: BTreeSet<ConversationId>,
     records: Vec<Record>,
     outputs: Vec<Output>,
     /// When outputs were last taken: what was not due then is still to come.
@@ -110,6 +113,7 @@ impl Session {
             queries: Queries::default(),
             pulls: Pulls::new(groups, owed, left_out_since),
             places: Places::default(),
+            typing: BTreeSet::new(),
             records: Vec::new(),
             outputs: Vec::new(),
             flushed_at: Duration::ZERO,
@@ -151,6 +155,7 @@ impl Session {
                     self.outputs.push(Output::Answer { request, result: Err(Error::Busy) });
                 }
             }
+            Input::Typing { conversation } => drop(self.typing.insert(conversation)),
             Input::StoreFailed { message } => self.stop(StopReason::Store { message }),
             Input::Close => self.close(now),
         }
@@ -228,7 +233,7 @@ impl Session {
     fn send(&mut self, request: RequestId, send: SavedSend) {
         let refused = match self.stopped() {
             Some(error) => Some(error),
-            None if self.sends.len() + self.feed.failures() >= OUTBOX_LEN_MAX => Some(Error::OutboxFull),
+            None if self.sends.len() + self.feed.outcomes() >= OUTBOX_LEN_MAX => Some(Error::OutboxFull),
             None => None,
         };
         match refused {

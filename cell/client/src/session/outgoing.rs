@@ -4,6 +4,7 @@ use cell_protocol::limits::HISTORY_LIMIT_MAX;
 use cell_protocol::{ClientFrame, ClientMessage, Command, Page, write_client};
 use cell_types::Useq;
 
+use super::changes::Changes;
 use super::io::{Now, Output};
 use super::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, Asked, Link, Phase};
 use super::{Session, State};
@@ -20,13 +21,17 @@ impl Session {
     /// Everything that can go out now, as text messages. What must be kept before is in `records`.
     pub(super) fn flush(&mut self, now: Now) -> Vec<String> {
         let mut frames = Vec::new();
+        self.flush_typing(&mut frames);
         self.flush_queries(now, &mut frames);
         self.flush_pulls(now, &mut frames);
         self.flush_sends(now, &mut frames);
         self.flush_ping(now, &mut frames);
         self.save_sends();
         self.flush_ack(now, &mut frames);
-        self.save_cursor(frames.iter().any(|frame| frame.ack.is_some()));
+        // A snapshot and a `hello` count as acks: none follows them.
+        let follows_ack = matches!(&self.state, State::Open(link) if link.ack_due.is_some());
+        let is_acked = frames.iter().any(|frame| frame.ack.is_some());
+        self.save_cursor(is_acked || (self.position.is_unsaved() && !follows_ack));
         match &mut self.state {
             State::Open(link) if !frames.is_empty() => {
                 link.said = now.elapsed;
@@ -37,16 +42,13 @@ impl Session {
     }
 
     fn flush_queries(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
-        let State::Open(link) = &mut self.state else { return };
-        let waits = |request, command: &Command| match command {
-            // What is still to be sent to a group would be refused afterwards.
-            Command::Leave { conversation: Ok(group), .. } => self.sends.has_any_for(&(*group).into(), u64::MAX),
-            // What was written before is not for those who come.
-            Command::AddMembers { conversation: Ok(group), .. } => self.sends.has_any_for(&(*group).into(), request),
-            _ => false,
-        };
+        let (State::Open(link), Some(user)) = (&mut self.state, &self.user) else { return };
         while link.is_welcome() && link.room() > 0 {
-            let Some((request, command)) = self.queries.next(waits) else { return };
+            let changes = Changes::among(&self.queries, user);
+            let waits = |request, command: &Command| changes.hold_query(request, command, &self.sends);
+            let Some((request, command)) = self.queries.next(waits).and_then(|place| self.queries.ask(place)) else {
+                return;
+            };
             match frame_for(link, Asked::Query(request), command, now) {
                 Some(frame) => frames.push(frame),
                 None if self.queries.answered(request) => {
@@ -73,10 +75,12 @@ impl Session {
 
     fn flush_sends(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let mut too_large = Vec::new();
-        match &mut self.state {
+        match (&mut self.state, &self.user) {
             // Sends wait for `live`, so that what is unanswered goes first.
-            State::Open(link) if link.phase == Phase::Live => {
-                for outgoing in self.sends.next_batch(now, link.room_for_sends(), &mut self.records) {
+            (State::Open(link), Some(user)) if link.phase == Phase::Live => {
+                let changes = Changes::among(&self.queries, user);
+                let waits = |request, to: &_| changes.hold_send(request, to);
+                for outgoing in self.sends.next_batch(now, link.room_for_sends(), waits, &mut self.records) {
                     let mid = outgoing.send.mid;
                     let command = Command::Send {
                         to: outgoing.send.to.into(),
@@ -100,6 +104,15 @@ impl Session {
         }
     }
 
+    /// Before the message that was being written, and never on a later connection: then it would be no news.
+    fn flush_typing(&mut self, frames: &mut Vec<ClientFrame>) {
+        let typing = std::mem::take(&mut self.typing).into_iter();
+        if matches!(&self.state, State::Open(link) if link.is_welcome()) {
+            let frame = |id| ClientFrame { ack: None, message: ClientMessage::Typing { conversation: Ok(id) } };
+            frames.extend(typing.map(frame));
+        }
+    }
+
     /// Asks a server that does not answer whether it is still there.
     fn flush_ping(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let State::Open(link) = &mut self.state else { return };
@@ -110,7 +123,7 @@ impl Session {
     }
 
     /// New sends go to the store, with the fact that they go out now where they do.
-    fn save_sends(&mut self) {
+    pub(super) fn save_sends(&mut self) {
         let unsaved = self.sends.unsaved();
         let mut in_outbox = Vec::new();
         for (send, request) in unsaved {
@@ -168,8 +181,8 @@ impl Session {
             // First: a place that is ahead of the cursor does no harm, one behind it shows messages twice.
             self.records.push(Record::Groups(groups));
         }
-        if is_acked && let Some(taken) = self.position.taken() {
-            self.records.push(Record::Cursor(taken.clone()));
+        if is_acked && let Some(taken) = self.position.unsaved() {
+            self.records.push(Record::Cursor(taken));
         }
     }
 

@@ -24,6 +24,8 @@ pub(super) struct Position {
     generation: u64,
     /// What the application itself has taken: what a restart may resume from.
     taken: Option<Resume>,
+    /// The store does not have that yet.
+    is_unsaved: bool,
     /// The epoch of a cursor that a server told to drop.
     dropped: Option<String>,
 }
@@ -38,9 +40,13 @@ impl Position {
         self.cursor.as_ref()
     }
 
-    /// What a restarted client may resume from.
-    pub(super) fn taken(&self) -> Option<&Resume> {
-        self.taken.as_ref()
+    pub(super) fn is_unsaved(&self) -> bool {
+        self.is_unsaved
+    }
+
+    /// What a restarted client may resume from, if that is new since the last call.
+    pub(super) fn unsaved(&mut self) -> Option<Resume> {
+        std::mem::take(&mut self.is_unsaved).then(|| self.taken.clone())?
     }
 
     pub(super) fn seen(&self) -> Useq {
@@ -83,7 +89,7 @@ impl Position {
     pub(super) fn take(&mut self, mark: Mark) {
         self.skip(mark);
         if mark.generation == self.generation && self.taken != self.cursor {
-            self.taken = self.cursor.clone();
+            (self.taken, self.is_unsaved) = (self.cursor.clone(), true);
         }
     }
 
@@ -137,7 +143,7 @@ mod tests {
         assert_eq!(position.resume().unwrap().useq, Useq::new(10));
         position.take(mark);
         assert_eq!(position.resume().unwrap().useq, Useq::new(11));
-        assert_eq!(position.taken(), position.resume());
+        assert_eq!(position.unsaved().as_ref(), position.resume());
     }
 
     #[test]
@@ -148,8 +154,8 @@ mod tests {
         assert_eq!(why, WhyFresh::Epoch);
         position.take(old);
         assert_eq!(position.resume(), Some(&Resume { ep: "k2".into(), useq: Useq::new(3) }));
-        assert_eq!(position.taken().unwrap().ep, "k1", "the application has not taken the snapshot yet");
+        assert_eq!(position.unsaved(), None, "the application has not taken the snapshot yet");
         position.take(reset);
-        assert_eq!(position.taken(), position.resume());
+        assert_eq!(position.unsaved().as_ref(), position.resume());
     }
 }

@@ -229,10 +229,12 @@ impl Pulls {
         let last = messages.last().map_or(shown.cseq, |last| last.cseq.max(shown.cseq));
         let is_exact = self.exact.contains(&from);
         let news = |message: MessageView| {
-            if message.cseq > shown.cseq {
-                return (!is_history(&message)).then_some(ClientEvent::Message(message));
+            let is_beyond = message.cseq > shown.cseq;
+            if is_beyond && !is_history(&message) {
+                return Some(ClientEvent::Message(message));
             }
-            (is_exact || has_changed(&message)).then_some(ClientEvent::Changed(message))
+            // The application may have read that history.
+            ((is_exact && !is_beyond) || has_changed(&message)).then_some(ClientEvent::Changed(message))
         };
         let new: Vec<_> = messages.into_iter().filter_map(news).collect();
         shown.cseq = last;

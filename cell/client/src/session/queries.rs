@@ -36,9 +36,18 @@ impl Queries {
         true
     }
 
-    /// The oldest one that need not wait.
-    pub(super) fn next(&mut self, waits: impl Fn(RequestId, &Command) -> bool) -> Option<(RequestId, Command)> {
-        let place = self.waiting.iter().position(|(request, query)| !waits(*request, &query.command))?;
+    pub(super) fn unanswered(&self) -> impl Iterator<Item = (RequestId, &Command)> {
+        let waiting = self.waiting.iter().map(|(request, query)| (request, query));
+        self.asked.iter().chain(waiting).map(|(request, query)| (*request, &query.command))
+    }
+
+    /// The place of the oldest one that is not asked, and need not wait.
+    pub(super) fn next(&self, waits: impl Fn(RequestId, &Command) -> bool) -> Option<usize> {
+        self.waiting.iter().position(|(request, query)| !waits(*request, &query.command))
+    }
+
+    /// It goes out now.
+    pub(super) fn ask(&mut self, place: usize) -> Option<(RequestId, Command)> {
         let (request, query) = self.waiting.remove(place)?;
         let command = query.command.clone();
         self.asked.insert(request, query);

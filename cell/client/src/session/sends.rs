@@ -15,7 +15,7 @@ use super::io::{Now, RequestId};
 use crate::store::{Record, SavedSend};
 use crate::target::SendTarget;
 
-/// Sends in the outbox, with the failed ones that the application has not taken: some hours of typing without a
+/// Sends in the outbox, with those whose end is an event that the application has not taken: some hours of typing without a
 /// network, and what memory bears.
 pub const OUTBOX_LEN_MAX: usize = 10_000;
 
@@ -99,9 +99,10 @@ impl Sends {
         self.entries.len()
     }
 
-    /// Whether something for a target is left that was asked for before a request, or by an earlier process.
-    pub(super) fn has_any_for(&self, to: &SendTarget, before: RequestId) -> bool {
-        self.entries.iter().any(|entry| entry.send.to == *to && entry.request.is_none_or(|request| request < before))
+    /// Of what is left and was asked for before a request, or by an earlier process.
+    pub(super) fn targets_before(&self, before: RequestId) -> impl Iterator<Item = &SendTarget> {
+        let earlier = self.entries.iter().filter(move |entry| entry.request.is_none_or(|request| request < before));
+        earlier.map(|entry| &entry.send.to)
     }
 
     pub(super) fn push(&mut self, send: SavedSend, request: RequestId) {
@@ -132,8 +133,14 @@ impl Sends {
         expired
     }
 
-    /// What goes out now: at most `room`, each behind its predecessor. `records` gets what must be kept before.
-    pub(super) fn next_batch(&mut self, now: Now, room: usize, records: &mut Vec<Record>) -> Vec<Outgoing> {
+    /// What goes out now: at most `room`, each behind its predecessor, and none that `waits`. `records` gets what must be kept before.
+    pub(super) fn next_batch(
+        &mut self,
+        now: Now,
+        room: usize,
+        waits: impl Fn(RequestId, &SendTarget) -> bool,
+        records: &mut Vec<Record>,
+    ) -> Vec<Outgoing> {
         let mut batch = Vec::new();
         let mut last: BTreeMap<&SendTarget, Before> = BTreeMap::new();
         let mut blocked: BTreeSet<&SendTarget> = BTreeSet::new();
@@ -142,7 +149,7 @@ impl Sends {
             if batch.len() >= room || is_slow {
                 break;
             }
-            let Entry { send, is_saved, is_in_flight, after, is_refused, .. } = entry;
+            let Entry { send, request, is_saved, is_in_flight, after, is_refused } = entry;
             let before = last.get(&send.to).copied();
             let in_flight = before.map_or(0, |before| before.in_flight) + 1;
             if *is_in_flight {
@@ -152,7 +159,8 @@ impl Sends {
             let is_held = self.holds.get(&send.to).is_some_and(|hold| !hold.is_over(now.elapsed));
             let is_alone = *is_refused && before.is_some_and(|before| !before.goes_now);
             let is_beyond = self.windows.get(&send.to).is_some_and(|window| in_flight > *window);
-            if is_held || is_alone || is_beyond || blocked.contains(&send.to) {
+            let is_overtaking = || request.is_some_and(|request| waits(request, &send.to));
+            if is_held || is_alone || is_beyond || blocked.contains(&send.to) || is_overtaking() {
                 blocked.insert(&send.to);
                 continue;
             }

@@ -8,7 +8,7 @@ mod task;
 mod tls;
 
 use cell_protocol::{Answer, Command};
-use cell_types::{Body, Cseq, MessageId};
+use cell_types::{Body, ConversationId, Cseq, MessageId};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::error::Error;
@@ -41,6 +41,9 @@ pub(crate) enum Request {
     Query {
         command: Command,
         answered: oneshot::Sender<Result<Answer, Error>>,
+    },
+    Typing {
+        conversation: ConversationId,
     },
     /// A fresh id for a change.
     NewMid {

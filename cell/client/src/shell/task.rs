@@ -144,7 +144,7 @@ impl Task {
     fn take_in(&mut self, wake: Wake) {
         let now = self.clock.now();
         match wake {
-            Wake::Request(None) => self.session.handle(now, Input::Close),
+            Wake::Request(None) => self.close(),
             Wake::Request(Some(request)) => {
                 self.request(request);
                 for _ in 1..REQUESTS_AT_ONCE {
@@ -180,6 +180,12 @@ impl Task {
         }
     }
 
+    /// What was taken until now is acked with it.
+    fn close(&mut self) {
+        self.note_taken();
+        self.session.handle(self.clock.now(), Input::Close);
+    }
+
     fn note_taken(&mut self) {
         let count = *self.taken.borrow_and_update();
         let more = count - self.taken_seen;
@@ -201,6 +207,7 @@ impl Task {
                 self.answers.insert(id, answered);
                 self.session.handle(now, Input::Query { request: id, command });
             }
+            Request::Typing { conversation } => self.session.handle(now, Input::Typing { conversation }),
             Request::NewMid { made } => {
                 if made.send(self.session.new_mid(now)).is_err() {
                     tracing::trace!("nobody waited for a fresh id");
@@ -208,9 +215,7 @@ impl Task {
             }
             Request::Close { done } => {
                 self.closed.push(done);
-                // What was taken until now is acked with it.
-                self.note_taken();
-                self.session.handle(now, Input::Close);
+                self.close();
             }
         }
     }

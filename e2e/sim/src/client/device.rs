@@ -411,6 +411,7 @@ fn session(setup: &Setup, saved: &Saved, start: u64) -> Session {
         urls: setup.gateways.iter().map(|slot| format!("{SCHEME}{slot}")).collect(),
         user: Some(setup.user.clone()),
         keep_cursor: setup.habits.keeps_cursor,
+        has_one_token: false,
     };
     Session::new(config, saved.clone(), StdRng::seed_from_u64(setup.seed.fork("session", start).0))
 }

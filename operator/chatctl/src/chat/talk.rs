@@ -237,7 +237,7 @@ impl Talk {
             {
                 vec![print(format!("! a message of an earlier run was not sent: {why}"))]
             }
-            ClientEvent::SendFailed { .. } => Vec::new(),
+            ClientEvent::SendFailed { .. } | ClientEvent::Sent(_) => Vec::new(),
             ClientEvent::Replaced => vec![Do::Stop(StopReason::Replaced)],
             ClientEvent::Stopped { why } => vec![Do::Stop(why)],
             ClientEvent::Timer { conversation, ttl, by, .. } => self.amended(conversation, timer_line(&by, ttl)),

@@ -138,3 +138,21 @@ fn closing_acks_what_was_taken() {
     assert_eq!((rig.acks(), rig.disconnects), (vec![10], 1));
     assert_eq!(rig.records, [Record::Cursor(cursor("k1", 10))]);
 }
+
+#[test]
+fn a_cursor_that_no_ack_will_name_is_stored_too() {
+    let mut rig = Rig::new();
+    rig.connect();
+    rig.go_live_from_snapshot(9);
+    rig.forget();
+    rig.take_all();
+    assert_eq!(rig.records, [Record::Cursor(cursor("k1", 9))], "a snapshot counts as acked");
+    rig.server([event(10)]);
+    rig.take_all();
+    rig.forget();
+    rig.close(None);
+    assert_eq!(rig.records, [Record::Cursor(cursor("k1", 10))], "and so does what the next hello names");
+    rig.reconnect(10);
+    rig.take_all();
+    assert_eq!(rig.records, [], "once");
+}

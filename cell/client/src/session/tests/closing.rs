@@ -124,6 +124,16 @@ fn a_refused_resume_token_is_replaced_by_a_fresh_jwt_and_a_refused_fresh_jwt_is_
 }
 
 #[test]
+fn an_expired_token_is_the_end_if_there_is_no_other() {
+    for has_one_token in [false, true] {
+        let mut rig = Rig::with(Saved::default(), |config| config.has_one_token = has_one_token);
+        rig.connect();
+        refuse_token(&mut rig, 4201);
+        assert_eq!(rig.session.is_stopped(), has_one_token);
+    }
+}
+
+#[test]
 fn a_jwt_that_has_waited_long_for_a_connection_is_replaced_when_it_is_refused() {
     let mut rig = Rig::new();
     while rig.token_fetches == 0 {

@@ -95,3 +95,20 @@ fn an_application_far_behind_makes_the_session_stop_reading_and_not_break() {
     rig.take_all();
     assert!(rig.session.wants_text());
 }
+
+#[test]
+fn typing_and_presence_push_out_neither_live_nor_each_users_last_state() {
+    let mut rig = Rig::new();
+    rig.connect();
+    rig.go_live_from_snapshot(9);
+    let seen = |name: &str, online| cell_protocol::PresenceView { user: user(name), online, seen: None };
+    rig.server([ServerFrame::Presence { users: vec![seen("carol", false)] }]);
+    for round in 0..100 {
+        rig.server([ServerFrame::Typing { conversation: conversation("bob"), from: user("bob") }]);
+        rig.server([ServerFrame::Presence { users: vec![seen("bob", round % 2 == 1)] }]);
+    }
+    let mut events = rig.take_all();
+    events.retain(|event| !matches!(event, ClientEvent::Typing { .. }));
+    let users = vec![seen("carol", false), seen("bob", true)];
+    assert_eq!(events[2..], [ClientEvent::Live, ClientEvent::Presence { users }]);
+}

@@ -468,6 +468,15 @@ fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
 }
 
 #[test]
+fn a_deletion_is_told_in_the_history_of_a_group_that_was_left_out() {
+    let (mut rig, deleted) = (left_out(), MessageView { rev: 1, deleted: true, body: None, ..said(group(1), 299) });
+    let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
+    let messages = vec![said(group(1), 298), deleted.clone()];
+    rig.server([ServerFrame::Answer { id: 1, answer: Answer::Page { conversation: group(1), messages, more } }]);
+    assert_eq!(rig.take_all().pop(), Some(ClientEvent::Changed(deleted)));
+}
+
+#[test]
 fn a_next_start_does_not_go_on_in_the_history_of_a_group_that_was_left_out() {
     let mut rig = left_out();
     rig.server([page_around_snapshot(1, 1..=5, 210)]);

@@ -1,6 +1,7 @@
 //! The session as data: what goes in, what comes out, rule by rule.
 
 mod acks;
+mod changes;
 mod closing;
 mod events;
 mod groups;
@@ -52,7 +53,8 @@ impl Rig {
 
     fn with(saved: Saved, change: impl FnOnce(&mut Config)) -> Self {
         let urls = vec!["ws://a".into()];
-        let mut config = Config { device: "phone".parse().unwrap(), urls, user: None, keep_cursor: true };
+        let mut config =
+            Config { device: "phone".parse().unwrap(), urls, user: None, keep_cursor: true, has_one_token: false };
         change(&mut config);
         Self {
             session: Session::new(config, saved, StdRng::seed_from_u64(7)),

@@ -201,3 +201,21 @@ fn a_send_that_is_never_answered_makes_the_session_connect_anew() {
     }
     assert_eq!(rig.disconnects, 1);
 }
+
+#[test]
+fn a_send_just_before_the_end_is_known_to_be_in_the_outbox() {
+    let mut rig = Rig::live(9);
+    let send = Input::Send { request: 1, to: user("bob").into(), body: to_body("bye").unwrap(), re: None };
+    rig.session.handle(rig.now, send);
+    rig.input(Input::Close);
+    assert!(matches!(&rig.records[..], [Record::Send(kept)] if kept.mid == rig.mid(1)));
+}
+
+#[test]
+fn that_a_send_of_an_earlier_run_has_arrived_is_an_event() {
+    let mut rig = Rig::with(Saved { sends: vec![saved_send(5, None)].into(), ..Saved::default() }, |_| {});
+    rig.connect();
+    rig.go_live_from_snapshot(9);
+    rig.ok(1, 3);
+    assert!(matches!(rig.take_all().pop(), Some(ClientEvent::Sent(sent)) if sent.mid == MessageId::from_u128(5)));
+}

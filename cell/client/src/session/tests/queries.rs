@@ -95,35 +95,12 @@ fn a_query_too_large_for_this_server_fails_instead_of_closing_the_connection() {
 }
 
 #[test]
-fn adding_waits_for_what_was_sent_to_the_group_before_and_for_nothing_later() {
-    let (mut rig, group) = (Rig::live(9), ConversationId::group(&user("alice"), MessageId::from_u128(1)));
-    let send = |request| Input::Send { request, to: group.into(), body: to_body("among us").unwrap(), re: None };
-    rig.input(send(1));
-    let (mid, users) = (MessageId::from_u128(2), vec![user("eve")]);
-    rig.input(Input::Query { request: 2, command: Command::AddMembers { mid, conversation: Ok(group), users } });
-    rig.input(send(3));
-    let is_add = |frame: &ClientFrame| {
-        matches!(frame.message, ClientMessage::Command { command: Command::AddMembers { .. }, .. })
-    };
-    assert!(!rig.frames.iter().any(is_add));
-    let id = rig.sends()[0].0;
-    rig.ok(id, 1);
-    assert!(rig.frames.iter().any(is_add));
-}
-
-#[test]
-fn leaving_waits_for_what_was_sent_to_the_group() {
-    let (mut rig, group) = (Rig::live(9), ConversationId::group(&user("alice"), MessageId::from_u128(1)));
+fn typing_is_told_at_once_or_never() {
+    let (mut rig, typing) = (Rig::live(9), Input::Typing { conversation: conversation("bob") });
+    rig.input(typing.clone());
     rig.close(None);
-    rig.input(Input::Send { request: 1, to: group.into(), body: to_body("bye").unwrap(), re: None });
-    rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(group) } });
-    let is_leave =
-        |frame: &ClientFrame| matches!(frame.message, ClientMessage::Command { command: Command::Leave { .. }, .. });
+    rig.input(typing);
     rig.connect();
-    rig.server([welcome("k1", None)]);
-    rig.server([live(9)]);
-    assert!(!rig.frames.iter().any(is_leave));
-    let id = rig.sends()[0].0;
-    rig.ok(id, 1);
-    assert!(rig.frames.iter().any(is_leave));
+    rig.server([welcome("k1", None), live(9)]);
+    assert_eq!(rig.frames.iter().filter(|frame| matches!(frame.message, ClientMessage::Typing { .. })).count(), 1);
 }

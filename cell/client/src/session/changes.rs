@@ -1,0 +1,67 @@
+//! Changes of a conversation's members and timer decide who gets a message and for how long, so they keep their place among its sends.
+//!
+//! A server keeps the order of what it is sent, but a send may be held or refused for now, and queries go out before `live`.
+
+use std::collections::BTreeSet;
+
+use cell_protocol::Command;
+use cell_types::{ConversationId, UserId};
+
+use super::io::RequestId;
+use super::queries::Queries;
+use super::sends::Sends;
+use crate::target::SendTarget;
+
+/// Those that have no answer yet.
+pub(super) struct Changes<'a> {
+    /// Whose session it is.
+    user: &'a UserId,
+    unanswered: Vec<(RequestId, ConversationId, &'a Command)>,
+}
+
+impl<'a> Changes<'a> {
+    pub(super) fn among(queries: &'a Queries, user: &'a UserId) -> Self {
+        let change = |(request, command)| Some((request, changed_by(command)?, command));
+        Self { user, unanswered: queries.unanswered().filter_map(change).collect() }
+    }
+
+    /// Whether a send has to wait.
+    pub(super) fn hold_send(&self, request: RequestId, to: &SendTarget) -> bool {
+        self.before(request, to).next().is_some()
+    }
+
+    /// Whether a query has to wait.
+    pub(super) fn hold_query(&self, request: RequestId, command: &Command, sends: &Sends) -> bool {
+        let (conversation, sends_before) = match (command, changed_by(command)) {
+            // What is still to be sent to a group would be refused afterwards. So nothing may wait for this one.
+            (Command::Leave { conversation: Ok(group), .. }, _) => (*group, Some(RequestId::MAX)),
+            // Who has to go does not stay for a backlog, unless they are yet to come.
+            (Command::RemoveMembers { users, .. }, Some(group)) => {
+                let going: BTreeSet<&UserId> = users.iter().collect();
+                return self.before(request, &group.into()).any(|change| {
+                    matches!(change, Command::AddMembers { users, .. } if users.iter().any(|user| going.contains(user)))
+                });
+            }
+            (Command::ChangeRole { .. }, Some(group)) => (group, None),
+            (_, Some(conversation)) => (conversation, Some(request)),
+            (_, None) => return false,
+        };
+        self.hold_send(request, &conversation.into())
+            || sends_before.is_some_and(|before| sends.targets_before(before).any(|to| to.is(conversation, self.user)))
+    }
+
+    fn before(&self, request: RequestId, to: &SendTarget) -> impl Iterator<Item = &'a Command> {
+        let earlier = self.unanswered.iter().filter(move |(change, of, _)| *change < request && to.is(*of, self.user));
+        earlier.map(|(_, _, command)| *command)
+    }
+}
+
+fn changed_by(command: &Command) -> Option<ConversationId> {
+    match command {
+        Command::AddMembers { conversation: Ok(id), .. }
+        | Command::RemoveMembers { conversation: Ok(id), .. }
+        | Command::ChangeRole { conversation: Ok(id), .. }
+        | Command::SetTimer { conversation: Ok(id), .. } => Some(*id),
+        _ => None,
+    }
+}

@@ -1,0 +1,114 @@
+//! Changes of a conversation, and its messages: which wait for which.
+
+use cell_types::Ttl;
+
+use super::*;
+
+fn team() -> ConversationId {
+    ConversationId::group(&user("alice"), MessageId::from_u128(1))
+}
+
+fn say(rig: &mut Rig, request: RequestId) {
+    rig.input(Input::Send { request, to: team().into(), body: to_body("among us").unwrap(), re: None });
+}
+
+fn add(rig: &mut Rig, request: RequestId) {
+    let (mid, users) = (MessageId::from_u128(request.into()), vec![user("eve")]);
+    rig.input(Input::Query { request, command: Command::AddMembers { mid, conversation: Ok(team()), users } });
+}
+
+fn remove(rig: &mut Rig, request: RequestId) {
+    let (mid, users) = (MessageId::from_u128(request.into()), vec![user("eve")]);
+    rig.input(Input::Query { request, command: Command::RemoveMembers { mid, conversation: Ok(team()), users } });
+}
+
+/// Answers what goes out, round by round, until nothing does: the commands of each round.
+fn rounds(rig: &mut Rig) -> Vec<String> {
+    let mut rounds = Vec::new();
+    loop {
+        let mut round = Vec::new();
+        for frame in std::mem::take(&mut rig.frames) {
+            let ClientMessage::Command { id, command } = frame.message else { continue };
+            round.extend(format!("{command:?}").split(' ').next().map(str::to_owned));
+            match command {
+                Command::Send { .. } => rig.ok(id, 1),
+                _ => rig.server([ServerFrame::Answer { id, answer: Answer::Done }]),
+            }
+        }
+        if round.is_empty() {
+            return rounds;
+        }
+        rounds.push(round.join(" "));
+    }
+}
+
+#[test]
+fn who_is_added_gets_what_was_written_afterwards_and_nothing_from_before() {
+    let mut rig = Rig::live(9);
+    say(&mut rig, 1);
+    add(&mut rig, 2);
+    say(&mut rig, 3);
+    rig.send(4, "bob");
+    remove(&mut rig, 5);
+    assert_eq!(rounds(&mut rig), ["Send Send", "AddMembers", "RemoveMembers Send"]);
+}
+
+#[test]
+fn a_removal_waits_for_no_message_and_later_ones_wait_for_it_on_every_connection() {
+    let mut rig = Rig::live(9);
+    say(&mut rig, 1);
+    remove(&mut rig, 2);
+    say(&mut rig, 3);
+    rig.close(None);
+    rig.forget();
+    rig.connect();
+    rig.server([welcome("k1", None), live(9)]);
+    assert_eq!(rounds(&mut rig), ["RemoveMembers Send", "Send"]);
+}
+
+#[test]
+fn a_removal_does_not_wait_for_others_to_be_added() {
+    let mut rig = Rig::live(9);
+    say(&mut rig, 1);
+    let (mid, users) = (MessageId::from_u128(2), vec![user("carol")]);
+    rig.input(Input::Query { request: 2, command: Command::AddMembers { mid, conversation: Ok(team()), users } });
+    remove(&mut rig, 3);
+    assert_eq!(rounds(&mut rig), ["Send RemoveMembers", "AddMembers"]);
+}
+
+#[test]
+fn a_timer_counts_for_the_messages_after_it_however_they_name_their_conversation() {
+    let mut rig = Rig::live(9);
+    let timer = |request, ttl| Input::Query {
+        request,
+        command: Command::SetTimer { conversation: Ok(conversation("bob")), ttl },
+    };
+    rig.input(timer(1, Some(Ttl::try_from(60_000).unwrap())));
+    rig.send(2, "bob");
+    rig.input(timer(3, None));
+    rig.send(4, "bob");
+    assert_eq!(rounds(&mut rig), ["SetTimer", "Send", "SetTimer", "Send"]);
+}
+
+#[test]
+fn messages_go_when_a_change_before_them_is_refused_and_nothing_waits_for_a_leave() {
+    let mut rig = Rig::live(9);
+    add(&mut rig, 1);
+    rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(team()) } });
+    say(&mut rig, 3);
+    rig.forget();
+    rig.refuse(1, ErrorCode::NotFound, None);
+    assert_eq!(rounds(&mut rig), ["Send", "Leave"]);
+}
+
+#[test]
+fn leaving_waits_for_what_was_sent_to_the_group() {
+    let mut rig = Rig::live(9);
+    rig.close(None);
+    say(&mut rig, 1);
+    rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(team()) } });
+    rig.connect();
+    rig.server([welcome("k1", None)]);
+    rig.server([live(9)]);
+    assert_eq!(rounds(&mut rig), ["Send", "Leave"]);
+}
