@@ -38,11 +38,11 @@ export interface Kept {
 
 /** `user:NAME` for a direct conversation: it has this name also before the server knows it. */
 export function nameOf({ id, with: user }: Kept): string {
-  return user === undefined ? id : `user:${user}`;
+  return user ? `user:${user}` : id;
 }
 
 export class Archive {
-  user: string | undefined;
+  declare user: string | undefined;
   /** So much is this device's clock ahead of the server's. */
   ahead = 0;
   readonly #effects: Effects;
@@ -99,7 +99,7 @@ export class Archive {
     this.#index(conv);
     this.#effects.write(`c/${conv.id}`, conv);
     this.#effects.tell({ kind: "conversations" });
-    if (isNew && conv.with !== undefined) this.#effects.tell({ kind: "named", from: nameOf(conv), to: conv.id });
+    if (isNew && conv.with) this.#effects.tell({ kind: "named", from: nameOf(conv), to: conv.id });
     return conv;
   }
 

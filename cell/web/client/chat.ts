@@ -129,6 +129,7 @@ export class Client implements Chat {
   async close(): Promise<void> {
     // What was taken in is acked only when it is kept.
     await this.#driver.durable().catch(() => {});
+    this.#driver.closed = true;
     this.#state.session.stop("closed", "the chat was closed");
     await this.#driver.durable().catch(() => {});
     this.#end();
@@ -149,14 +150,23 @@ export class Client implements Chat {
   async #online(name: keyof OnlineCalls, args: readonly unknown[]): Promise<unknown> {
     // Some browsers never load again what they once failed to load.
     if (globalThis.navigator?.onLine === false) throw new Error("there is no network");
-    const { Online } = await import("./online.ts");
-    const calls = new Online(this, this.#state, this.#driver, jsonText);
-    return (calls[name] as (...args: readonly unknown[]) => unknown)(...args);
+    const { changes, newest } = this.#state.outbox;
+    const change = [args[0] as string, newest] as const;
+    // These decide who gets a message, and for how long.
+    if (/Members|Timer/.test(name)) changes.add(change);
+    try {
+      const { Online } = await import("./online.ts");
+      const calls = new Online(this, this.#state, this.#driver, jsonText, newest);
+      return await (calls[name] as (...args: readonly unknown[]) => unknown)(...args);
+    } finally {
+      changes.delete(change);
+      this.#driver.run();
+    }
   }
 
   #post(to: string, body: string, re: number | undefined): string {
     const mid = this.#state.mid();
-    this.#state.outbox.add({ mid, to, body, ts: this.#state.clock.unix(), ...(re && { re }) });
+    this.#state.outbox.add({ mid, to, body, ts: this.#state.clock.unix(), re });
     this.#state.session.company.sent(this.#id(to));
     return mid;
   }

@@ -5,7 +5,7 @@ import { backoff, type Clock } from "./clock.ts";
 const LATER_MS = 1000;
 
 export type Verdict =
-  | { readonly wait: number; readonly dropCursor?: boolean }
+  | { readonly wait: number; readonly reset?: boolean }
   | { readonly stop: "replaced" | "token" | "protocol"; readonly message: string };
 
 export class Dialer {
@@ -15,7 +15,7 @@ export class Dialer {
   #hint: string | undefined;
   #tries = 0;
   /** A resume token, or what the application gave. */
-  token: string | undefined;
+  declare token: string | undefined;
   /** The application gave it just now: to ask for another one would not help. */
   #isFresh = false;
   #refusal: string | undefined;
@@ -68,7 +68,7 @@ export class Dialer {
     this.#isFresh = false;
     this.#refusal = undefined;
     if (refusal) this.token = undefined;
-    if (code === 4105) return { stop: "replaced", message: "this device is connected somewhere else" };
+    if (code === 4105) return { stop: "replaced", message: "this device is connected elsewhere" };
     const wait = this.wait();
     const kind = Math.floor((code ?? 0) / 100);
     if (kind === 42) this.token = undefined;
@@ -77,6 +77,6 @@ export class Dialer {
       if (!refusal) return { stop: "protocol", message: `the server ended the session with ${code}` };
       if (wasFresh) return { stop: "token", message: refusal };
     }
-    return { wait: kind === 41 ? wait + LATER_MS : wait, dropCursor: kind === 43 };
+    return { wait: kind === 41 ? wait + LATER_MS : wait, reset: kind === 43 };
   }
 }

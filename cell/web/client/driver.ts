@@ -16,6 +16,8 @@ export interface Surroundings {
 const SLEEP_MAX_MS = 3_600_000;
 
 export class Driver {
+  /** No timer runs any more, which would keep a process alive. */
+  declare closed?: true;
   readonly #state: State;
   readonly #around: Surroundings;
   #channel: Channel | undefined;
@@ -44,7 +46,7 @@ export class Driver {
         session.step();
         this.#write();
         this.#perform();
-        const changes = effects.takeChanges();
+        const changes = effects.changes();
         if (changes.length) this.#around.changed(changes);
       }
     } finally {
@@ -52,7 +54,7 @@ export class Driver {
     }
     clearTimeout(this.#timer);
     const wait = Math.min(Math.max(session.deadline - clock.now(), 0) + 1, SLEEP_MAX_MS);
-    if (session.deadline < Infinity) this.#timer = setTimeout(() => this.run(), wait);
+    if (!this.closed && session.deadline < Infinity) this.#timer = setTimeout(() => this.run(), wait);
   }
 
   /** Resolves when everything that is in memory now is in the store. */

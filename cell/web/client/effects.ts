@@ -23,7 +23,7 @@ export class Effects {
     this.#changes.set(`${kind} ${conv} ${message?.cseq}`, change);
   }
 
-  takeChanges(): readonly Change[] {
+  changes(): readonly Change[] {
     const changes = [...this.#changes.values()];
     this.#changes.clear();
     return changes;

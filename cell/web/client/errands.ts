@@ -33,7 +33,7 @@ export class Errands {
   /** Starts what is due. */
   run(): void {
     const { strange, next, wanted } = this.#mailbox;
-    if (strange.length) this.#meet(null);
+    if (strange.length) this.#meet();
     if (next && this.#archive.size < wanted) this.#more(next);
     const places = ERRANDS_MAX + this.#calls.down;
     for (const id of this.#archive.due) {
@@ -75,9 +75,9 @@ export class Errands {
   }
 
   /** Events came from conversations that the snapshot did not name. They are among the newest. */
-  #meet(cursor: string | null, sought = this.#mailbox.strange): void {
+  #meet(cursor?: string, sought = this.#mailbox.strange): void {
     const mailbox = this.#mailbox;
-    this.#start({ t: "convs", ...(cursor && { cursor }) }, (answer) => {
+    this.#start({ t: "convs", cursor }, (answer) => {
       const page = answer as ConversationPage | undefined;
       if (page) mailbox.conversations(page.convs);
       if (page?.next && mailbox.strange.length) return this.#meet(page.next, sought);

@@ -25,7 +25,7 @@ export class Link {
   /** The server will close; leave then. */
   leaveAt = Infinity;
   /** The last event that came here: an ack above it would be refused. */
-  received: number;
+  declare received: number;
   readonly #clock: Clock;
   readonly #write: (frame: object) => void;
   readonly #asked = new Map<number, Asked>();
@@ -64,7 +64,7 @@ export class Link {
   }
 
   /** A snapshot counts as acked. */
-  startFrom(useq: number): void {
+  reset(useq: number): void {
     this.received = this.#acked = useq;
   }
 
@@ -72,7 +72,7 @@ export class Link {
     return this.#inflight - this.#asked.size;
   }
 
-  get roomForSends(): number {
+  get sendRoom(): number {
     const sends = [...this.#asked.values()].filter((asked) => asked.isSend).length;
     return Math.min(this.room, SENDS_IN_FLIGHT_MAX - sends);
   }

@@ -19,7 +19,7 @@ type News = Extract<Event, { k: "msg" | "head" }>;
 
 export class Mailbox {
   /** Where the list of conversations goes on; null: all are known; undefined: there was no snapshot yet. */
-  next: string | null | undefined;
+  declare next: string | null | undefined;
   /** So many conversations were here before the snapshot: the list is not to become shorter. */
   wanted = 0;
   /** Events of conversations that no page has named yet: those must be asked for. */
@@ -141,7 +141,7 @@ export class Mailbox {
     const conv = this.#archive.get(id);
     const list = this.#archive.list(id);
     if (!conv || list[0]?.cseq !== first) return;
-    if (first === undefined) return this.#merge(conv, page.msgs);
+    if (!first) return this.#merge(conv, page.msgs);
     const older = page.msgs.filter((message) => message.cseq < first).map((message) => this.#placed(conv, message));
     this.#archive.setList(id, this.#amended(id, older.concat(list)));
   }

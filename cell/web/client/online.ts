@@ -11,8 +11,11 @@ import type { Audience, Body, Chat, Member } from "./types.ts";
 
 /** A new group is usable without its event; it only does not show yet. */
 const EVENT_TIME_MAX_MS = 5000;
-/** As long as a command waits for its answer. */
-const OUTBOX_TIME_MAX_MS = 30_000;
+/** For what was asked or written before: as long as a command waits for its answer. */
+const WAIT_TIME_MAX_MS = 30_000;
+
+/** Of each chat, by what they change: the end of the last change that has not ended. */
+const changes = new WeakMap<State, Map<string, Promise<unknown>>>();
 
 export type OnlineCalls = Pick<
   Chat,
@@ -41,9 +44,13 @@ export class Online implements OnlineCalls {
   readonly #state: State;
   readonly #driver: Driver;
   readonly #jsonText: (body: Body) => string;
+  readonly #newest: number;
+  readonly #changes: Map<string, Promise<unknown>>;
 
-  /** `jsonText` refuses what is too long. */
-  constructor(chat: Chat, state: State, driver: Driver, jsonText: (body: Body) => string) {
+  /** For one call. `jsonText` refuses what is too long; `newest` is the outbox's last place when the application called. */
+  constructor(chat: Chat, state: State, driver: Driver, jsonText: (body: Body) => string, newest: number) {
+    this.#newest = newest;
+    changes.set(state, (this.#changes = changes.get(state) ?? new Map()));
     this.#jsonText = jsonText;
     this.#chat = chat;
     this.#state = state;
@@ -80,34 +87,33 @@ export class Online implements OnlineCalls {
 
   async addMembers(conv: string, users: readonly string[]): Promise<void> {
     // What was written before is not for those who come.
-    const before = new Set(this.#state.outbox.all().map(({ mid }) => mid));
-    await this.#sent(conv, (mid) => before.has(mid));
-    await this.#ask({ t: "add", mid: this.#state.mid(), conv, users });
+    await this.#members(conv, users, { t: "add", users }, this.#newest);
   }
 
   async removeMembers(conv: string, users: readonly string[]): Promise<void> {
-    await this.#ask({ t: "remove", mid: this.#state.mid(), conv, users });
+    await this.#members(conv, users, { t: "remove", users });
   }
 
   async leave(conv: string): Promise<void> {
-    // What is sent after the leaving is refused.
-    await this.#sent(conv, () => true);
+    // What is changed or sent after the leaving is refused.
+    await Promise.all([...this.#changes].flatMap(([thing, ended]) => (thing.startsWith(conv) ? [ended] : [])));
+    await this.#sent(conv, Infinity);
     // So does the server answer who was removed.
     await this.#ask({ t: "leave", mid: this.#state.mid(), conv }).catch((error) => {
       if (error.code !== 404) throw error;
     });
   }
 
-  /** Until the messages to a group that count have an answer. */
-  async #sent(conv: string, counts: (mid: string) => boolean): Promise<void> {
-    const { outbox, session } = this.#state;
-    const isOpen = () => outbox.all().some(({ mid, to, cseq, error }) => to === conv && !cseq && !error && counts(mid));
+  /** Until the messages to a conversation have an answer, up to this place of the outbox. */
+  async #sent(conv: string, upto: number): Promise<void> {
+    const { archive, outbox, session } = this.#state;
+    const isOpen = () => outbox.all().some(({ n, to, cseq, error }) => n <= upto && !cseq && !error && archive.resolve(to) === archive.resolve(conv));
     const isSent = () => session.isStopped || !isOpen();
-    if (!(await this.#until(isSent, OUTBOX_TIME_MAX_MS))) throw new Error("messages to this group are not sent yet");
+    if (!(await this.#until(isSent, WAIT_TIME_MAX_MS))) throw new Error("messages to this conversation are not sent yet");
   }
 
   async changeRole(conv: string, user: string, role: Member["role"]): Promise<void> {
-    await this.#ask({ t: "role", mid: this.#state.mid(), conv, user, role });
+    await this.#members(conv, [user], { t: "role", user, role });
   }
 
   async members(name: string): Promise<readonly Member[]> {
@@ -144,12 +150,20 @@ export class Online implements OnlineCalls {
   }
 
   async block(user: string, on: boolean): Promise<void> {
-    await this.#ask({ t: on ? "block" : "unblock", user });
+    await this.#inTurn([`block ${user}`], () => this.#ask({ t: on ? "block" : "unblock", user }));
     this.#apply({ u: 0, k: "block", user, on });
   }
 
-  async setTimer(conv: string, ms: number): Promise<void> {
-    await this.#about(conv, { t: "timer", ttl_ms: ms });
+  async setTimer(name: string, ms: number): Promise<void> {
+    const { archive, outbox } = this.#state;
+    const kept = () => archive.get(archive.resolve(name));
+    // A direct conversation may get its id meanwhile.
+    await this.#inTurn([`${kept()?.with ? `user:${kept()?.with}` : name} timer`], async () => {
+      await this.#sent(name, this.#newest);
+      // The answer to its first message may be quicker than its event.
+      await this.#until(() => !!kept() || !outbox.all().some(({ to, cseq }) => to === name && cseq), EVENT_TIME_MAX_MS);
+      await this.#ask({ t: "timer", conv: archive.resolve(name), ttl_ms: ms });
+    });
   }
 
   async mute(conv: string, until: number): Promise<void> {
@@ -161,13 +175,13 @@ export class Online implements OnlineCalls {
   }
 
   async showPresence(to: Audience): Promise<void> {
-    await this.#ask({ t: "show", presence: to });
+    await this.#inTurn(["show"], () => this.#ask({ t: "show", presence: to }));
     this.#apply({ u: 0, k: "show", presence: to });
   }
 
   async registerPush(subscription: PushSubscriptionJSON | undefined): Promise<void> {
     const registration = { t: "push.reg", provider: "webpush", token: JSON.stringify(subscription), text: true };
-    await this.#ask(subscription ? registration : { t: "push.unreg" });
+    await this.#inTurn(["push"], () => this.#ask(subscription ? registration : { t: "push.unreg" }));
   }
 
   /** What was so already is no event, and this device may not have known. */
@@ -176,8 +190,32 @@ export class Online implements OnlineCalls {
     this.#driver.run();
   }
 
-  async #about(conv: string, command: Command): Promise<void> {
-    await this.#ask({ ...command, conv: this.#state.archive.resolve(conv) });
+  /** Of one message, or of how a conversation is shown. */
+  async #about(name: string, command: Command): Promise<void> {
+    const conv = this.#state.archive.resolve(name);
+    await this.#inTurn([`${conv} #${command.cseq}`], () => this.#ask({ ...command, conv }));
+  }
+
+  /** Of these members of a group, after its messages up to this place of the outbox. */
+  async #members(conv: string, users: readonly string[], command: Command, after = 0): Promise<void> {
+    await this.#inTurn(users.map((user) => `${conv} user:${user}`), async () => {
+      await this.#sent(conv, after);
+      await this.#ask({ ...command, conv, mid: this.#state.mid() });
+    });
+  }
+
+  /** One change of a thing after the other: one that is refused for now goes again, and would undo a later one. */
+  #inTurn(things: readonly string[], change: () => Promise<unknown>): Promise<unknown> {
+    const { clock } = this.#state;
+    const last = this.#changes;
+    const until = clock.now() + WAIT_TIME_MAX_MS;
+    const inTime = () => (clock.now() < until ? change() : Promise.reject(new Error("no answer in time")));
+    const before = things.flatMap((thing) => last.get(thing) ?? []);
+    const done = before.length ? Promise.all(before).then(inTime) : change();
+    const end = () => things.forEach((thing) => last.get(thing) === ended && last.delete(thing));
+    const ended: Promise<void> = done.then(end, end);
+    for (const thing of things) last.set(thing, ended);
+    return done;
   }
 
   /** Whether it came true in time. */

@@ -45,6 +45,8 @@ export class Outbox {
   readonly #refused = new Set<string>();
   /** By target, and `""` for all of them: not before this time. */
   readonly #holds = new Map<string, Hold>();
+  /** Changes that have no answer yet: of which conversation, and behind which place. Later messages there wait for them. */
+  readonly changes = new Set<readonly [conv: string, n: number]>();
   #saved: number;
   newest = 0;
 
@@ -96,14 +98,14 @@ export class Outbox {
   expire(unix: number): void {
     for (const entry of this.all()) {
       const isOld = isOpen(entry) && !this.#flying.has(entry.mid) && unix - entry.ts > RESEND_AGE_MAX_MS;
-      if (isOld) this.#keep({ ...entry, error: "older than 30 days; it is not known whether it arrived" });
+      if (isOld) this.#keep({ ...entry, error: "older than 30 days; it may have arrived" });
     }
   }
 
   /** What goes out now: at most `room`, each with the unanswered one before it. */
   next(now: number, room: number): { entry: Entry; after: string | undefined }[] {
     const batch: { entry: Entry; after: string | undefined }[] = [];
-    const before = new Map<string, { mid: string; goesNow: boolean }>();
+    const before = new Map<string, { mid: string; goes: boolean }>();
     const blocked = new Set<string>();
     if (this.#isHeld("", now)) return batch;
     for (const entry of this.#entries.values()) {
@@ -112,19 +114,19 @@ export class Outbox {
       if (!isOpen(entry)) continue;
       const last = before.get(to);
       if (this.#flying.has(mid)) {
-        before.set(to, { mid, goesNow: false });
+        before.set(to, { mid, goes: false });
         continue;
       }
       // Refused for its predecessor's sake, it goes again with it or after it.
-      const waits = this.#refused.has(mid) && last && !last.goesNow;
-      if (waits || blocked.has(to) || entry.n > this.#saved || this.#isHeld(to, now)) {
+      const waits = this.#refused.has(mid) && last && !last.goes;
+      if (waits || blocked.has(to) || entry.n > this.#saved || this.#isHeld(to, now) || this.#isBehindChange(entry)) {
         blocked.add(to);
         continue;
       }
       this.#refused.delete(mid);
       this.#flying.set(mid, last?.mid);
       batch.push({ entry, after: last?.mid });
-      before.set(to, { mid, goesNow: true });
+      before.set(to, { mid, goes: true });
     }
     return batch;
   }
@@ -180,6 +182,10 @@ export class Outbox {
     this.#entries.set(entry.mid, entry);
     this.#effects.write(`o/${entry.mid}`, entry);
     this.#archive.touch(entry.to);
+  }
+
+  #isBehindChange(entry: Entry): boolean {
+    return [...this.changes].some(([conv, n]) => entry.n > n && this.#archive.resolve(conv) === this.#archive.resolve(entry.to));
   }
 
   #isHeld(to: string, now: number): boolean {

@@ -7,10 +7,10 @@ import type { Parts } from "./parts.ts";
 export function sendMessages(parts: Parts, link: Link): void {
   const { outbox, clock } = parts;
   outbox.expire(clock.unix());
-  for (const { entry, after } of outbox.next(clock.now(), link.roomForSends)) {
+  for (const { entry, after } of outbox.next(clock.now(), link.sendRoom)) {
     const { mid, to, re, body } = entry;
     const target = to.startsWith("user:") ? { user: to.slice(5) } : { conv: to };
-    const command = { t: "send", to: target, mid, body: JSON.parse(body), ...(after && { after }), ...(re && { re }) };
+    const command = { t: "send", to: target, mid, body: JSON.parse(body), after, re };
     link.ask(command, (answer) => answered(parts, mid, answer), true);
   }
 }

@@ -28,12 +28,12 @@ export class Session {
   /** When {@link step} is due at the latest. */
   deadline = 0;
   /** Everything up to here was taken in. */
-  cursor: Cursor | undefined;
+  declare cursor: Cursor | undefined;
   /** What browsers subscribe to pushes with. */
-  pushKey: string | undefined;
-  readonly calls: Calls;
-  readonly mailbox: Mailbox;
-  readonly company: Company;
+  declare pushKey: string | undefined;
+  declare readonly calls: Calls;
+  declare readonly mailbox: Mailbox;
+  declare readonly company: Company;
   readonly #parts: Parts;
   readonly #device: string;
   readonly #dialer: Dialer;
@@ -74,10 +74,9 @@ export class Session {
 
   connected(): void {
     if (this.#phase !== "connecting") return;
-    const resume = this.#saved;
     this.#phase = "hello";
     this.#link = this.#newLink();
-    this.#link.say({ t: "hello", v: 1, dev: this.#device, tok: this.#dialer.token, ...(resume && { resume }) });
+    this.#link.say({ t: "hello", v: 1, dev: this.#device, tok: this.#dialer.token, resume: this.#saved });
   }
 
   text(text: string): void {
@@ -99,7 +98,7 @@ export class Session {
     const isPlanned = this.#phase === "live" && this.#link.leaveAt < Infinity;
     const verdict = this.#dialer.closed(code);
     if ("stop" in verdict) return this.stop(verdict.stop, verdict.message);
-    if (verdict.dropCursor) this.#saved = undefined;
+    if (verdict.reset) this.#saved = undefined;
     this.#lost(isPlanned ? 0 : verdict.wait, code && code !== 1006 ? `closed with ${code}` : "no connection");
   }
 
@@ -207,7 +206,7 @@ export class Session {
   #welcomed(frame: Welcome): void {
     const { archive, clock } = this.#parts;
     expect(this.#phase === "hello", frame);
-    if (archive.user !== undefined && archive.user !== frame.user) {
+    if (archive.user && archive.user !== frame.user) {
       return this.stop("token", `the token is for ${frame.user}, this chat is ${archive.user}'s`);
     }
     expect(!frame.resumed || frame.ep === this.#saved?.ep, frame);
@@ -228,7 +227,7 @@ export class Session {
     this.#errands.forget();
     this.mailbox.snapshot(frame, isSame);
     this.cursor = { ep: this.#ep, useq: frame.at };
-    this.#link.startFrom(frame.at);
+    this.#link.reset(frame.at);
     this.#phase = "replay";
   }
 

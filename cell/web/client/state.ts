@@ -31,12 +31,12 @@ export interface Config {
 }
 
 export class State {
-  readonly clock: Clock;
+  declare readonly clock: Clock;
   readonly effects = new Effects((change) => this.view.forget(change));
-  readonly archive: Archive;
-  readonly outbox: Outbox;
-  readonly session: Session;
-  readonly view: View;
+  declare readonly archive: Archive;
+  declare readonly outbox: Outbox;
+  declare readonly session: Session;
+  declare readonly view: View;
   readonly #device: string;
   #written: Saved | undefined;
 

@@ -184,7 +184,7 @@ export interface Chat {
   markRead(conv: string, upto: number): void;
 
   makeGroup(name: string, users: readonly string[]): Promise<string>;
-  /** Waits, as `leave` does, until what was written to the group before is sent. Later calls can overtake it. */
+  /** Waits, as `leave` does, until what was written to the group before is sent. Later messages wait for its answer, and for that of `removeMembers`. */
   addMembers(conv: string, users: readonly string[]): Promise<void>;
   removeMembers(conv: string, users: readonly string[]): Promise<void>;
   /** Waits until what was written to the group is sent; fails if that takes more than 30 s. */
@@ -193,7 +193,7 @@ export interface Chat {
   /** All of them, page by page. */
   members(conv: string): Promise<readonly Member[]>;
 
-  /** New messages end by themselves after so long: 5 seconds to a year, or 0, and they stay. In a group its admins choose. */
+  /** New messages end by themselves after so long: 5 seconds to a year, or 0, and they stay. In a group its admins choose. It keeps its place among messages, as `addMembers` does. */
   setTimer(conv: string, ms: number): Promise<void>;
 
   edit(conv: string, cseq: number, body: Body): Promise<void>;
@@ -229,6 +229,7 @@ export interface Chat {
 
   /** Returns how to stop listening. Listeners are called after the change is in place. */
   subscribe(listener: (change: Change) => void): () => void;
+  /** Does not wait for the server: messages that are `sending` stay in the store, and one in memory, as in Node.js, is gone with them. */
   close(): Promise<void>;
 }
 

@@ -2,7 +2,10 @@
 import { open } from "chatcells";
 
 const [url = "", token = ""] = process.argv.slice(2);
-const chat = await open({ urls: [url], token: async () => token });
+/** It has only that one token. A real bot asks its own server for the next. */
+const tokens = [token];
+const nextToken = async () => tokens.pop() ?? (console.error("the token has expired, or is refused"), process.exit(1));
+const chat = await open({ urls: [url], token: nextToken });
 
 /** How far it has got in each conversation. `read` can be further: an answer makes all read that came before it. */
 const done = new Map<string, number>();
@@ -11,12 +14,12 @@ const done = new Map<string, number>();
 function answer(): void {
   for (const { id, read } of chat.conversations()) {
     if (!done.has(id)) done.set(id, read);
-    for (const { cseq = 0, from, body, re } of chat.messages(id)) {
+    for (const { cseq = 0, from, body, re, deleted } of chat.messages(id)) {
       if (cseq <= done.get(id)! || from === chat.user) continue;
       done.set(id, cseq);
       chat.markRead(id, cseq);
       // Two bots that answer answers would never stop.
-      if (re === undefined) void chat.send(id, body, { re: cseq });
+      if (re === undefined && !deleted) void chat.send(id, body, { re: cseq });
     }
   }
 }

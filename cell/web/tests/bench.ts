@@ -33,7 +33,7 @@ export class Bench {
     const { session, effects } = this.state;
     session.step();
     const outputs = session.outputs.splice(0);
-    const changes = effects.takeChanges();
+    const changes = effects.changes();
     this.changes.push(...changes);
     for (const output of outputs) {
       if (output.do === "connect") this.connects.push(output.url);

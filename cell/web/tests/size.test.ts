@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-/** As the README says. */
+/** As the README says. For its sake fields without a first value are `declare`d, which leaves nothing in the bundle. */
 const LEN_MAX = 12_000;
 
 test("a page loads no more than 12 KB, gzipped", async () => {

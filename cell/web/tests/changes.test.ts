@@ -1,0 +1,69 @@
+/** Changes keep their order, among each other and among messages: against a real server, whose refusals are made up. */
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { type Chat, open } from "../client/index.ts";
+import { memoryStore } from "../client/memory.ts";
+import { address, name, skip, token } from "./cluster.ts";
+import { until } from "./until.ts";
+
+/** A client whose first command of this kind is refused for now, without reaching the server. */
+async function opened(t: TestContext, user: string, refused?: string): Promise<Chat> {
+  class Refusing extends WebSocket {
+    override send(text: string): void {
+      const lines = text.split("\n").filter((line) => {
+        const { t, id } = JSON.parse(line);
+        if (!refused || t !== refused) return true;
+        refused = undefined;
+        const data = JSON.stringify({ t: "err", id, code: 503, name: "unavailable", temp: true, retry_ms: 300 });
+        setTimeout(() => this.dispatchEvent(new MessageEvent("message", { data })));
+        return false;
+      });
+      if (lines.length) super.send(lines.join("\n"));
+    }
+  }
+  const urls = [`ws://${await address()}`];
+  const chat = await open({ token: () => token(user), urls, store: memoryStore(), transport: "websocket", webSocket: Refusing });
+  t.after(() => chat.close());
+  await until(chat, "it is connected", () => chat.connection.state === "live");
+  return chat;
+}
+
+test("who is removed gets nothing of what was written afterwards", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [a, b] = await Promise.all([opened(t, alice, "remove"), opened(t, bob)]);
+  const group = await a.makeGroup("team", [bob]);
+  const got: unknown[] = [];
+  b.subscribe((change) => void (change.kind === "incoming" && got.push(change.message.body)));
+  await Promise.all([a.removeMembers(group, [bob]), a.send(group, "secret"), a.addMembers(group, [bob]), a.send(group, "welcome")]);
+  await until(b, "bob is welcomed", () => b.messages(group).at(-1)?.body === "welcome");
+  assert.ok(!got.includes("secret"), `${got}`);
+});
+
+test("a timer counts for the messages after it, and for no other", { skip }, async (t) => {
+  const [a, to] = [await opened(t, name("alice"), "timer"), `user:${name("bob")}`];
+  await a.send(to, "first");
+  // More than a connection has under way at once.
+  const many = (body: string) => Array.from({ length: 50 }, () => a.send(to, body));
+  await Promise.all([a.setTimer(to, 3_600_000), ...many("ends"), a.setTimer(to, 0), ...many("stays")]);
+  await until(a, "all are sent", () => a.messages(to).at(-1)?.cseq === 101);
+  assert.deepEqual(a.messages(to).filter(({ body, exp }) => (body === "ends") !== !!exp), []);
+});
+
+test("leaving waits for the changes before it", { skip }, async (t) => {
+  const [alice, bob, carol] = [name("alice"), name("bob"), name("carol")];
+  const [a, b] = await Promise.all([opened(t, alice, "remove"), opened(t, bob)]);
+  const group = await a.makeGroup("team", [bob, carol]);
+  await Promise.all([a.removeMembers(group, [carol]), a.leave(group)]);
+  assert.deepEqual((await b.members(group)).map(({ user }) => user), [bob]);
+});
+
+test("of two edits the later one counts", { skip }, async (t) => {
+  const [a, to] = [await opened(t, name("alice"), "edit"), `user:${name("bob")}`];
+  await a.send(to, "first");
+  await until(a, "it is sent", () => !!a.messages(to)[0]?.cseq);
+  await Promise.all([a.edit(to, 1, "second"), a.edit(to, 1, "third")]);
+  // Events come in their order.
+  await a.react(to, 1, "👍", true);
+  await until(a, "the reaction is there", () => !!a.messages(to)[0]?.reactions["👍"]);
+  assert.equal(a.messages(to)[0]?.body, "third");
+});
