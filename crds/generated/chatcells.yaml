@@ -759,6 +759,11 @@ spec:
                 description: Why the last `spec.recovery` was refused.
                 nullable: true
                 type: string
+              observedGeneration:
+                description: The `metadata.generation` that the operator knew when it saw all this.
+                format: int64
+                nullable: true
+                type: integer
               ranges:
                 description: How many ranges of the key space it owns.
                 format: int32

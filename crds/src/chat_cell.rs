@@ -70,6 +70,8 @@ pub struct Status {
     /// How many more are on their way to it.
     #[serde(default)]
     pub arriving: i32,
+    /// The `metadata.generation` that the operator knew when it saw all this.
+    pub observed_generation: Option<i64>,
     /// Raised when the cell goes on without most of its volumes.
     #[schemars(with = "Option<i32>")]
     pub incarnation: Option<u32>,

@@ -10,6 +10,10 @@ pub const REBALANCE: &str = "chatcells.dev/rebalance";
 /// A value that begins so only asks what would be done.
 pub const REBALANCE_DRY_RUN: &str = "dry-run";
 
+/// Reasons of `Blocked` for which the operator cannot look after a cluster. Its other conditions and its cells' status stay as they were.
+pub const HALTING_REASONS: &[&str] =
+    &["InvalidSpec", "NameInUse", "RecordDamaged", "KeysUnusable", "Forbidden", "Failing"];
+
 /// Every reason that a condition gives. `docs/kubernetes.md` says what they mean.
 pub const REASONS: &[&str] = &[
     "AsWished",

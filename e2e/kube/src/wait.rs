@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::tell_time;
 
@@ -11,6 +11,9 @@ const BETWEEN_LOOKS_MIN: Duration = Duration::from_millis(200);
 
 /// A look that hung says nothing about the machine.
 const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(1);
+
+/// Beyond the limit of its wait: one that hangs would else hold the whole test up.
+const LOOK_MAX: Duration = Duration::from_secs(120);
 
 /// Looks until it is so; says how long that took.
 ///
@@ -24,7 +27,7 @@ pub async fn until(
     let began = Instant::now();
     loop {
         let asked = Instant::now();
-        let looked = look().await;
+        let looked = timeout(limit + LOOK_MAX, look()).await.context("a look did not end").flatten();
         if matches!(looked, Ok(true)) {
             tell_time(began.elapsed(), what);
             return Ok(began.elapsed());

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::{CellIdentity, Found, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status};
 use cell_types::{
-    CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, NodeId, ReplicaCount, ReplicaName, Role, Space,
-    VolumeId,
+    CellName, ClusterId, Epoch, Incarnation, KeyRange, Lifecycle, MoveStatus, NodeId, ReplicaCount, ReplicaName, Role,
+    Space, VolumeId,
 };
 use operator_adapter::Call;
 use serde_json::{Value, json};
@@ -43,6 +43,8 @@ pub struct Cell {
     leader: Option<ReplicaName>,
     /// What it owns.
     pub ranges: BTreeMap<KeyRange, Epoch>,
+    /// Moves that it says are under way, and of which their targets have not heard. Those that it is asked for are over at once.
+    pub moves: Vec<MoveStatus>,
     /// It has ended.
     pub retired: bool,
 }
@@ -204,7 +206,7 @@ impl Cells {
             raft_term: 1,
             ranges: if is_voter { ranges.collect() } else { Vec::new() },
             loads: Vec::new(),
-            moves: Vec::new(),
+            moves: cell.moves.clone(),
             arrived: Vec::new(),
             took_too_long: Vec::new(),
             outranked: Vec::new(),

@@ -6,10 +6,11 @@ use anyhow::{Context, bail};
 use cell_types::CellName;
 use crds::range_move::RangeMoveObject;
 use crds::{ChatCellObject, ChatClusterObject};
-use kube::api::ListParams;
+use kube::api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Config, ResourceExt};
+use serde_json::Value;
 
 use crate::cli::PlaceArgs;
 
@@ -53,9 +54,26 @@ impl Place {
         ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", self.name))
     }
 
+    /// Of its spec only what the commands go by: the rest may be of a later version, or what is wrong with the cluster.
     pub(crate) async fn cluster(&self) -> anyhow::Result<ChatClusterObject> {
-        let found =
-            self.api::<ChatClusterObject>().get_opt(&self.name).await.context("failed to read the ChatCluster")?;
+        let mut found = self.whole_cluster().await?;
+        if let Some(spec) = found.data["spec"].as_object_mut() {
+            spec.retain(|field, _| ["cells", "offline", "paused"].contains(&field.as_str()));
+        }
+        found.try_parse().context("failed to read the ChatCluster")
+    }
+
+    /// Merges this into the cluster's object.
+    pub(crate) async fn change_cluster(&self, patch: Value) -> kube::Result<()> {
+        self.clusters().patch(&self.name, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
+    }
+
+    fn clusters(&self) -> Api<DynamicObject> {
+        Api::namespaced_with(self.client.clone(), &self.namespace, &ApiResource::erase::<ChatClusterObject>(&()))
+    }
+
+    pub(crate) async fn whole_cluster(&self) -> anyhow::Result<DynamicObject> {
+        let found = self.clusters().get_opt(&self.name).await.context("failed to read the ChatCluster")?;
         found.with_context(|| format!("there is no ChatCluster {} in the namespace {}", self.name, self.namespace))
     }
 
@@ -95,7 +113,7 @@ async fn config(args: &PlaceArgs) -> anyhow::Result<Config> {
 }
 
 async fn only(clusters: &Api<ChatClusterObject>, namespace: &str) -> anyhow::Result<String> {
-    let found = clusters.list(&ListParams::default()).await;
+    let found = clusters.list_metadata(&ListParams::default()).await;
     let names: Vec<String> =
         found.context("failed to look for ChatClusters")?.items.iter().map(ResourceExt::name_any).collect();
     match names.as_slice() {

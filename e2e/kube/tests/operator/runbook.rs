@@ -31,6 +31,7 @@ pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Res
         "the field is not named"
     );
     says(cluster, "Available", "Serving").await?;
+    refusal(cluster.chatctl("status").await, "cluster demo: not ready: ")?;
     wish(cluster, r#"{"later":null}"#).await?;
     define("remove").await?;
     settles(cluster).await.map(drop)
@@ -96,6 +97,7 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
         };
         write(json!("junk"), "spoiled").await?;
         says(cluster, "Blocked", reason).await?;
+        refusal(timeout(HEAL_LIMIT, cluster.chatctl("recover c0 --accept-loss")).await?, "cannot look after")?;
         write(good, "mended").await?;
         settles(cluster).await?;
     }

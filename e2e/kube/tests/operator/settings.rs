@@ -3,10 +3,11 @@
 use anyhow::ensure;
 use e2e_kube::Cluster;
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::refusals::{chat_cluster, refusal};
 use crate::runbook::get_rid_of;
-use crate::wish_of;
+use crate::{HEAL_LIMIT, wish_of};
 
 const CHAT: &str = "fancy";
 
@@ -47,6 +48,7 @@ pub(crate) async fn of_every_kind(cluster: &Cluster) -> anyhow::Result<()> {
     let generation = cluster.get(&format!("chatcluster {CHAT}")).await?["metadata"]["generation"].clone();
     waits_for(cluster, &format!("jsonpath={{.status.observedGeneration}}={generation}")).await?;
     progress_is(cluster, "Paused").await?;
+    timeout(HEAL_LIMIT, cluster.chatctl(&format!("rebalance --dry-run -c {CHAT}"))).await??;
     let sets = cluster.kubectl(&format!("get statefulsets -l chatcells.dev/cluster={CHAT} -o name")).await?;
     ensure!(sets.lines().count() == 1, "it was changed while it was paused: {sets}");
     get_rid_of(cluster, CHAT).await

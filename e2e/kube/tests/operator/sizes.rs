@@ -147,6 +147,7 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
     tell(format!("the way there: {} bytes, {} ms", status["copiedBytes"], status["pauseMs"]));
     ensure!(status["copiedBytes"].as_i64() > Some(0), "{status}");
     ensure!(status["pauseMs"].as_i64().is_some_and(|pause| pause < 2_000), "{status}");
+    refusal(cluster.chatctl(&format!("move {RANGE} --to c0 --hold -c dmeo")).await, "there is no ChatCluster dmeo")?;
     refusal(cluster.chatctl(&format!("move {RANGE} --to c99")).await, "c99 is no cell that takes ranges")?;
     let refused = cluster.kubectl(r#"get rangemoves -o jsonpath={.items[?(@.spec.to=="c99")].status.phase}"#).await?;
     ensure!(refused == "Refused", "the move to no cell is `{refused}`");

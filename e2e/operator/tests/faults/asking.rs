@@ -1,6 +1,6 @@
 //! What people ask for beside the cluster's wish: several moves at once, a way back, a recovery.
 
-use cell_types::Space;
+use cell_types::{KeyRange, MovePhase, MoveStatus, Space};
 use serde_json::{Value, json};
 
 use crate::fault::{Fault, Mode};
@@ -44,6 +44,27 @@ fn a_way_back_that_began_in_time_is_gone_to_its_end() {
             assert_eq!(status(&operator, "rangemoves", "wanted")["phase"], phase);
         });
     }
+}
+
+#[test]
+fn a_cell_that_is_taken_offline_says_that_a_range_is_on_its_way_before_it_knows_itself() {
+    in_its_time(async {
+        let mut operator = two_cells().await;
+        let begun = |range: &KeyRange| MoveStatus {
+            range: *range,
+            to: "c0".parse().unwrap(),
+            phase: MovePhase::Copying,
+            permille: 0,
+        };
+        if let Some(c1) = operator.server.way().kubernetes.cells.cells.get_mut(&"c1".parse().unwrap()) {
+            c1.moves = c1.ranges.keys().take(1).map(begun).collect();
+        }
+        let offline = |cell: &mut Value| cell["spec"]["offline"] = json!(true);
+        operator.server.way().kubernetes.api.change("chatcells", "demo-c0", offline);
+        operator.look().await;
+        let cell = operator.server.way().kubernetes.api.get("chatcells", "demo-c0").cloned().unwrap();
+        assert_eq!((&cell["status"]["observedGeneration"], &cell["status"]["arriving"]), (&json!(2), &json!(1)));
+    });
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_types::{CellName, KeyRange, ReplicaName};
+use cell_types::{CellName, KeyRange, MovePhase, ReplicaName};
 use crds::ChatCellObject;
 use crds::chat_cell::{Load, Status};
 use futures_util::future::try_join_all;
@@ -77,10 +77,14 @@ pub(crate) async fn tell(
     now: Timestamp,
 ) -> kube::Result<()> {
     let api: Api<ChatCellObject> = Api::namespaced(client.clone(), namespace);
+    let targets = targets(observed);
     let news = found.cells.iter_mut().flatten().filter_map(|cell| {
         let name: CellName = cell.spec.cell.parse().ok()?;
         let seen = observed.cells.get(&name)?;
+        let awaited = seen.serving_leader().map_or(0, |(_, status)| status.receives.len());
         let status = Status {
+            arriving: count(awaited.max(targets.iter().filter(|to| ***to == name).count())),
+            observed_generation: cell.metadata.generation,
             incarnation: u32::try_from(record.incarnation(&name).get()).ok(),
             not_recovered: match recoveries.get(&name) {
                 Some(how) => how.as_ref().err().map(Refusal::to_string),
@@ -124,7 +128,6 @@ fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: 
     let leader = seen.serving_leader();
     // One that does not know of a recovery leads a cell that is no more.
     let is_current = |replica: &&ReplicaName| seen.slots.get(*replica).is_some_and(|slot| !slot.of_earlier_incarnation);
-    let count = |len: usize| i32::try_from(len).unwrap_or(i32::MAX);
     let ranges = leader.map_or(0, |(_, status)| count(status.ranges.len()));
     // With other ranges the load is another one, and the status is written anyway.
     let before =
@@ -144,10 +147,19 @@ fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: 
         replicas: format!("{serving}/{}", desired.replicas.get()),
         leader: leader.map(|(replica, _)| replica).filter(is_current).map(ToString::to_string),
         ranges,
-        arriving: leader.map_or(0, |(_, status)| count(status.receives.len())),
         load: load.filter(|load| before.is_none_or(|before| is_news(before, load))).or_else(|| before.cloned()),
         ..Status::default()
     }
+}
+
+fn count(len: usize) -> i32 {
+    i32::try_from(len).unwrap_or(i32::MAX)
+}
+
+/// The cell to which each range is on its way, as its source says: that knows it first.
+fn targets(observed: &Observed) -> Vec<&CellName> {
+    let moves = observed.cells.values().filter_map(ObservedCell::serving_leader).flat_map(|(_, source)| &source.moves);
+    moves.filter(|of| of.phase != MovePhase::CleaningUp).map(|of| &of.to).collect()
 }
 
 fn is_news(before: &Load, now: &Load) -> bool {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cell_types::CellName;
-use crds::status::{Member, REASONS, Status};
+use crds::status::{HALTING_REASONS, Member, REASONS, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
@@ -176,6 +176,7 @@ pub(crate) async fn refuse(
     (reason, why): (&'static str, String),
     now: Timestamp,
 ) -> kube::Result<()> {
+    debug_assert!(HALTING_REASONS.contains(&reason), "the plugin would wait for ever at {reason}");
     let before = if cluster.0.is_ok() { before(cluster) } else { read_alone((client, namespace), cluster).await? };
     let generation = cluster.meta().generation;
     let said = |kind, holds| condition(&before, generation, now, (kind, holds, reason, why.clone()));

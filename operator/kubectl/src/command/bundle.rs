@@ -40,7 +40,7 @@ pub(crate) async fn run(place: &Place, args: &BundleArgs) -> anyhow::Result<Exit
         fs::write(folder.join(name), text).with_context(|| format!("failed to write {name}"))
     };
     let ours = place.ours();
-    write("chatcluster.json", place.cluster().await.and_then(|found| text(&found)))?;
+    write("chatcluster.json", place.whole_cluster().await.and_then(|found| text(&found)))?;
     write("chatcells.json", place.cells().await.and_then(|found| text(&found)))?;
     write("rangemoves.json", place.moves().await.and_then(|found| text(&found)))?;
     write("statefulsets.json", listed(&place.api::<StatefulSet>(), &ours).await)?;

@@ -9,6 +9,7 @@ use kube::api::{Patch, PatchParams};
 use operator_show::output::say;
 use serde_json::json;
 
+use super::status::NOT_SEEN;
 use super::waiting::{State, refuse_if_paused, wait_unless_stuck};
 use crate::cli::DrainArgs;
 use crate::place::Place;
@@ -49,6 +50,10 @@ fn judge(cell: &ChatCellObject, is_named: bool) -> State {
     }
     let status = cell.status.clone().unwrap_or_default();
     match status.ranges {
+        // A range may have been sent to it since. An older operator does not say what it has seen.
+        _ if status.observed_generation.is_some() && status.observed_generation < cell.metadata.generation => {
+            State::GoesOn(NOT_SEEN.to_owned())
+        }
         0 if status.arriving > 0 => State::GoesOn(format!("a range is still on its way to {name}")),
         // A cell without a leader does not say what it has.
         0 if status.leader.is_some() => State::Done(format!("{name} is offline, and may stay so")),
@@ -73,5 +78,15 @@ mod tests {
         assert_eq!(judge(&c1(true, None, 0), false), State::GoesOn("c1 has no leader".into()));
         assert!(matches!(judge(&c1(false, Some("c1-0"), 2), true), State::GoesOn(_)));
         assert!(matches!(judge(&c1(false, Some("c1-0"), 2), false), State::GivenUp(_)));
+    }
+
+    #[test]
+    fn an_empty_cell_is_not_drained_before_the_operator_knows_that_it_is_to_stay_so() {
+        let status = json!({ "replicas": "3/3", "leader": "c1-0", "ranges": 0, "observedGeneration": 1 });
+        let mut c1 = cell("c1", &json!(true), &status);
+        c1.metadata.generation = Some(2);
+        assert_eq!(judge(&c1, false), State::GoesOn(NOT_SEEN.into()));
+        c1.status.as_mut().unwrap().observed_generation = Some(2);
+        assert!(matches!(judge(&c1, false), State::Done(_)));
     }
 }

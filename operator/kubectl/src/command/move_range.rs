@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use crds::range_move::{Phase, RangeMoveObject, Spec, State};
-use kube::ResourceExt;
 use kube::api::PostParams;
+use kube::{Resource, ResourceExt};
 use operator_show::output::say;
 
 use super::waiting::{self, wait_unless_stuck};
@@ -17,6 +17,8 @@ pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCo
     let spec = Spec { cluster: place.name.clone(), range: args.range.to_string(), to: args.to.to_string(), state };
     let mut wanted = RangeMoveObject::new("", spec);
     (wanted.metadata.name, wanted.metadata.generate_name) = (None, Some(format!("{}-", place.name)));
+    // It goes with its cluster: a later one of that name has other cells.
+    wanted.metadata.owner_references = place.cluster().await?.owner_ref(&()).map(|owner| vec![owner]);
     let api = place.api::<RangeMoveObject>();
     let name = api.create(&PostParams::default(), &wanted).await.context("failed to make a RangeMove")?.name_any();
     if args.no_wait || args.hold {

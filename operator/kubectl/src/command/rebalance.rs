@@ -7,11 +7,11 @@ use crds::ChatClusterObject;
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
 use operator_show::output::say;
 use serde_json::json;
 
-use super::waiting::{State, wait_unless_stuck};
+use super::status::NOT_SEEN;
+use super::waiting::{State, wait_unless_blocked, wait_unless_stuck};
 use crate::cli::RebalanceArgs;
 use crate::place::Place;
 
@@ -35,13 +35,13 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
     let now = Timestamp::now();
     let asked = if args.dry_run { format!("{REBALANCE_DRY_RUN} {now}") } else { now.to_string() };
     annotate(place, Some(&asked)).await.context("failed to ask for an even load")?;
-    wait_unless_stuck(place, async |cluster| {
+    let look = async |cluster: &ChatClusterObject| {
         let answer = cluster.status.as_ref().and_then(|status| status.rebalance.clone());
         Ok(match answer.filter(|answer| answer.asked == asked) {
             None if cluster.annotations().get(REBALANCE) != Some(&asked) => {
                 State::GivenUp("somebody has asked anew meanwhile, or has taken the wish back".to_owned())
             }
-            None => State::GoesOn("the operator has not seen it yet".to_owned()),
+            None => State::GoesOn(NOT_SEEN.to_owned()),
             Some(Rebalance { steps, .. }) if steps.is_empty() => {
                 State::Done("nothing to do: no move would make the load more even".to_owned())
             }
@@ -53,12 +53,11 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
             )),
             Some(Rebalance { steps, .. }) => State::GoesOn(steps.join("; ")),
         })
-    })
-    .await
+    };
+    if args.dry_run { wait_unless_blocked(place, look).await } else { wait_unless_stuck(place, look).await }
 }
 
 /// None takes the wish back.
-async fn annotate(place: &Place, asked: Option<&str>) -> kube::Result<ChatClusterObject> {
-    let patch = Patch::Merge(json!({ "metadata": { "annotations": { REBALANCE: asked } } }));
-    place.api::<ChatClusterObject>().patch(&place.name, &PatchParams::default(), &patch).await
+async fn annotate(place: &Place, asked: Option<&str>) -> kube::Result<()> {
+    place.change_cluster(json!({ "metadata": { "annotations": { REBALANCE: asked } } })).await
 }

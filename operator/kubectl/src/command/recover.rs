@@ -2,19 +2,19 @@
 
 use std::process::ExitCode;
 
-use anyhow::Context;
-use crds::ChatCellObject;
+use anyhow::{Context, bail};
+use crds::{ChatCellObject, ChatClusterObject};
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use operator_show::output::say;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::waiting::{State, refuse_if_paused, wait};
+use super::waiting::{State, refuse_if_paused, wait, why_halted};
 use crate::cli::RecoverArgs;
 use crate::place::Place;
 
 pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<ExitCode> {
-    refuse_if_paused(&place.cluster().await?)?;
+    refuse_unless_heard(&place.cluster().await?)?;
     let cell = place.cell(&args.cell).await?;
     let before = cell.status.as_ref().and_then(|status| status.incarnation).unwrap_or(1);
     let empty: Vec<_> = args.empty.iter().map(ToString::to_string).collect();
@@ -24,9 +24,12 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
         "empty": (!empty.is_empty()).then_some(empty),
         "without": (!args.without.is_empty()).then_some(&args.without),
     });
-    let patch = Patch::Merge(json!({ "spec": { "recovery": recovery } }));
     let api = place.api::<ChatCellObject>();
-    api.patch(&cell.name_any(), &PatchParams::default(), &patch).await.context("failed to change spec.recovery")?;
+    let order = async |recovery: Value| {
+        let patch = Patch::Merge(json!({ "spec": { "recovery": recovery } }));
+        api.patch(&cell.name_any(), &PatchParams::default(), &patch).await.context("failed to change spec.recovery")
+    };
+    order(recovery).await?;
     if args.no_wait {
         say("the operator goes on; `kubectl chat status --watch` shows how far it is")?;
         return Ok(ExitCode::SUCCESS);
@@ -44,8 +47,22 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
                 let why = status.not_recovered.as_deref().unwrap_or("somebody has taken the wish back");
                 State::GivenUp(format!("{name} is not recovered: {why}"))
             }
-            _ => State::GoesOn(format!("{name} is being recovered")),
+            _ => {
+                if let Err(why) = refuse_unless_heard(&place.cluster().await?) {
+                    // Whoever accepted a loss meant the cell as it is now, not as it is when the operator goes on.
+                    order(Value::Null).await?;
+                    return Err(
+                        why.context("the order is taken back; a recovery that has begun goes on with the operator")
+                    );
+                }
+                State::GoesOn(format!("{name} is being recovered"))
+            }
         })
     })
     .await
+}
+
+fn refuse_unless_heard(cluster: &ChatClusterObject) -> anyhow::Result<()> {
+    refuse_if_paused(cluster)?;
+    why_halted(cluster).map_or(Ok(()), |why| bail!("the operator cannot look after this cluster: {why}"))
 }

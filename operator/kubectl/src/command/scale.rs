@@ -3,8 +3,6 @@
 use std::process::ExitCode;
 
 use anyhow::Context;
-use crds::ChatClusterObject;
-use kube::api::{Patch, PatchParams};
 use operator_show::output::say;
 use serde_json::json;
 
@@ -13,9 +11,7 @@ use crate::cli::ScaleArgs;
 use crate::place::Place;
 
 pub(crate) async fn run(place: &Place, args: &ScaleArgs) -> anyhow::Result<ExitCode> {
-    let patch = Patch::Merge(json!({ "spec": { "cells": args.cells } }));
-    let clusters = place.api::<ChatClusterObject>();
-    clusters.patch(&place.name, &PatchParams::default(), &patch).await.context("failed to change spec.cells")?;
+    place.change_cluster(json!({ "spec": { "cells": args.cells } })).await.context("failed to change spec.cells")?;
     if args.no_wait {
         say("the operator goes on; `kubectl chat status --watch` shows how far it is")?;
         return Ok(ExitCode::SUCCESS);

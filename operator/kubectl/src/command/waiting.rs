@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use crds::ChatClusterObject;
+use crds::status::HALTING_REASONS;
 use operator_show::output::say;
 use operator_show::progress::Progress;
 use tokio::time::{Instant, sleep};
@@ -55,6 +56,21 @@ pub(super) async fn wait_unless_stuck(
     place: &Place,
     look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
 ) -> anyhow::Result<ExitCode> {
+    wait_unless_blocked(place, async |cluster| {
+        let state = look(cluster).await?;
+        if matches!(state, State::GoesOn(_)) {
+            refuse_if_paused(cluster)?;
+        }
+        Ok(state)
+    })
+    .await
+}
+
+/// The same for an answer, which the operator gives also while the cluster is paused.
+pub(super) async fn wait_unless_blocked(
+    place: &Place,
+    look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
+) -> anyhow::Result<ExitCode> {
     let free_at = Cell::new(Instant::now());
     wait(async || {
         let cluster = place.cluster().await?;
@@ -62,7 +78,6 @@ pub(super) async fn wait_unless_stuck(
         if !matches!(state, State::GoesOn(_)) {
             return Ok(state);
         }
-        refuse_if_paused(&cluster)?;
         let Some(blocked) = why_stuck(&cluster) else {
             free_at.set(Instant::now());
             return Ok(state);
@@ -73,10 +88,16 @@ pub(super) async fn wait_unless_stuck(
     .await
 }
 
-/// A block is of one cell or replica: the others go on with their moves.
+/// Most blocks are of one cell or replica: the others go on with their moves.
 fn why_stuck(cluster: &ChatClusterObject) -> Option<&str> {
     let is_moving = condition(cluster, "Balanced").is_some_and(|condition| condition.reason == MOVING);
-    holding(cluster, "Blocked").filter(|_| !is_moving && !is_for_volumes(cluster, "Blocked"))
+    why_halted(cluster).or(holding(cluster, "Blocked").filter(|_| !is_moving && !is_for_volumes(cluster, "Blocked")))
+}
+
+/// Why the operator cannot look after the cluster. What it says of moves is from before that.
+pub(super) fn why_halted(cluster: &ChatClusterObject) -> Option<&str> {
+    let is_whole = condition(cluster, "Blocked").is_some_and(|said| HALTING_REASONS.contains(&said.reason.as_str()));
+    holding(cluster, "Blocked").filter(|_| is_whole)
 }
 
 fn is_for_volumes(cluster: &ChatClusterObject, kind: &str) -> bool {
@@ -126,6 +147,8 @@ mod tests {
         assert_eq!(why_stuck(&blocked), Some("c7-0 cannot go on"));
         blocked.status.as_mut().unwrap().conditions[0].reason = MOVING.into();
         assert_eq!(why_stuck(&blocked), None);
+        blocked.status.as_mut().unwrap().conditions[1].reason = "KeysUnusable".into();
+        assert!(why_stuck(&blocked).is_some(), "that one is of the whole cluster");
     }
 
     #[test]
