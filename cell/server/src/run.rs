@@ -227,9 +227,14 @@ fn replica_options(options: &Options) -> cell_raft::Options {
     let identity = (options.cluster.clone(), options.cell.clone(), options.incarnation);
     let slots = options.peers.iter().map(|peer| peer.replica.clone()).collect();
     let mut made = cell_raft::Options::new(identity, options.replica.clone(), slots);
-    if let Some(limit_bytes) = process::memory_limit(Path::new(process::CGROUP)) {
-        made.use_memory(limit_bytes);
-        tracing::info!(limit_bytes, rows_bytes = made.checkpoint_memory_bytes, "checkpoints go by the limit of memory");
+    match process::memory_limit(Path::new(process::CGROUP)) {
+        Ok(Some(limit_bytes)) => {
+            made.use_memory(limit_bytes);
+            let rows_bytes = made.checkpoint_memory_bytes;
+            tracing::info!(limit_bytes, rows_bytes, "checkpoints go by the limit of memory");
+        }
+        Ok(None) => {}
+        Err(error) => tracing::warn!(%error, "the limit of memory is not known; checkpoints go by one of 1 GiB"),
     }
     made.recover = options.recover;
     made.recover_claims.clone_from(&options.recover_claims);

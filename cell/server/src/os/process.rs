@@ -19,10 +19,18 @@ pub const CGROUP: &str = "/sys/fs/cgroup";
 /// Control groups of version 1 say "none" by a number near 2^63.
 const MEMORY_LIMIT_MAX: u64 = 1 << 50;
 
-/// The bytes of memory that this control group may have, of version 2 or 1 (`cgroups(7)`). `None` where there is no limit to be read.
-pub fn memory_limit(cgroup: &Path) -> Option<u64> {
-    let read = |file| std::fs::read_to_string(cgroup.join(file)).ok()?.trim().parse().ok();
-    ["memory.max", "memory/memory.limit_in_bytes"].into_iter().find_map(read).filter(|bytes| *bytes < MEMORY_LIMIT_MAX)
+/// The bytes of memory that this control group may have, of version 2 or 1 (`cgroups(7)`). `None` where there is no limit.
+///
+/// # Errors
+/// When a file that says the limit is there, and cannot be read or understood.
+pub fn memory_limit(cgroup: &Path) -> io::Result<Option<u64>> {
+    let files = ["memory.max", "memory/memory.limit_in_bytes"].map(|file| cgroup.join(file));
+    let Some(file) = files.iter().find(|file| file.exists()) else { return Ok(None) };
+    let read = || match std::fs::read_to_string(file)?.trim() {
+        "max" => Ok(None),
+        bytes => Ok(Some(bytes.parse().map_err(io::Error::other)?).filter(|bytes| *bytes < MEMORY_LIMIT_MAX)),
+    };
+    read().map_err(|error: io::Error| io::Error::other(format!("failed to read {}: {error}", file.display())))
 }
 
 /// Asks for SIGKILL when the parent ends. Call from the main thread, before others start: the kernel ties the request
@@ -83,11 +91,13 @@ mod tests {
         for (file, none) in [("memory.max", "max\n"), ("memory/memory.limit_in_bytes", "9223372036854771712\n")] {
             let cgroup = tempfile::tempdir().unwrap();
             std::fs::create_dir(cgroup.path().join("memory")).unwrap();
-            assert_eq!(memory_limit(cgroup.path()), None);
+            assert_eq!(memory_limit(cgroup.path()).unwrap(), None);
             for (text, limit) in [("4294967296\n", Some(4 << 30)), (none, None)] {
                 std::fs::write(cgroup.path().join(file), text).unwrap();
-                assert_eq!(memory_limit(cgroup.path()), limit, "{file}");
+                assert_eq!(memory_limit(cgroup.path()).unwrap(), limit, "{file}");
             }
+            std::fs::write(cgroup.path().join(file), "much").unwrap();
+            assert!(memory_limit(cgroup.path()).unwrap_err().to_string().contains(file));
         }
     }
 }
