@@ -28,7 +28,7 @@ impl Turn {
     }
 }
 
-/// Kept while a cluster starts: two that look for free ports at the same moment may find the same ones.
+/// Kept while a cluster starts: that takes the cores which the running ones leave.
 pub(crate) async fn to_start() -> MutexGuard<'static, ()> {
     STARTS.lock().await
 }

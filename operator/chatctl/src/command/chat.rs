@@ -26,6 +26,8 @@ pub(crate) fn run(args: ChatArgs) -> anyhow::Result<ExitCode> {
 
 async fn run_chat(args: ChatArgs) -> anyhow::Result<()> {
     let (dir, cluster) = super::existing(&args.data)?.ok_or(user_token::Error::NoCluster)?;
+    // The client would ask for a token again and again.
+    user_token::make(&dir, &args.user, TOKEN_TTL)?;
     let outbox = dir.outbox(&args.user);
     let folder = outbox.parent().expect("an outbox lies in a folder");
     std::fs::create_dir_all(folder).with_context(|| format!("failed to make {}", folder.display()))?;

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use cell_types::CellName;
-use operator_plan::{Action, Observed, Verb};
+use cell_types::{CellName, MovePhase};
+use operator_plan::{Action, Verb};
 
 use super::waiting::{State, converged, in_words, wait_despite};
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
@@ -24,21 +24,28 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return goes_on();
     }
-    let is_elsewhere = |view: &View, action: &Action| !args.undo && is_elsewhere(action, &args.cell, &view.observed);
+    // To be allowed ranges again takes no other cell.
+    let is_elsewhere = |view: &View, action: &Action| args.undo || is_elsewhere(action, &args.cell, view);
     wait_despite(&args.data, is_elsewhere, |view, actions| judge(args, view, actions)).await
 }
 
 /// Whether it is a block at another cell, in spite of which this one gives its ranges away or has done so.
-fn is_elsewhere(action: &Action, cell: &CellName, observed: &Observed) -> bool {
+fn is_elsewhere(action: &Action, cell: &CellName, view: &View) -> bool {
     let Verb::Blocked { object, .. } = &action.verb else { return false };
     let Some(other) = object.cell().filter(|other| other != cell) else { return false };
-    let leader = observed.cells.get(cell).and_then(|seen| seen.leader());
-    is_empty(cell, observed) || leader.is_some_and(|(_, status)| status.moves.iter().any(|one| one.to != other))
+    let leader = view.observed.cells.get(cell).and_then(|seen| seen.leader());
+    is_empty(cell, view) || leader.is_some_and(|(_, status)| status.moves.iter().any(|one| one.to != other))
 }
 
-fn is_empty(cell: &CellName, observed: &Observed) -> bool {
-    let leader = observed.cells.get(cell).and_then(|seen| seen.serving_leader());
-    leader.is_some_and(|(_, status)| status.ranges.is_empty() && status.moves.is_empty() && status.receives.is_empty())
+/// And nothing is on its way there, which a source knows first.
+fn is_empty(cell: &CellName, view: &View) -> bool {
+    let leader = view.observed.cells.get(cell).and_then(|seen| seen.serving_leader());
+    let is_target =
+        view.moves().any(|(_, of)| of.to == *cell && matches!(of.phase, MovePhase::Copying | MovePhase::HandingOver));
+    !is_target
+        && leader.is_some_and(|(_, status)| {
+            status.ranges.is_empty() && status.moves.is_empty() && status.receives.is_empty()
+        })
 }
 
 fn judge(args: &DrainArgs, view: &View, actions: &[Action]) -> State {
@@ -56,11 +63,9 @@ fn judge(args: &DrainArgs, view: &View, actions: &[Action]) -> State {
         }
         State::Done(cells) if !args.undo => State::Done(format!("{} is offline and may stay so; {cells}", args.cell)),
         // The planner would wait for that for as long as it takes.
-        State::GoesOn { .. }
-            if !args.undo && is_empty(&args.cell, &view.observed) && is_any_in_trouble(view, actions) =>
-        {
-            let done = format!("{} is offline and may stay so; {}", args.cell, in_words(view));
-            State::Done(format!("{done}. Not all is well: look at `chatctl status`"))
+        State::GoesOn { .. } if (args.undo || is_empty(&args.cell, view)) && is_any_in_trouble(view, actions) => {
+            let done = if args.undo { "may take ranges again" } else { "is offline and may stay so" };
+            State::Done(format!("{} {done}; {}. Not all is well: look at `chatctl status`", args.cell, in_words(view)))
         }
         state => state,
     }
@@ -78,7 +83,7 @@ mod tests {
 
     use super::*;
     use crate::cli::Data;
-    use crate::local::example::{cell, observed, status};
+    use crate::local::example::{cell, observed, status, under_way};
 
     fn judged(name: &str, undo: bool, view: &View) -> State {
         judge(&DrainArgs { cell: cell(name), undo, no_wait: false, data: Data { data: "".into() } }, view, &[])
@@ -102,10 +107,21 @@ mod tests {
             let (object, clears) = (Object::Cell(cell("c2")), String::new());
             let blocked = Action { verb: Verb::Blocked { gate: Gate::QuorumLost, object, clears }, why: String::new() };
             let args = DrainArgs { cell: cell("c1"), undo: false, no_wait: false, data: Data { data: "".into() } };
-            (is_elsewhere(&blocked, &args.cell, &view.observed), judge(&args, &view, &[blocked]))
+            (is_elsewhere(&blocked, &args.cell, &view), judge(&args, &view, &[blocked]))
         };
         assert!(matches!(ends("c0"), (true, State::Done(said)) if said.contains("Not all is well")));
         assert!(matches!(ends("c1"), (false, State::GoesOn { .. })));
+    }
+
+    #[test]
+    fn a_source_that_is_down_in_mid_move_holds_up_the_drain_of_its_target_and_not_the_undoing() {
+        let mut view = View::example();
+        view.observed = observed(&[("c0", &["0-10"]), ("c1", &[])]);
+        status(&mut view.observed, "c0").serving = false;
+        status(&mut view.observed, "c0").moves = vec![under_way("0-10", "c1", MovePhase::Copying, 0)];
+        assert!(matches!(judged("c1", true, &view), State::Done(said) if said.starts_with("c1 may take ranges again")));
+        view.desired.offline.insert(cell("c1"));
+        assert!(matches!(judged("c1", false, &view), State::GoesOn { .. }));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use operator_plan::{Action, Desired, Observed, Policy, Verb};
 use operator_show::amount::{bar, percent};
 use operator_show::output::say;
 
-use super::waiting::{State, wait_despite};
+use super::waiting::{State, stuck, wait_despite};
 use super::{EXIT_NOTHING_RUNS, asking, goes_on};
 use crate::cli::MoveArgs;
 use crate::local::control::Request;
@@ -45,8 +45,10 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
         }
         state => state,
     };
+    // A source without a leader did not say then what it owns.
+    let before = before.filter(|view| owners(&view.observed, wanted.range).is_some());
     let is_elsewhere =
-        |_: &View, action: &Action| before.as_ref().is_some_and(|view| is_elsewhere(action, &wanted, &view.observed));
+        |now: &View, action: &Action| is_elsewhere(action, &wanted, &before.as_ref().unwrap_or(now).observed);
     wait_despite(&args.data, is_elsewhere, |view, _| judge(view)).await
 }
 
@@ -66,7 +68,7 @@ fn judge(wanted: &WantedMove, moves: &MoveList, (desired, observed): (&Desired, 
         return State::Done(format!("{range} is in {to}"));
     };
     if matches!(first.verb, Verb::Blocked { .. }) {
-        return State::GivenUp(format!("it does not go on by itself: {first}"));
+        return State::GivenUp(stuck(first));
     }
     if !moves.wanted().iter().any(|move_on| move_on.to == *to && move_on.range.overlaps(*range)) {
         let why = match keeps_ranges(desired, observed, to) {

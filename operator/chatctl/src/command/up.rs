@@ -12,7 +12,7 @@ use operator_show::amount::counted;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::UpArgs;
-use crate::local::control::{Call, Control};
+use crate::local::control::{Answer, Call, Control};
 use crate::local::data_dir::DataDir;
 use crate::local::execute::Executor;
 use crate::local::lock::Lock;
@@ -75,7 +75,10 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
             tell_how_to_chat(&mut report, &reconciler.executor, &args.data.data);
         }
         if let Some(call) = call.take() {
-            let answer = reconciler.answer(call.request.clone());
+            let answer = match call.is_abandoned() {
+                true => Answer::Refused { why: "nobody waits for it any more".to_owned() },
+                false => reconciler.answer(call.request.clone()),
+            };
             call.answer(answer);
             continue;
         }
@@ -167,9 +170,13 @@ fn tell_how_to_chat<W: std::io::Write>(report: &mut Report<W>, executor: &Execut
     if let Some((_, address)) = executor.cluster.replicas.iter().next() {
         report.line(&format!("chat in a browser: http://{}/", address.client));
     }
-    report.line("or in two other terminals:");
-    report.line(&format!("  {program} chat alice --to bob{data}"));
-    report.line(&format!("  {program} chat bob --to alice{data}"));
+    if let Some(jwks) = &executor.desired.tokens.jwks {
+        report.line(&format!("users need a token that is signed with one of the keys at {jwks}"));
+    } else {
+        report.line("or in two other terminals:");
+        report.line(&format!("  {program} chat alice --to bob{data}"));
+        report.line(&format!("  {program} chat bob --to alice{data}"));
+    }
     report.line(&format!("stop with Ctrl-C or `{program} down{data}`"));
 }
 

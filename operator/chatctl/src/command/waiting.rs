@@ -99,7 +99,7 @@ async fn follow(
             Some(action) => {
                 let since: Instant = *blocked_since.get_or_insert_with(Instant::now);
                 if since.elapsed() > BLOCKED_MAX {
-                    bail!("it does not go on by itself: {action}");
+                    bail!("{}", stuck(action));
                 }
             }
         }
@@ -114,6 +114,11 @@ async fn follow(
         let pause_max = if sure == 0 { BETWEEN_LOOKS_MAX } else { BETWEEN_LOOKS };
         tokio::time::sleep((began.elapsed() / 10).clamp(BETWEEN_LOOKS, pause_max)).await;
     }
+}
+
+/// Why a command gives up, though `up` does not.
+pub(super) fn stuck(blocked: &Action) -> String {
+    format!("it does not go on by itself: {blocked}. What was asked for stays, and goes on then")
 }
 
 /// What waits for a person says more than whatever else is waited for.

@@ -7,6 +7,7 @@ use std::ops::Range;
 use cell_types::ReplicaName;
 
 use super::cluster_file::Addresses;
+use super::port_blocks::PortBlocks;
 
 /// Below the range from which the kernel takes ports for outgoing connections: a replica that is restarted must find its
 /// port free, though its peers have dialled a thousand times meanwhile.
@@ -60,18 +61,22 @@ pub(crate) fn first_taken(&Addresses { client, peer, admin, metrics }: &Addresse
     [client, peer, admin, metrics].into_iter().find(|address| !is_free(*address))
 }
 
-/// Chooses; `is_free` looks at the machine.
-pub(crate) fn choose(wish: &Wish<'_>, is_free: impl Fn(SocketAddr) -> bool) -> Result<Chosen, Error> {
+/// Chooses; `is_free` looks at the machine, and `blocks` keep what was chosen from other clusters.
+pub(crate) fn choose(
+    wish: &Wish<'_>,
+    blocks: &mut PortBlocks,
+    is_free: impl Fn(SocketAddr) -> bool,
+) -> Result<Chosen, Error> {
     if !is_free(SocketAddr::new(wish.listen.ip(), 0)) {
         return Err(Error::NotOurs(wish.listen.ip()));
     }
-    let mut search = Search { is_free, used: BTreeSet::new(), next_own: wish.seed % (OWN_PORTS.end - OWN_PORTS.start) };
+    let mut search = Search::new(wish.seed, BTreeSet::new(), blocks, is_free);
     let mut kept: BTreeMap<&ReplicaName, Kept> = BTreeMap::new();
     // What can stay is reserved first, so that nobody else is given it.
     for slot in wish.slots {
         let Some(last) = wish.remembered.get(slot) else { continue };
         let client = if wish.keep_client { search.reserve(last.client) } else { None };
-        let own = |search: &mut Search<_>, address| search.reserve(address);
+        let own = |search: &mut Search<'_, _>, address| search.reserve(address);
         let kept_own = [own(&mut search, last.peer), own(&mut search, last.admin), own(&mut search, last.metrics)];
         kept.insert(slot, Kept { client, own: kept_own });
     }
@@ -107,12 +112,12 @@ pub(crate) fn add(
     slots: &[ReplicaName],
     listen: SocketAddr,
     others: &BTreeMap<ReplicaName, Addresses>,
-    seed: u16,
+    (seed, blocks): (u16, &mut PortBlocks),
     is_free: impl Fn(SocketAddr) -> bool,
 ) -> Result<BTreeMap<ReplicaName, Addresses>, Error> {
     let ports = |a: &Addresses| [a.client, a.peer, a.admin, a.metrics].map(|address| address.port());
     let used = others.values().flat_map(ports).collect();
-    let mut search = Search { is_free, used, next_own: seed % (OWN_PORTS.end - OWN_PORTS.start) };
+    let mut search = Search::new(seed, used, blocks, is_free);
     let first = others.values().next().map_or(listen, |first| first.client);
     let own = Ipv4Addr::LOCALHOST.into();
     let mut chosen = BTreeMap::new();
@@ -128,7 +133,7 @@ pub(crate) fn add(
     Ok(chosen)
 }
 
-/// Where in the range of own ports to begin: elsewhere for every process, so that two clusters seldom try the same.
+/// Where in the range of own ports to begin: elsewhere for every process, so that a cluster seldom takes those of one that is stopped.
 pub(crate) fn seed() -> u16 {
     seed_of(std::process::id())
 }
@@ -139,18 +144,25 @@ fn seed_of(pid: u32) -> u16 {
     u16::try_from(u64::from(pid) * 7_417 % ports).expect("there are fewer ports")
 }
 
-struct Search<F> {
+struct Search<'a, F> {
     is_free: F,
+    blocks: &'a mut PortBlocks,
     /// Ports given out in this choice, on whatever address.
     used: BTreeSet<u16>,
     next_own: u16,
 }
 
-impl<F: Fn(SocketAddr) -> bool> Search<F> {
+impl<'a, F: Fn(SocketAddr) -> bool> Search<'a, F> {
+    fn new(seed: u16, used: BTreeSet<u16>, blocks: &'a mut PortBlocks, is_free: F) -> Self {
+        Self { is_free, blocks, used, next_own: seed % (OWN_PORTS.end - OWN_PORTS.start) }
+    }
+
     fn reserve(&mut self, address: SocketAddr) -> Option<SocketAddr> {
         let free = !self.used.contains(&address.port()) && (self.is_free)(address);
         free.then(|| {
             self.used.insert(address.port());
+            // One that was remembered or asked for is taken in another cluster's block too.
+            self.blocks.hold(address.port());
             address
         })
     }
@@ -180,7 +192,9 @@ impl<F: Fn(SocketAddr) -> bool> Search<F> {
         for _ in 0..count {
             let port = OWN_PORTS.start + self.next_own;
             self.next_own = (self.next_own + 1) % count;
-            if let Some(address) = self.reserve(SocketAddr::new(ip, port)) {
+            if self.blocks.hold(port)
+                && let Some(address) = self.reserve(SocketAddr::new(ip, port))
+            {
                 return Ok(address);
             }
         }
@@ -200,6 +214,10 @@ mod tests {
         SocketAddr::from((Ipv4Addr::LOCALHOST, port))
     }
 
+    fn ports(replicas: &BTreeMap<ReplicaName, Addresses>) -> BTreeSet<u16> {
+        replicas.values().flat_map(|a| [a.client, a.peer, a.admin, a.metrics]).map(|address| address.port()).collect()
+    }
+
     fn first_start(count: u32, listen: u16, taken: &[u16]) -> Result<Chosen, Error> {
         let wish = Wish {
             slots: &slots(count),
@@ -209,7 +227,7 @@ mod tests {
             keep_client: false,
             seed: 5,
         };
-        choose(&wish, |address| !taken.contains(&address.port()))
+        choose(&wish, &mut PortBlocks::default(), |address| !taken.contains(&address.port()))
     }
 
     fn resumed(count: u32, last: &Chosen, taken: &[u16]) -> Chosen {
@@ -221,7 +239,7 @@ mod tests {
             keep_client: true,
             seed: 99,
         };
-        choose(&wish, |address| !taken.contains(&address.port())).unwrap()
+        choose(&wish, &mut PortBlocks::default(), |address| !taken.contains(&address.port())).unwrap()
     }
 
     fn clients(chosen: &Chosen) -> Vec<u16> {
@@ -244,7 +262,8 @@ mod tests {
         let (slots, remembered) = (slots(1), BTreeMap::new());
         let listen: SocketAddr = "192.0.2.1:80".parse().unwrap();
         let wish = Wish { slots: &slots, listen, insist: true, remembered: &remembered, keep_client: false, seed: 0 };
-        assert_eq!(choose(&wish, |address| address.ip().is_loopback()), Err(Error::NotOurs(listen.ip())));
+        let chosen = choose(&wish, &mut PortBlocks::default(), |address| address.ip().is_loopback());
+        assert_eq!(chosen, Err(Error::NotOurs(listen.ip())));
     }
 
     #[test]
@@ -263,12 +282,18 @@ mod tests {
     #[test]
     fn no_port_is_given_twice() {
         let chosen = first_start(5, 20_005, &[]).unwrap();
-        let ports: BTreeSet<u16> = chosen
-            .replicas
-            .values()
-            .flat_map(|a| [a.client.port(), a.peer.port(), a.admin.port(), a.metrics.port()])
-            .collect();
-        assert_eq!(ports.len(), 20);
+        assert_eq!(ports(&chosen.replicas).len(), 20);
+    }
+
+    #[test]
+    fn ports_of_a_running_cluster_are_not_taken_though_nobody_listens_there() {
+        let (slots, nothing, blocks) = (slots(5), BTreeMap::new(), &mut PortBlocks::default());
+        let wish =
+            Wish { slots: &slots, listen: at(0), insist: true, remembered: &nothing, keep_client: true, seed: 7_040 };
+        let running = ports(&choose(&wish, blocks, |_| true).unwrap().replicas);
+        let started = choose(&wish, &mut PortBlocks::default(), |_| true).unwrap().replicas;
+        let added = add(&slots, at(0), &nothing, (wish.seed, &mut PortBlocks::default()), |_| true).unwrap();
+        assert!(running.is_disjoint(&ports(&started)) && running.is_disjoint(&ports(&added)));
     }
 
     #[test]
@@ -292,13 +317,12 @@ mod tests {
     fn a_cell_that_is_added_while_others_run_takes_the_next_free_ports() {
         let running = first_start(3, 8080, &[]).unwrap().replicas;
         let slots: Vec<ReplicaName> = ["c1-0", "c1-1"].map(|name| name.parse().unwrap()).to_vec();
-        let added = add(&slots, at(8080), &running, 5, |address| address.port() != 8083).unwrap();
+        let blocks = &mut PortBlocks::default();
+        let added = add(&slots, at(8080), &running, (5, blocks), |address| address.port() != 8083).unwrap();
         let clients: Vec<u16> = added.values().map(|addresses| addresses.client.port()).collect();
         assert_eq!(clients, [8084, 8085]);
-        let ports = |a: &Addresses| [a.client, a.peer, a.admin, a.metrics].map(|address| address.port());
-        let all: BTreeSet<u16> = running.values().chain(added.values()).flat_map(ports).collect();
-        assert_eq!(all.len(), 20);
-        let anywhere = add(&slots, at(0), &running, 5, |_| true).unwrap();
+        assert_eq!(ports(&running).union(&ports(&added)).count(), 20);
+        let anywhere = add(&slots, at(0), &running, (5, blocks), |_| true).unwrap();
         assert!(anywhere.values().all(|addresses| OWN_PORTS.contains(&addresses.client.port())));
     }
 }

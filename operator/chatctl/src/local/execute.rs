@@ -11,6 +11,7 @@ use operator_plan::{Desired, FoundingRecord, Process, Verb};
 use super::ask::Asker;
 use super::cluster_file::{self, ClusterFile};
 use super::data_dir::DataDir;
+use super::port_blocks::PortBlocks;
 use super::processes::{Processes, Stopped};
 use super::{addresses, file, founding, replica_command};
 
@@ -50,6 +51,7 @@ pub(crate) struct Executor {
     /// What the replicas log.
     pub(crate) log: Option<String>,
     pub(crate) processes: Processes,
+    pub(crate) port_blocks: PortBlocks,
     /// As which incarnation of its cell each process was started.
     pub(crate) started_as: BTreeMap<ReplicaName, Incarnation>,
 }
@@ -112,7 +114,8 @@ impl Executor {
         slots.retain(|slot| !self.cluster.replicas.contains_key(slot));
         slots.sort();
         let ClusterFile { listen, replicas, .. } = &self.cluster;
-        let found = addresses::add(&slots, *listen, replicas, addresses::seed(), addresses::is_free)?;
+        let found =
+            addresses::add(&slots, *listen, replicas, (addresses::seed(), &mut self.port_blocks), addresses::is_free)?;
         self.write(|cluster| cluster.add(found))
     }
 

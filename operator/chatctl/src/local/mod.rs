@@ -22,6 +22,7 @@ pub(crate) mod logs;
 pub(crate) mod move_list;
 pub(crate) mod observe;
 pub(crate) mod outlet;
+pub(crate) mod port_blocks;
 pub(crate) mod prepare;
 pub(crate) mod processes;
 pub(crate) mod reconcile;

@@ -10,11 +10,12 @@ use crds::ChatCluster;
 use crds::chat_cluster::Spec;
 use operator_plan::{Desired, Observed, Process, Verb, cells, plan};
 
-use super::addresses::{self, Wish};
+use super::addresses::{self, Chosen, Wish};
 use super::ask::Asker;
 use super::cluster_file::{self, ClusterFile};
 use super::data_dir::DataDir;
 use super::execute::Executor;
+use super::port_blocks::PortBlocks;
 use super::processes::Processes;
 use super::{capacity, file, observe, secrets};
 
@@ -80,7 +81,9 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     let token: Token = secrets::ensure(&dir.peer_token())?.parse()?;
     let observed = nothing_runs(&dir, last.as_ref())?;
     let slots = slots(&dir, &desired, &observed)?;
-    let (cluster, mut notes) = write_cluster(&dir, &desired, last, &slots, ask.listen, is_free)?;
+    let mut port_blocks = PortBlocks::default();
+    let choose = |wish: &Wish<'_>| addresses::choose(wish, &mut port_blocks, is_free);
+    let (cluster, mut notes) = write_cluster(&dir, &desired, last, &slots, ask.listen, choose)?;
     let elsewhere = ask.file.iter().flat_map(|file| file.spec.only_on_kubernetes());
     notes.extend(elsewhere.map(|field| format!("spec.{field} has no effect here; it is for Kubernetes")));
     let cells = cells(&desired, &observed);
@@ -100,6 +103,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
         asker,
         log: ask.log,
         processes: Processes::default(),
+        port_blocks,
         started_as: BTreeMap::new(),
     };
     Ok(Prepared { executor, notes })
@@ -129,7 +133,7 @@ fn write_cluster(
     last: Option<ClusterFile>,
     slots: &[ReplicaName],
     asked: Option<SocketAddr>,
-    is_free: impl Fn(SocketAddr) -> bool,
+    choose: impl FnOnce(&Wish<'_>) -> Result<Chosen, addresses::Error>,
 ) -> Result<(ClusterFile, Vec<String>), Error> {
     let listen = asked.or(last.as_ref().map(|last| last.listen)).unwrap_or(LISTEN_DEFAULT);
     let wish = Wish {
@@ -140,7 +144,7 @@ fn write_cluster(
         keep_client: last.as_ref().is_some_and(|last| keeps_client(last, asked, slots)),
         seed: addresses::seed(),
     };
-    let chosen = addresses::choose(&wish, is_free)?;
+    let chosen = choose(&wish)?;
     let note = |(replica, old, new): &(ReplicaName, SocketAddr, SocketAddr)| {
         format!("{old} is taken by another program; clients of {replica} connect to {new} now")
     };

@@ -1,6 +1,6 @@
 //! The replicas' processes: started, ended, and started again after a back-off.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -20,6 +20,9 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// A process that ran this long was well: its next end counts as the first.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 
+/// One that has ended with an error so many times in a row, and has never been well in between, needs a person.
+const ERRORS_MAX: u32 = 3;
+
 /// A replica ends within 10 s when it is asked to.
 pub(crate) const STOP_MAX: Duration = Duration::from_secs(11);
 
@@ -28,6 +31,8 @@ pub(crate) const STOP_MAX: Duration = Duration::from_secs(11);
 #[derive(Debug, Default)]
 pub(crate) struct Processes {
     entries: BTreeMap<ReplicaName, Entry>,
+    /// How many of each one's last ends were errors of its own. One that is killed may be well.
+    errors: BTreeMap<ReplicaName, u32>,
 }
 
 #[derive(Debug)]
@@ -73,6 +78,15 @@ impl Processes {
         self.entries.iter().filter_map(|(replica, entry)| Some((replica.clone(), pid(entry)?))).collect()
     }
 
+    /// Those that give up at every start.
+    pub(crate) fn failing(&self) -> BTreeSet<ReplicaName> {
+        let is_failing = |(replica, entry): &(&ReplicaName, &Entry)| {
+            let is_well = matches!(entry, Entry::Running { since, .. } if since.elapsed() >= HEALTHY_AFTER);
+            !is_well && self.errors.get(*replica).is_some_and(|errors| *errors >= ERRORS_MAX)
+        };
+        self.entries.iter().filter(is_failing).map(|(replica, _)| replica.clone()).collect()
+    }
+
     /// Those that ended by themselves and have waited long enough.
     pub(crate) fn rested(&self) -> Vec<ReplicaName> {
         self.entries.keys().filter(|replica| self.state(replica) == Process::Absent).cloned().collect()
@@ -83,7 +97,10 @@ impl Processes {
         let ends_before = match self.entries.get(replica) {
             Some(Entry::Running { .. }) => return Ok(()),
             Some(Entry::BackingOff { ends_before, .. }) => *ends_before,
-            None => 0,
+            None => {
+                self.errors.remove(replica);
+                0
+            }
         };
         let child = Box::new(Running { process: command.kill_on_drop(true).spawn()?, asked: None });
         let pid = child.process.id().expect("a child that was not waited for has an id");
@@ -101,6 +118,8 @@ impl Processes {
             {
                 let ends_before = if since.elapsed() >= HEALTHY_AFTER { 0 } else { *ends_before };
                 let again_in = backoff(ends_before);
+                let errors = self.errors.entry(replica.clone()).or_default();
+                *errors = if status.code().is_some_and(|code| code != 0) { ends_before.min(*errors) + 1 } else { 0 };
                 *entry = Entry::BackingOff { until: Instant::now() + again_in, ends_before: ends_before + 1 };
                 ended.push(Ended { replica: replica.clone(), status, again_in });
             }

@@ -210,7 +210,8 @@ impl Reconciler {
     }
 
     fn write_run_file<W: io::Write>(&mut self, failed: BTreeSet<String>, report: &mut Report<W>) {
-        let run = RunFile { up: std::process::id(), replicas: self.executor.processes.pids(), failed };
+        let processes = &self.executor.processes;
+        let run = RunFile { up: std::process::id(), replicas: processes.pids(), failed, failing: processes.failing() };
         if run == self.written {
             return;
         }

@@ -16,9 +16,17 @@ pub(crate) struct RunFile {
     /// What its last step could not do and tries again, in words, for those who wait for it.
     #[serde(default)]
     pub(crate) failed: BTreeSet<String>,
+    /// Replicas that give up at every start.
+    #[serde(default)]
+    pub(crate) failing: BTreeSet<ReplicaName>,
 }
 
 impl RunFile {
+    /// Whether its `up` is stopped by a signal, as after Ctrl-Z (`proc_pid_status(5)`). Its replicas serve on.
+    pub(crate) fn is_suspended(&self) -> bool {
+        std::fs::read_to_string(format!("/proc/{}/status", self.up)).is_ok_and(|status| status.contains("\nState:\tT"))
+    }
+
     /// None if there is none, or if it is not one of ours: nothing depends on it that cannot be seen otherwise.
     pub(crate) fn read(dir: &DataDir) -> Option<Self> {
         file::read_json(&dir.run()).ok().flatten()

@@ -56,11 +56,22 @@ impl View {
             return Ok(None);
         }
         let token: Token = secrets::read(&dir.peer_token())?.parse()?;
-        let RunFile { replicas: pids, failed, .. } = RunFile::read(dir).unwrap_or_default();
+        let run = RunFile::read(dir).unwrap_or_default();
+        let suspended = run.is_suspended().then(|| {
+            format!("`chatctl up` is suspended, and does nothing until it gets `fg` or `kill -CONT {}`", run.up)
+        });
+        let RunFile { replicas: pids, mut failed, failing, .. } = run;
+        failed.extend(suspended);
         let statuses = Asker::new(&cluster, &token)?.statuses(|replica| pids.contains_key(replica)).await;
         let state = |replica: &ReplicaName| if pids.contains_key(replica) { Process::Running } else { Process::Absent };
         let processes = cluster.replicas.keys().map(|replica| (replica.clone(), state(replica))).collect();
-        let observed = Observed::from(observe::look(dir, cluster.next_cell(), &processes, &statuses)?);
+        let mut observed = Observed::from(observe::look(dir, cluster.next_cell(), &processes, &statuses)?);
+        // Where others serve in its place, nothing has to wait for it.
+        for seen in observed.cells.values_mut().filter(|seen| seen.serving_leader().is_none()) {
+            for (replica, slot) in seen.slots.iter_mut().filter(|(replica, _)| failing.contains(*replica)) {
+                slot.failure = Some(format!("it ends at every start, and {} says why", dir.log(replica).display()));
+            }
+        }
         let desired = cluster.desired()?;
         let health = assess_every_cell(&desired, &observed);
         Ok(Some(Self { cluster, desired, health, observed, statuses, pids, failed }))

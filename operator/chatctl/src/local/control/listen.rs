@@ -1,6 +1,7 @@
 //! `up`'s side: takes one request after the other and hands it to the loop, which alone may change anything.
 
-use std::io;
+use std::io::{self, Read};
+use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
@@ -37,9 +38,16 @@ pub(crate) struct Control {
 pub(crate) struct Call {
     pub(crate) request: Request,
     answer: oneshot::Sender<Answer>,
+    /// Does not block.
+    caller: std::os::unix::net::UnixStream,
 }
 
 impl Call {
+    /// The caller has gone, and has said that nothing changed. That may be hours ago, if `up` was suspended.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        matches!((&self.caller).read(&mut [0]), Ok(0))
+    }
+
     pub(crate) fn answer(self, answer: Answer) {
         // Who does not wait any more sees what became of it in the status.
         drop(self.answer.send(answer));
@@ -114,7 +122,7 @@ async fn serve_one(stream: UnixStream, calls: &mpsc::Sender<Call>) -> io::Result
     let mut line = String::new();
     timeout(READ_TIMEOUT, (&mut stream).take(LINE_LEN_MAX).read_line(&mut line)).await??;
     let answer = match serde_json::from_str(&line) {
-        Ok(request) => ask(request, calls).await,
+        Ok(request) => ask(request, stream.get_ref().as_fd().try_clone_to_owned()?.into(), calls).await,
         Err(error) => Answer::Refused { why: format!("the running `up` does not understand this request: {error}") },
     };
     let mut text = serde_json::to_string(&answer)?;
@@ -122,9 +130,9 @@ async fn serve_one(stream: UnixStream, calls: &mpsc::Sender<Call>) -> io::Result
     stream.write_all(text.as_bytes()).await
 }
 
-async fn ask(request: Request, calls: &mpsc::Sender<Call>) -> Answer {
+async fn ask(request: Request, caller: std::os::unix::net::UnixStream, calls: &mpsc::Sender<Call>) -> Answer {
     let (answer, answered) = oneshot::channel();
-    let sent = calls.send(Call { request, answer }).await;
+    let sent = calls.send(Call { request, answer, caller }).await;
     match (sent, answered.await) {
         (Ok(()), Ok(answer)) => answer,
         _ => Answer::Refused { why: "the cluster is being stopped".to_owned() },

@@ -1,0 +1,66 @@
+//! Commands that cannot be carried out say so, and leave nothing behind that nobody expects.
+#![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
+
+mod support;
+
+use std::io::Write;
+use std::os::unix::net::UnixStream;
+use std::process::Stdio;
+
+use rustix::process::Signal;
+use support::{Folder, PATIENCE, pid_of, replicas, signal};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::time::timeout;
+
+const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];
+
+#[tokio::test]
+async fn a_cluster_with_the_keys_of_others_says_who_makes_tokens() {
+    let (folder, file) = (Folder::new(), tempfile::NamedTempFile::new().unwrap());
+    let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
+        spec: { tokens: { jwksUrl: 'http://127.0.0.1:1/keys' } }\n";
+    std::fs::write(file.path(), text).unwrap();
+    let mut up = folder.start(&[&["-f", file.path().to_str().unwrap()], ONE_REPLICA].concat());
+    up.line_with("one of the keys at http://127.0.0.1:1/keys").await;
+    let chat = folder.run(&["chat", "alice", "--to", "bob"]).await;
+    assert!(String::from_utf8(chat.stderr).unwrap().starts_with("chatctl: this cluster takes tokens"));
+}
+
+#[tokio::test]
+async fn what_was_asked_of_a_suspended_up_and_given_up_is_not_done_later() {
+    let folder = Folder::new();
+    let up = folder.up(ONE_REPLICA).await;
+    signal(up.pid(), Signal::STOP);
+    let mut gives_up = UnixStream::connect(folder.path().join("up.sock")).unwrap();
+    gives_up.write_all(b"{\"request\":\"scale\",\"cells\":2}\n").unwrap();
+    // A child that another test is starting may have it open too.
+    gives_up.shutdown(std::net::Shutdown::Both).unwrap();
+    signal(up.pid(), Signal::CONT);
+    // Requests are answered in their order.
+    folder.says(&["rebalance", "--cancel"]).await;
+    let wish: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(folder.path().join("cluster.json")).unwrap()).unwrap();
+    assert_eq!(wish["spec"]["cells"], 1);
+}
+
+#[tokio::test]
+async fn who_waits_hears_of_a_suspended_up_and_of_a_replica_that_cannot_start() {
+    let folder = Folder::new();
+    let mut up = folder.up(ONE_REPLICA).await;
+    let replica = pid_of(&replicas(&folder.status().await.1)[0]);
+    std::fs::write(folder.path().join("c0-0/diverged.marker"), "by this test").unwrap();
+    signal(replica, Signal::KILL);
+    up.line_with("c0-0 ended").await;
+    let mut scale = folder.chatctl(&["scale", "2"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(scale.stdout.take().unwrap()).lines();
+    timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().expect("it has its answer, and waits");
+
+    signal(up.pid(), Signal::STOP);
+    let hears = async { while !lines.next_line().await.unwrap().unwrap().contains("`chatctl up` is suspended") {} };
+    timeout(PATIENCE, hears).await.unwrap();
+    signal(up.pid(), Signal::CONT);
+
+    let ended = timeout(PATIENCE, scale.wait_with_output()).await.unwrap().unwrap();
+    let said = String::from_utf8(ended.stderr).unwrap();
+    assert!(ended.status.code() == Some(1) && said.contains("c0-0 cannot go on"), "{said}");
+}
