@@ -20,5 +20,6 @@ pub(super) async fn pushes(mut homes: Homes<impl Cells>, args: &PushesArgs) -> a
     }
     homes.ask(user.placement(), async |home| home.replay_pushes(user).await).await?;
     say(format_args!("{count} tried again, unless a device has the messages by now, or they are more than a day old"))?;
+    say(format_args!("later ones go again too, and of all these the newest five"))?;
     Ok(())
 }

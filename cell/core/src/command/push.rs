@@ -179,6 +179,9 @@ mod tests {
         register(&mut cell, "phone", Some("token"));
         (1..=7).for_each(|count| cell.send_many(&format!("u{count}"), "bob", count));
         assert_eq!(due(&cell), ["phone 3,4,5,6,7"]);
+        let head = cell.state.mailbox_bounds(&user("bob")).unwrap().head;
+        settle(&mut cell, settled(head.get()));
+        assert_eq!(due(&cell), [""; 0], "the others do not follow");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use cell_types::{ConversationId, Useq, UserId, UserKey};
 
 use crate::row::{ActivityKey, GroupViewKey, MailboxBlockKey, MemberKey, PushKey};
 use crate::tables::expect_row;
-use crate::view::{DeadPush, MailboxKind, MailboxPage, PushNews, PushesDue, With};
+use crate::view::{DeadPush, MailboxKind, MailboxPage, PushDevice, PushNews, PushesDue, With};
 use crate::{Error, Rejection, State};
 
 /// Conversations that a device is told of at one time; the newest count.
@@ -51,7 +51,9 @@ impl State {
         };
         let since = block.and_then(|block| Some(block.get(told.next())?.at));
         let (id, unread) = (known.id.clone(), self.unread(user)?);
-        Ok(Some(PushesDue { user: id, devices: row.devices.clone(), head: known.head, since, unread, news }))
+        let informed = |device: &PushDevice| PushDevice { told: device.told.max(known.acked), ..device.clone() };
+        let devices = row.devices.iter().map(informed).collect();
+        Ok(Some(PushesDue { user: id, devices, head: known.head, since, unread, news }))
     }
 
     /// Pushes to this user that were given up, oldest first.

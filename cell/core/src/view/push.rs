@@ -29,6 +29,7 @@ pub struct DeadPush {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushesDue {
     pub user: UserId,
+    /// What any device of the user has acked counts as told to each.
     pub devices: Vec<PushDevice>,
     /// The mailbox's newest entry: whoever was told all this knows of everything up to here.
     pub head: Useq,

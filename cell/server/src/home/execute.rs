@@ -97,12 +97,7 @@ impl Home {
                 answer(self.tell_connection(&user, &device, Word { acked: None, watched: Some(users) }));
             }
             HomeCommand::RegisterPush { device, registration } => {
-                if let Some(new) = &registration
-                    && let Err(why) = self.check_push(new)
-                {
-                    return answer(Err(why));
-                }
-                self.write(Command::RegisterPush(RegisterPush { user, device, registration }), answer);
+                self.register_push(RegisterPush { user, device, registration }, answer);
             }
             HomeCommand::History { conversation, page, limit } => self.read(outlet, answer, move |state| {
                 let history =
@@ -195,6 +190,20 @@ impl Home {
     /// A frozen range is about to stay. Gateways may have heard that from its target: what they send again goes behind that entry.
     pub(crate) fn expect_thaw(&self) {
         self.may_be_frozen.store(false, Ordering::Relaxed);
+    }
+
+    fn register_push(&self, register: RegisterPush, answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static) {
+        if let Some(Err(why)) = register.registration.as_ref().map(|new| self.check_push(new)) {
+            return answer(Err(why));
+        }
+        let (pushes, user) = (self.pushes().cloned(), register.user.key());
+        self.write(Command::RegisterPush(register), move |result| {
+            // What waits for the old token's next try, or for the end of the old quiet hours, need not wait any more.
+            if let Some(pushes) = pushes {
+                pushes.note([user]);
+            }
+            answer(result);
+        });
     }
 
     fn check_push(&self, registration: &PushRegistration) -> Result<(), HomeError> {

@@ -16,7 +16,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::carrier::Carrier;
 use super::plan::{GRACE, Plan, grace_left, plan};
-use super::retry::{Retry, TRIES_MAX};
+use super::retry::Retry;
 use super::scans::Scans;
 use super::turns::Turns;
 use super::waiting::Waiting;
@@ -54,9 +54,13 @@ struct Inner {
 }
 
 impl Inner {
-    /// Nothing is due for the user: what has failed does not count against the next push.
-    fn forget_failures(&mut self, user: UserKey) {
-        self.forget(user, |_, trying| matches!(trying, Trying::Again(_)));
+    /// Keeps only the failures of pushes that are still due for these devices. Others must not count against a later push, nor
+    /// gather while a client registers one device after the other.
+    fn forget_failures(&mut self, user: UserKey, due: &[PushDevice]) {
+        self.forget(user, |id, trying| match trying {
+            Trying::Again(retry) => !due.iter().any(|device| device.device == *id && retry.is_for(device)),
+            Trying::UnderWay => false,
+        });
     }
 
     fn forget(&mut self, user: UserKey, is_over: impl Fn(&DeviceId, &Trying) -> bool) {
@@ -96,7 +100,7 @@ impl Pushes {
         self.carrier.check(registration)
     }
 
-    /// These users got messages.
+    /// These users got messages, or want to be told in another way.
     pub(crate) fn note(&self, users: impl IntoIterator<Item = UserKey>) {
         let at = Instant::now() + GRACE;
         let mut inner = self.lock();
@@ -156,7 +160,7 @@ impl Pushes {
     fn take_due(&self, state: &State) -> Vec<UserKey> {
         let mut inner = self.lock();
         let (users, passed) = inner.waiting.take(Instant::now(), LOOKS_MAX, |user| state.is_push_user(user));
-        passed.into_iter().for_each(|user| inner.forget_failures(user));
+        passed.into_iter().for_each(|user| inner.forget_failures(user, &[]));
         users
     }
 
@@ -183,8 +187,9 @@ impl Pushes {
     fn look(self: &Arc<Self>, user: UserKey) {
         let Some(Some(due)) = self.replica.query(|state| state.pushes_due(user)) else {
             // Acked meanwhile, or moved.
-            return self.lock().forget_failures(user);
+            return self.lock().forget_failures(user, &[]);
         };
+        self.lock().forget_failures(user, &due.devices);
         if let Some(left) = grace_left(&due, self.replica.time()) {
             return self.lock().waiting.note(user, Instant::now() + left);
         }
@@ -230,6 +235,7 @@ impl Pushes {
             SettledPush { user: name, device: device.clone(), upto: before, gone: None, dead: Vec::new() };
         let mut retry = None;
         for (news, notification) in news {
+            let ttl = notification.ttl;
             let outcome = self.carrier.push(&registration, notification, self.replica.time()).await;
             self.meters.pushed(&registration.provider, &outcome);
             let why = match outcome {
@@ -238,14 +244,17 @@ impl Pushes {
                     settled.gone = Some(registration.token.clone());
                     break;
                 }
-                Outcome::Later { after, why } if failures + 1 < TRIES_MAX => {
-                    tracing::debug!(provider = %registration.provider, why, "a push is tried again");
+                Outcome::Later { after, why } => {
                     let device =
                         PushDevice { device: device.clone(), registration: registration.clone(), told: settled.upto };
-                    retry = Some(Retry::new(device, failures, after, Instant::now()));
-                    break;
+                    retry = Retry::new(device, failures, (after, ttl), Instant::now());
+                    if retry.is_some() {
+                        tracing::debug!(provider = %registration.provider, why, "a push is tried again");
+                        break;
+                    }
+                    Some(why)
                 }
-                Outcome::Later { why, .. } | Outcome::Refused { why } => Some(why),
+                Outcome::Refused { why } => Some(why),
             };
             settled.upto = news.useq;
             if let Some(why) = why {
@@ -285,5 +294,31 @@ impl Pushes {
             inner.devices.entry(user).or_default().insert(settled.device.clone(), Trying::Again(retry));
         }
         inner.settled.push_back((settled, is_done));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::{Useq, UserId};
+
+    use super::*;
+
+    #[test]
+    fn failures_of_devices_that_are_gone_are_forgotten_while_another_one_still_fails() {
+        let registration =
+            PushRegistration { provider: "webhook".into(), token: "x".into(), shows_text: true, quiet: None };
+        let [stays, gone] = ["stays", "gone"].map(|id| PushDevice {
+            device: id.parse().unwrap(),
+            registration: registration.clone(),
+            told: Useq::ZERO,
+        });
+        let failed = |device: &PushDevice| {
+            let retry = Retry::new(device.clone(), 0, (None, Duration::MAX), Instant::now());
+            (device.device.clone(), Trying::Again(retry.unwrap()))
+        };
+        let user = "bob".parse::<UserId>().unwrap().key();
+        let mut inner = Inner { devices: [(user, [failed(&stays), failed(&gone)].into())].into(), ..Inner::default() };
+        inner.forget_failures(user, std::slice::from_ref(&stays));
+        assert_eq!(Vec::from_iter(inner.devices[&user].keys()), [&stays.device]);
     }
 }

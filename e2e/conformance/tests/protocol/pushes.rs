@@ -142,16 +142,24 @@ async fn who_is_still_to_be_told_is_told_by_their_next_home() -> anyhow::Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_token_does_not_wait_for_the_next_try_of_the_old_one() -> anyhow::Result<()> {
+async fn the_next_try_of_a_push_holds_up_neither_one_after_an_ack_nor_a_new_token() -> anyhow::Result<()> {
     let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..hook.options(folder.path()).await? }).await?;
     let world = World::of(&mut cluster).await?;
     let (mut alice, mut phone) = (world.open("alice", "phone", 0).await?, world.open("bob", "phone", 0).await?);
-    for token in [THROTTLED, "new"] {
-        assert_eq!(phone.ask(json!({"t": "push.reg", "provider": "webhook", "token": token})).await?["t"], "ok");
-        alice.say("bob", "hello").await?;
-        hook.tells(token, 1).await?;
-    }
+    let register = |token| json!({"t": "push.reg", "provider": "webhook", "token": token});
+    assert_eq!(phone.ask(register(THROTTLED)).await?["t"], "ok");
+    alice.say("bob", "hello").await?;
+    hook.tells(THROTTLED, 1).await?;
+
+    let seen = phone.event_of("msg").await?;
+    phone.ack(seen["u"].as_u64().context("a number")?).await?;
+    alice.event_of("dlvd").await?;
+    alice.say("bob", "and now?").await?;
+    hook.tells(THROTTLED, 2).await?;
+
+    assert_eq!(phone.ask(register("new")).await?["t"], "ok");
+    hook.tells("new", 1).await?;
     cluster.finish().await
 }
 
