@@ -89,6 +89,12 @@ impl State {
         let mut ends = self.tables.end_index.iter();
         ends.find(|(_, entity)| self.tables.owns(entity.placement())).map(|(at, _)| at)
     }
+
+    /// Whether that is no later than this. Does not go through the later ends of ranges that are arriving or have left.
+    pub fn has_end_by(&self, time: Timestamp) -> bool {
+        let mut ends = self.tables.end_index.iter().take_while(|(at, _)| *at <= time);
+        ends.any(|(_, entity)| self.tables.owns(entity.placement()))
+    }
 }
 
 #[cfg(test)]

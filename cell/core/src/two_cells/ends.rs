@@ -67,6 +67,8 @@ fn a_message_ends_in_the_cell_that_its_range_has_moved_to() {
     });
     assert_eq!(moved, Reply::Installed);
     assert_eq!(two.cells[0].state.next_end(), None, "what is left of a range ends nowhere");
+    let has_end = |(cell, ms): (usize, u64)| two.cells[cell].state.has_end_by(START.plus(Duration::from_millis(ms)));
+    assert_eq!([(0, 9_000), (1, 4_999), (1, 5_000)].map(has_end), [false, false, true]);
     two.deliver(0);
     two.forget_all(0);
     for (seconds, left) in [(3, true), (2, false)] {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cell_core::record::{Acknowledge, DeviceAck};
 use cell_core::{Command, Reply, State};
 use cell_raft::{Role, Unavailable};
-use cell_types::{DeviceId, KeyRange, Useq, UserId, UserKey};
+use cell_types::{DeviceId, KeyRange, PlacementKey, Useq, UserId, UserKey};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
@@ -30,7 +30,7 @@ const KEYRING_PERIOD: Duration = Duration::from_secs(1);
 /// A connected device is marked as seen once an hour; devices are forgotten after days. Users take turns, one part of them in each
 /// period: the marks wait among the acks, which all at once would hold up for seconds.
 const SEEN_PERIOD: Duration = Duration::from_secs(60);
-const SEEN_PARTS: u64 = 60;
+pub(super) const SEEN_PARTS: u64 = 60;
 
 /// Every part has had its turn after this time.
 const SEEN_WITHIN: Duration = Duration::from_secs(SEEN_PERIOD.as_secs() * SEEN_PARTS);
@@ -151,10 +151,16 @@ impl Home {
         self.replica.query(|state| state.has_ack(user, device, acked, SEEN_WITHIN)) == Some(true)
     }
 
-    fn note_connected(&self, part: u64) {
+    /// Not those of a frozen range: their acks would go through the log again and again, and hold up everybody else's.
+    pub(super) fn note_connected(&self, part: u64) {
+        let served = |state: &State| -> Vec<_> {
+            state.ranges().iter().copied().filter(|(range, _)| state.owns(range.start())).collect()
+        };
+        let served = self.replica.read(served).unwrap_or_default();
+        let is_due = |key: PlacementKey| key.get() % SEEN_PARTS == part && is_within(&served, key);
         let mut inner = self.lock();
         let super::service::Inner { table, acks, .. } = &mut *inner;
-        for subscription in table.iter().filter(|subscription| subscription.key.placement.get() % SEEN_PARTS == part) {
+        for subscription in table.iter().filter(|subscription| is_due(subscription.key.placement)) {
             acks.note(&subscription.user, &subscription.device, subscription.acked());
         }
     }
@@ -183,7 +189,7 @@ impl Home {
         loop {
             ticks.tick().await;
             let now = self.replica.time();
-            let has_ended = |state: &State| state.next_end().is_some_and(|end| end <= now.max(state.log_time()));
+            let has_ended = |state: &State| state.has_end_by(now.max(state.log_time()));
             while self.leads() && self.replica.read(has_ended) == Some(true) {
                 if let Err(error) = self.replica.propose(Command::RemoveEnded).await {
                     tracing::debug!(%error, "messages that have ended were not taken out now");
@@ -200,9 +206,7 @@ impl Home {
         // Not later: so one entry does for all who wait.
         let now = self.replica.time();
         let is_behind = || {
-            let is_late = |state: &State| {
-                state.log_time().plus(END_PERIOD) < now && state.next_end().is_some_and(|end| end <= now)
-            };
+            let is_late = |state: &State| state.log_time().plus(END_PERIOD) < now && state.has_end_by(now);
             self.replica.read(is_late) == Some(true)
         };
         if is_behind() {

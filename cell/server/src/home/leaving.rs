@@ -81,7 +81,7 @@ impl Home {
         }
         // Sessions that were to begin meanwhile are on their way.
         self.lock().tenure.begin(range, Instant::now());
-        self.lock().presence.send_away(range);
+        self.lock().presence.thaw(range);
         let behind = self.lock().table.places_where(Subscription::wants_more);
         in_turn(behind, |place| self.catch_up(place)).await;
         let places = self.lock().table.places_where(|subscription| range.contains(subscription.key.placement));

@@ -1,6 +1,7 @@
 //! Who of the watched is online. The leader holds this in memory; gateways ask again when there is another one. Pure.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -235,11 +236,20 @@ impl Presence {
 
     /// Whoever asked for a user of this range asks again: this leader had not applied all of its rows yet.
     pub(super) fn send_away(&mut self, range: KeyRange) {
-        let keys = UserKey { placement: range.start(), ..UserKey::FIRST }..=UserKey {
-            placement: range.last(),
-            ..UserKey::LAST
-        };
-        self.gone.extend(self.watched.extract_if(keys, |_, _| true).map(|(_, watched)| watched));
+        self.gone.extend(self.watched.extract_if(keys_of(range), |_, _| true).map(|(_, watched)| watched));
+        self.have_some_ask_again();
+    }
+
+    /// A range may have been frozen, and has stayed: who was held meanwhile asks again, and its users get their time to come back.
+    /// Watchers stay, as no row has changed; it would take minutes until all of a large range have asked again.
+    pub(super) fn thaw(&mut self, range: KeyRange) {
+        for (_, watched) in self.watched.range_mut(keys_of(range)) {
+            watched.offline_at = None;
+            if !watched.strangers.is_empty() {
+                let strangers = std::mem::take(&mut watched.strangers);
+                self.gone.push(Watched { strangers, ..Watched::new(watched.user.clone()) });
+            }
+        }
         self.have_some_ask_again();
     }
 
@@ -253,6 +263,10 @@ impl Presence {
             sent += watched.len();
         }
     }
+}
+
+fn keys_of(range: KeyRange) -> RangeInclusive<UserKey> {
+    UserKey { placement: range.start(), ..UserKey::FIRST }..=UserKey { placement: range.last(), ..UserKey::LAST }
 }
 
 fn delay(user: &UserKey) -> Duration {

@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{Instant, interval, timeout};
 
+use super::chores::SEEN_PARTS;
 use super::{Home, HomeSlot, Keys, Limits, LinkId, Outlet};
 use crate::calls::{self, Call, Room};
 use crate::os::clock::SystemClock;
@@ -198,6 +199,7 @@ fn a_frozen_range_shows_nobody_and_its_watchers_ask_again_when_it_stays_in_any_s
             match process.told.recv().await.unwrap() {
                 FromHome::Presence { session: SessionId(3), view } => panic!("told {view:?}"),
                 FromHome::AudienceChanged { session: SessionId(3), .. } => break,
+                FromHome::AudienceChanged { session, .. } => panic!("{session:?} was watching, and is sent away"),
                 _ => {}
             }
         }
@@ -261,6 +263,27 @@ fn typing_is_passed_on_once_a_second_whatever_sessions_say_it() {
         while passed_on("alice") == 0 {
             tries.tick().await;
         }
+    });
+}
+
+#[test]
+fn that_the_users_of_a_frozen_range_are_connected_stays_out_of_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        process.connects(SessionId(1), user("bob"));
+        assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
+        let (home, replica) = (&process.home, &process.home.replica);
+        let noted = || {
+            home.lock().acks.clear();
+            (0..SEEN_PARTS).for_each(|part| home.note_connected(part));
+            home.lock().acks.len()
+        };
+        let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
+        let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+        assert_eq!(noted(), 1);
+        replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
+        assert_eq!(noted(), 0);
     });
 }
 
