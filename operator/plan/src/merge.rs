@@ -17,6 +17,8 @@ pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
         return Vec::new();
     }
     let rests = |carrier: &&Carrier<'_>| carrier.cell.purpose == Purpose::Serves && !carrier.changes;
+    // To a new leader all ranges seem light.
+    let knows = |carrier: &&Carrier<'_>| alone || !carrier.status.measuring;
     let merge = |carrier: &Carrier<'_>| {
         // What is not worth a move together will not be cut again.
         let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL, WORTH * ledger.share) };
@@ -28,7 +30,7 @@ pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
         };
         Some(Action { verb: Verb::Merge { cell, leader, at }, why })
     };
-    ledger.carriers.iter().filter(rests).filter_map(merge).collect()
+    ledger.carriers.iter().filter(rests).filter(knows).filter_map(merge).collect()
 }
 
 /// Where the two neighbours meet that are lightest together. Not two that would be cut again: at their next peak, or for a hand-over.

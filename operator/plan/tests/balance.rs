@@ -219,6 +219,7 @@ fn two_light_ranges_are_not_merged_if_they_would_be_cut_again() {
     assert!(merges(|_| ()));
     assert!(!merges(|status| status.loads = vec![silent]), "they are in a lull");
     assert!(!merges(|status| status.took_too_long = vec![both]), "they are to go one by one");
+    assert!(!merges(|status| status.measuring = true), "a new leader does not know yet");
 }
 
 /// What is planned when the leader of `c0` says so many percent of what it carries.
