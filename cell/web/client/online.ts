@@ -3,6 +3,7 @@
  *
  * It takes in no other module, so that the rest of the client stays one piece.
  */
+import type { Kept } from "./archive.ts";
 import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
 import type { Answer, Answered, Event } from "./frames.ts";
@@ -13,6 +14,14 @@ import type { Audience, Body, Chat, Member } from "./types.ts";
 const EVENT_TIME_MAX_MS = 5000;
 /** For what was asked or written before: as long as a command waits for its answer. */
 const WAIT_TIME_MAX_MS = 30_000;
+
+/** A group with more members is a large one. */
+const TOLD_MEMBERS_MAX = 256;
+
+/** Whether it may be by now, or has been: then its messages were fetched. `counted`: its members, if they have just been asked for. */
+function isLarge({ eseq, members = 0 }: Kept, counted = 0): boolean {
+  return eseq > 0 || Math.max(members, counted) >= TOLD_MEMBERS_MAX;
+}
 
 /** Of each chat, by what they change: the end of the last change that has not ended. */
 const changes = new WeakMap<State, Map<string, Promise<unknown>>>();
@@ -126,9 +135,9 @@ export class Online implements OnlineCalls {
       members.push(...(page.members as Member[]));
       cursor = page.next;
     } while (cursor);
-    // Large groups do not tell who comes and goes.
+    // Large groups do not tell who comes and goes. Others do, perhaps after this answer.
     const kept = archive.get(conv);
-    if (kept?.kind === "group" && kept.members !== members.length) archive.put({ ...kept, members: members.length });
+    if (kept && kept.members !== members.length && isLarge(kept, members.length)) archive.put({ ...kept, members: members.length });
     this.#driver.run();
     return members;
   }
@@ -163,6 +172,10 @@ export class Online implements OnlineCalls {
       // The answer to its first message may be quicker than its event.
       await this.#until(() => !!kept() || !outbox.all().some(({ to, cseq }) => to === name && cseq), EVENT_TIME_MAX_MS);
       await this.#ask({ t: "timer", conv: archive.resolve(name), ttl_ms: ms });
+      // No event follows there.
+      const conv = kept();
+      if (conv && isLarge(conv)) archive.put({ ...conv, timer: { ms } });
+      this.#driver.run();
     });
   }
 

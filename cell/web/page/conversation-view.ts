@@ -1,5 +1,5 @@
 /** The open conversation: who it is with, its messages, and the field to write in. */
-import type { Chat, Message, Timer } from "../client/types.ts";
+import type { Chat, Message, Refusal, Timer } from "../client/types.ts";
 import { chatItems, openChatMenu } from "./chat-menu.ts";
 import { Composer } from "./composer.ts";
 import { h, icon, iconButton, spoken } from "./dom.ts";
@@ -27,9 +27,13 @@ export class ConversationView implements Surroundings {
   readonly #name = h("h1", { dir: "auto" });
   readonly #description = h("p", { dir: "auto" });
   readonly #empty = h("div", { class: "empty" });
+  readonly #out = h("p", { class: "out", role: "status", hidden: true }, "You are not in this group. One of its admins can add you.");
   readonly #toEnd: HTMLButtonElement;
   readonly #options: HTMLElement = iconButton("more", "Chat options", () => openChatMenu(this.#chat, this.place, this.#options));
+  readonly #members = iconButton("group", "Members", () => void openGroup(this.#chat, this.place));
   #timer: Timer | undefined;
+  /** Of a group that is not in the list: whether the server was asked about it, and has said that the user is not in it. */
+  #unlisted: { isOut: boolean } | undefined;
   readonly #announced = h("div", { class: "spoken", role: "log", "aria-label": "New messages" });
 
   constructor(chat: Chat, place: string, isLocal: boolean) {
@@ -47,6 +51,7 @@ export class ConversationView implements Surroundings {
       this.#header(),
       h("div", { class: "body" }, this.#list.element, this.#empty, this.#toEnd),
       this.#composer.element,
+      this.#out,
       this.#announced,
     );
     this.element.addEventListener("keydown", (event) => {
@@ -85,13 +90,15 @@ export class ConversationView implements Surroundings {
       this.#face,
       h("div", { class: "title" }, this.#name, this.#description),
       this.#options,
-      this.isGroup && iconButton("group", "Members", () => void openGroup(this.#chat, this.place)),
+      this.isGroup && this.#members,
     );
   }
 
   updateHeader(): void {
     const conversation = this.#chat.conversation(this.place);
-    const name = nameOf(this.place, conversation, this.#chat.user);
+    if (this.isGroup) this.#updateMembership(conversation !== undefined);
+    // A group keeps its name for who is out of it.
+    const name = (this.isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
     this.element.setAttribute("aria-label", name);
     this.#composer.name(name, conversation?.timer?.ms);
     this.#options.hidden = chatItems(this.#chat, this.place, this.#options).length === 0;
@@ -101,6 +108,30 @@ export class ConversationView implements Surroundings {
     if (this.#timer === conversation?.timer) return;
     this.#timer = conversation?.timer;
     this.updateMessages();
+  }
+
+  /** The list comes in pages, so only the server can say that a group is none of the user's. */
+  #updateMembership(isListed: boolean): void {
+    if (isListed) {
+      const wasOut = this.#unlisted?.isOut;
+      this.#unlisted = undefined;
+      if (wasOut) this.#showMembership();
+    } else if (!this.#unlisted && this.#chat.connection.state === "live") {
+      const unlisted = { isOut: false };
+      this.#unlisted = unlisted;
+      this.#chat.members(this.place).catch(({ code }: Partial<Refusal>) => {
+        // After any other failure one may write, and hears then what became of it.
+        unlisted.isOut = code === 404;
+        this.#showMembership();
+      });
+    }
+  }
+
+  #showMembership(): void {
+    const isOut = !!this.#unlisted?.isOut;
+    this.#composer.element.hidden = this.#members.hidden = isOut;
+    this.#out.hidden = !isOut;
+    this.#updateEmpty();
   }
 
   /** Somebody wrote here: said to who cannot see it. */
@@ -132,7 +163,7 @@ export class ConversationView implements Surroundings {
   #updateEmpty(): void {
     // Without a connection nobody knows whether somebody has written.
     const hasBeenUsed = (this.#chat.conversation(this.place)?.head ?? 0) > 0;
-    this.#empty.hidden = !this.#list.empty || hasBeenUsed || this.#chat.connection.state !== "live";
+    this.#empty.hidden = !this.#list.empty || hasBeenUsed || !this.#out.hidden || this.#chat.connection.state !== "live";
   }
 
   #editLast(): void {

@@ -61,8 +61,11 @@ export async function openGroup(chat: Chat, conv: string): Promise<void> {
     h("button", { type: "submit" }, "Add"),
   );
   adding.className = "adding";
+  adding.hidden = true;
+  let members: readonly Member[] = [];
+  const ownRole = (): Member["role"] | undefined => members.find((member) => member.user === chat.user)?.role;
   const leave = async (): Promise<void> => {
-    const sure = await confirmed("Leave this group?", "You get no more messages from it. Others can add you again.", "Leave");
+    const sure = await confirmed("Leave this group?", afterLeaving(ownRole(), members.length), "Leave");
     if (!sure || !(await attempt(chat.leave(conv)))) return;
     dialog.close();
     goToList();
@@ -75,8 +78,8 @@ export async function openGroup(chat: Chat, conv: string): Promise<void> {
   );
 
   const refresh = async (): Promise<void> => {
-    const members = await chat.members(conv);
-    const own = members.find((member) => member.user === chat.user)?.role;
+    members = await chat.members(conv);
+    const own = ownRole();
     adding.hidden = own !== "owner" && own !== "admin";
     const change = (work: Promise<unknown>): void => void attempt(work.then(refresh));
     list.replaceChildren(...members.map((member) => showMember(member, chat, actionsFor(member, own, chat, conv, change))));
@@ -87,6 +90,12 @@ export async function openGroup(chat: Chat, conv: string): Promise<void> {
   } catch (error) {
     list.replaceChildren(h("li", { class: "hint" }, explain(error)));
   }
+}
+
+function afterLeaving(own: Member["role"] | undefined, members: number): string {
+  if (members === 1) return "You are the last one in it. Nobody can open it or its messages again.";
+  const role = own === "owner" ? " Somebody else becomes its owner, for good." : "";
+  return `You get no more messages from it.${role} Others can add you again.`;
 }
 
 function showMember({ user, role }: Member, chat: Chat, actions: Item[]): HTMLLIElement {
@@ -108,7 +117,7 @@ function showMember({ user, role }: Member, chat: Chat, actions: Item[]): HTMLLI
 /** What one's own role allows with this member. */
 function actionsFor(member: Member, own: Member["role"] | undefined, chat: Chat, conv: string, change: (work: Promise<unknown>) => void): Item[] {
   const { user, role } = member;
-  if (user === chat.user || role === "owner" || (own !== "owner" && own !== "admin")) return [];
+  if (own === "owner" ? role === "owner" : own !== "admin" || role !== "member") return [];
   const to = (label: string, next: Member["role"]): Item => ({ label, choose: () => change(chat.changeRole(conv, user, next)) });
   return [
     ...(own === "owner" ? [role === "admin" ? to("Make an ordinary member", "member") : to("Make admin", "admin")] : []),

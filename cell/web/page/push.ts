@@ -21,5 +21,14 @@ export async function startPushes(chat: Chat): Promise<boolean> {
 
 /** The browser's subscription stays, as somebody else may use it here. */
 export async function stopPushes(chat: Chat): Promise<void> {
-  if (chat.pushKey !== undefined) await chat.registerPush(undefined);
+  if (chat.pushKey === undefined) return;
+  // A device ends only its own registration, and the tab that was opened last has this browser's: so this one takes it over first.
+  const subscription = await (await navigator.serviceWorker?.getRegistration())?.pushManager?.getSubscription();
+  if (subscription) {
+    await chat.registerPush(subscription.toJSON()).catch((error) => {
+      // What the cluster does not take, no other tab has.
+      if (error.code !== 400) throw error;
+    });
+  }
+  await chat.registerPush(undefined);
 }

@@ -67,3 +67,10 @@ test("of two edits the later one counts", { skip }, async (t) => {
   await until(a, "the reaction is there", () => !!a.messages(to)[0]?.reactions["👍"]);
   assert.equal(a.messages(to)[0]?.body, "third");
 });
+
+test("a large group has the timer that one has set, though no event says so", { skip }, async (t) => {
+  const a = await opened(t, name("alice"));
+  const group = await a.makeGroup("crowd", Array.from({ length: 256 }, (_, number) => name(`u${number}`)));
+  await a.setTimer(group, 60_000);
+  assert.equal(a.conversation(group)?.timer?.ms, 60_000);
+});

@@ -1,8 +1,9 @@
 /** A group whose members live in different cells. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { open as openChat } from "../client/index.ts";
 import { as, assertAccessible, message, open, texts, write } from "./browser.ts";
-import { locate, move, name, otherThan, skip } from "./cluster.ts";
+import { address, locate, move, name, otherThan, skip, token } from "./cluster.ts";
 
 /** Moves `user` alone, unless the two live in different cells already. */
 async function moveApart(user: string, other: string): Promise<void> {
@@ -33,4 +34,27 @@ test("a group across cells is made, talks, and is left", { skip }, async (t) => 
   await b.getByRole("button", { name: "Leave group" }).click();
   await b.getByRole("button", { name: "Leave", exact: true }).click();
   await b.getByRole("link", { name: "Team" }).waitFor({ state: "detached" });
+});
+
+test("an admin is offered what admins may, and is told when she is out and in again", { skip }, async (t) => {
+  const [alice, bob, carol, dave] = [name("alice"), name("bob"), name("carol"), name("dave")];
+  const owner = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
+  t.after(() => owner.close());
+  const conv = await owner.makeGroup("Team", [alice, carol, dave]);
+  for (const admin of [alice, carol]) await owner.changeRole(conv, admin, "admin");
+  const a = await open(t, as(alice));
+  await a.getByRole("link", { name: "Team" }).click();
+  await a.getByRole("button", { name: "Members" }).click();
+  await a.getByRole("button", { name: `Actions for ${dave}` }).waitFor();
+  assert.equal(await a.getByRole("button", { name: /^Actions for/ }).count(), 1);
+  await a.keyboard.press("Escape");
+
+  await owner.removeMembers(conv, [alice]);
+  await a.getByText("You are not in this group").waitFor();
+  await a.getByRole("heading", { name: "Team" }).waitFor();
+  assert.equal(await a.getByRole("main").getByRole("textbox").count(), 0);
+  await assertAccessible(a);
+  await owner.addMembers(conv, [alice]);
+  await write(a, "Back again");
+  await message(a, "Back again").waitFor();
 });

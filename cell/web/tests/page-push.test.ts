@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
+import type { Chat } from "../client/types.ts";
+import { stopPushes } from "../page/push.ts";
 import { as, message, open, write } from "./browser.ts";
 import { name, skip } from "./cluster.ts";
 
@@ -61,4 +63,20 @@ test("a pushed message is shown, and a click on it opens its chat", { skip }, as
   });
   assert.deepEqual(shown, [bob, "Hello"]);
   await message(a, "Hello").waitFor();
+});
+
+test("a tab that stops pushes first takes the browser's subscription over from any other tab", async () => {
+  const subscription = { endpoint: "https://push.example/1" };
+  const pushManager = { getSubscription: async () => ({ toJSON: () => subscription }) };
+  // A browser subscribes only with a push service of its maker.
+  Object.defineProperty(globalThis, "navigator", { value: { serviceWorker: { getRegistration: async () => ({ pushManager }) } } });
+  for (const refusal of [undefined, { code: 400 }]) {
+    const asked: unknown[] = [];
+    const registerPush: Chat["registerPush"] = async (what) => {
+      asked.push(what);
+      if (what && refusal) throw refusal;
+    };
+    await stopPushes({ pushKey: "key", registerPush } as Chat);
+    assert.deepEqual(asked, [subscription, undefined]);
+  }
 });

@@ -75,7 +75,8 @@ pub(super) async fn make(client: Client, name: String, users: Vec<UserId>) -> An
 }
 
 pub(super) async fn add(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
-    Answered::Changed(once(&client, |mid| client.add_members(mid, group, users.clone())).await)
+    let added = once(&client, |mid| client.add_members(mid, group, users.clone())).await;
+    Answered::Added(added.map(|()| users.len()))
 }
 
 pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
@@ -85,7 +86,8 @@ pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<Use
         if let Some(wrong) = users.iter().find(|user| members.iter().all(|member| member.user != **user)) {
             return Ok(Answered::NoMember(wrong.clone()));
         }
-        Ok(Answered::Removed(once(&client, |mid| client.remove_members(mid, group, users.clone())).await))
+        once(&client, |mid| client.remove_members(mid, group, users.clone())).await?;
+        Ok(Answered::Removed(Ok(users.len())))
     };
     removed.await.unwrap_or_else(|error| Answered::Removed(Err(error)))
 }

@@ -44,8 +44,10 @@ enum Answered {
     Left(ConversationId, Result<(), Error>),
     /// The event that follows says it to everybody.
     Changed(Result<(), Error>),
+    /// So many. In a large group no event says it.
+    Added(Result<usize, Error>),
     /// The same; who is still there must not get what comes next.
-    Removed(Result<(), Error>),
+    Removed(Result<usize, Error>),
     /// Nobody was removed: this name is wrong, and whoever was meant is still there.
     NoMember(UserId),
 }
@@ -282,10 +284,13 @@ impl Shell {
             }
             Answered::NoMember(user) => self.talk.without_group(&format!("{user} is no member, so nobody was removed")),
             Answered::Left(group, Ok(())) => self.talk.left(group),
-            Answered::Changed(Ok(())) | Answered::Removed(Ok(())) => Vec::new(),
+            Answered::Changed(Ok(())) => Vec::new(),
+            Answered::Added(Ok(count)) => vec![Do::Print(format!("— {count} invited —"))],
+            Answered::Removed(Ok(count)) => vec![Do::Print(format!("— {count} removed —"))],
             Answered::Lines(Err(error))
             | Answered::List(Err(error))
             | Answered::Left(_, Err(error))
+            | Answered::Added(Err(error))
             | Answered::Changed(Err(error)) => vec![Do::Complain(error.to_string())],
             Answered::Read(result) => {
                 self.reads.asking = false;
