@@ -11,7 +11,7 @@ const RETRY_FIRST: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(3600);
 
 /// Twelve tries take about two and a half hours. Then somebody has to look.
-const TRIES_MAX: u32 = 12;
+pub(super) const TRIES_MAX: u32 = 12;
 
 /// A push that is to be tried again.
 #[derive(Debug, Clone)]
@@ -24,18 +24,11 @@ pub(super) struct Retry {
 }
 
 impl Retry {
-    /// After so many failures before this one. `asked`: the pause that the provider wants. `None` if that was the last try, or the
-    /// notification's `ttl` would be over at the next.
-    pub(super) fn new(
-        device: PushDevice,
-        failures: u32,
-        (asked, ttl): (Option<Duration>, Duration),
-        now: Instant,
-    ) -> Option<Self> {
+    /// After so many failures before this one. `asked`: the pause that the provider wants.
+    pub(super) fn new(device: PushDevice, failures: u32, asked: Option<Duration>, now: Instant) -> Self {
         let pause = RETRY_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(RETRY_MAX);
-        let (pause, failures) = (asked.unwrap_or_default().max(pause), failures + 1);
-        let (token, told) = (device.registration.token, device.told);
-        (failures < TRIES_MAX && pause < ttl).then(|| Self { failures, at: now + pause, token, told })
+        let at = now + asked.unwrap_or_default().max(pause);
+        Self { failures: failures + 1, at, token: device.registration.token, told: device.told }
     }
 
     /// Whether that push is still the device's next. Not if it has another token since, its user has acked, or it was told by another
@@ -51,8 +44,6 @@ mod tests {
 
     use super::*;
 
-    const DAY: Duration = Duration::from_hours(24);
-
     fn phone(token: &str, told: u64) -> PushDevice {
         let registration =
             PushRegistration { provider: "webhook".into(), token: token.into(), shows_text: true, quiet: None };
@@ -63,16 +54,14 @@ mod tests {
     fn pauses_double_up_to_an_hour_unless_the_provider_wants_more() {
         let now = Instant::now();
         let pause = |(failures, asked_s): (u32, Option<u64>)| {
-            let retry = Retry::new(phone("a", 0), failures, (asked_s.map(Duration::from_secs), DAY), now);
-            retry.map(|retry| (retry.at - now).as_secs())
+            (Retry::new(phone("a", 0), failures, asked_s.map(Duration::from_secs), now).at - now).as_secs()
         };
-        assert_eq!([(0, None), (1, Some(3)), (1, Some(90)), (10, None)].map(pause), [5, 10, 90, 3600].map(Some));
-        assert_eq!([(11, None), (0, Some(86_400))].map(pause), [None; 2], "too often, and too late");
+        assert_eq!([(0, None), (1, Some(3)), (1, Some(90)), (10, None)].map(pause), [5, 10, 90, 3600]);
     }
 
     #[test]
     fn a_failure_holds_up_neither_a_new_token_nor_a_later_push() {
-        let retry = Retry::new(phone("a", 7), 0, (None, DAY), Instant::now()).unwrap();
+        let retry = Retry::new(phone("a", 7), 0, None, Instant::now());
         // How far it got before the failure may not be written yet.
         let devices = [phone("a", 6), phone("a", 7), phone("a", 8), phone("b", 7)];
         assert_eq!(devices.map(|device| retry.is_for(&device)), [true, true, false, false]);

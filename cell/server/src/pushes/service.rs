@@ -16,7 +16,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::carrier::Carrier;
 use super::plan::{GRACE, Plan, grace_left, plan};
-use super::retry::Retry;
+use super::retry::{Retry, TRIES_MAX};
 use super::scans::Scans;
 use super::turns::Turns;
 use super::waiting::Waiting;
@@ -238,38 +238,42 @@ impl Pushes {
             let ttl = notification.ttl;
             let outcome = self.carrier.push(&registration, notification, self.replica.time()).await;
             self.meters.pushed(&registration.provider, &outcome);
-            let why = match outcome {
-                Outcome::Delivered => None,
+            match outcome {
+                Outcome::Delivered => {}
                 Outcome::Gone => {
                     settled.gone = Some(registration.token.clone());
                     break;
                 }
-                Outcome::Later { after, why } => {
+                Outcome::Later { after, why } if failures + 1 < TRIES_MAX => {
+                    tracing::debug!(provider = %registration.provider, why, "a push is tried again");
                     let device =
                         PushDevice { device: device.clone(), registration: registration.clone(), told: settled.upto };
-                    retry = Retry::new(device, failures, (after, ttl), Instant::now());
-                    if retry.is_some() {
-                        tracing::debug!(provider = %registration.provider, why, "a push is tried again");
-                        break;
+                    let now = Instant::now();
+                    // The provider gets its pause all the same, and this one is passed over then.
+                    if retry.insert(Retry::new(device, failures, after, now)).at >= now + ttl {
+                        self.give_up(&mut settled, &registration.provider, &news, why);
                     }
-                    Some(why)
+                    break;
                 }
-                Outcome::Refused { why } => Some(why),
-            };
-            settled.upto = news.useq;
-            if let Some(why) = why {
-                if let Some(left_out) = self.given_up.left_out() {
-                    tracing::warn!(provider = %registration.provider, user = %settled.user, why, left_out, "a push was given up");
+                Outcome::Later { why, .. } | Outcome::Refused { why } => {
+                    self.give_up(&mut settled, &registration.provider, &news, why);
                 }
-                let (conversation, useq, at) = (news.conversation, news.useq, self.replica.time());
-                settled.dead.push(DeadPush { device: device.clone(), conversation, useq, at, why: why.into() });
             }
+            settled.upto = news.useq;
         }
         if retry.is_none() && settled.gone.is_none() {
             settled.upto = head;
         }
         self.ended(user, &registration.provider, settled, retry);
         self.pass_on(&registration.provider).await;
+    }
+
+    fn give_up(&self, settled: &mut SettledPush, provider: &str, news: &PushNews, why: String) {
+        if let Some(left_out) = self.given_up.left_out() {
+            tracing::warn!(provider, user = %settled.user, why, left_out, "a push was given up");
+        }
+        let (device, at) = (settled.device.clone(), self.replica.time());
+        settled.dead.push(DeadPush { device, conversation: news.conversation, useq: news.useq, at, why: why.into() });
     }
 
     /// Gives a place that has come free to the next who still needs it.
@@ -290,7 +294,8 @@ impl Pushes {
         }
         let is_done = retry.is_none();
         if let Some(retry) = retry {
-            inner.waiting.note(user, retry.at);
+            // An ack or another token may have come while it was under way.
+            inner.waiting.note(user, retry.at.min(Instant::now() + GRACE));
             inner.devices.entry(user).or_default().insert(settled.device.clone(), Trying::Again(retry));
         }
         inner.settled.push_back((settled, is_done));
@@ -313,8 +318,8 @@ mod tests {
             told: Useq::ZERO,
         });
         let failed = |device: &PushDevice| {
-            let retry = Retry::new(device.clone(), 0, (None, Duration::MAX), Instant::now());
-            (device.device.clone(), Trying::Again(retry.unwrap()))
+            let retry = Retry::new(device.clone(), 0, None, Instant::now());
+            (device.device.clone(), Trying::Again(retry))
         };
         let user = "bob".parse::<UserId>().unwrap().key();
         let mut inner = Inner { devices: [(user, [failed(&stays), failed(&gone)].into())].into(), ..Inner::default() };

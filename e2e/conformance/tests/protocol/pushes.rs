@@ -24,7 +24,7 @@ const TOLD_WITHIN: Duration = Duration::from_secs(40);
 /// Long enough for a push that should not come.
 const NOT_TOLD_FOR: Duration = Duration::from_secs(7);
 
-/// A token for which the provider has no time within the hour.
+/// A token for which the provider has no time today.
 const THROTTLED: &str = "throttled";
 
 /// What the provider was asked, and whether it works.
@@ -80,7 +80,7 @@ async fn take(State(hook): State<Hook>, Json(push): Json<Value>) -> Response {
     let is_throttled = push["token"] == THROTTLED;
     hook.heard.lock().expect("no panic happens under this lock").push(push);
     if is_throttled {
-        (StatusCode::TOO_MANY_REQUESTS, [(RETRY_AFTER, "3600")]).into_response()
+        (StatusCode::TOO_MANY_REQUESTS, [(RETRY_AFTER, "86400")]).into_response()
     } else {
         ().into_response()
     }
@@ -151,6 +151,7 @@ async fn the_next_try_of_a_push_holds_up_neither_one_after_an_ack_nor_a_new_toke
     assert_eq!(phone.ask(register(THROTTLED)).await?["t"], "ok");
     alice.say("bob", "hello").await?;
     hook.tells(THROTTLED, 1).await?;
+    cluster.wait_logged("a push was given up").await?;
 
     let seen = phone.event_of("msg").await?;
     phone.ack(seen["u"].as_u64().context("a number")?).await?;
