@@ -18,7 +18,7 @@ const WAIT_TIME_MAX_MS = 30_000;
 /** A group with more members is a large one. */
 const TOLD_MEMBERS_MAX = 256;
 
-/** Whether it may be by now, or has been: then its messages were fetched. `counted`: its members, if they have just been asked for. */
+/** As far as one can tell: by its size, or because its messages had to be fetched. `counted`: its members, if they have just been asked for. */
 function isLarge({ eseq, members = 0 }: Kept, counted = 0): boolean {
   return eseq > 0 || Math.max(members, counted) >= TOLD_MEMBERS_MAX;
 }

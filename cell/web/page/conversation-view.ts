@@ -32,7 +32,8 @@ export class ConversationView implements Surroundings {
   readonly #options: HTMLElement = iconButton("more", "Chat options", () => openChatMenu(this.#chat, this.place, this.#options));
   readonly #members = iconButton("group", "Members", () => void openGroup(this.#chat, this.place));
   #timer: Timer | undefined;
-  /** Of a group that is not in the list: whether the server was asked about it, and has said that the user is not in it. */
+  #hasBeenListed = false;
+  /** Once the server is asked about a group that has gone from the list: whether it has said that the user is not in it. */
   #unlisted: { isOut: boolean } | undefined;
   readonly #announced = h("div", { class: "spoken", role: "log", "aria-label": "New messages" });
 
@@ -110,13 +111,14 @@ export class ConversationView implements Surroundings {
     this.updateMessages();
   }
 
-  /** The list comes in pages, so only the server can say that a group is none of the user's. */
+  /** After a snapshot the list has only its first page, so only the server can say that the user is out. */
   #updateMembership(isListed: boolean): void {
     if (isListed) {
       const wasOut = this.#unlisted?.isOut;
+      this.#hasBeenListed = true;
       this.#unlisted = undefined;
       if (wasOut) this.#showMembership();
-    } else if (!this.#unlisted && this.#chat.connection.state === "live") {
+    } else if (this.#hasBeenListed && !this.#unlisted && this.#chat.connection.state === "live") {
       const unlisted = { isOut: false };
       this.#unlisted = unlisted;
       this.#chat.members(this.place).catch(({ code }: Partial<Refusal>) => {

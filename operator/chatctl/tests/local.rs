@@ -337,8 +337,8 @@ async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_member
     alice.hears("! the request is too large for this server; ask for less at once").await;
     // Beyond 256 members no event tells her.
     alice.types(&format!("/invite {}\n/remove u8", names(256))).await;
-    alice.hears("— 256 invited —").await;
-    alice.hears("— 1 removed —").await;
+    alice.hears("— invited —").await;
+    alice.hears("— removed —").await;
 
     let mut script = folder.chatctl(&["chat", "u7"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     script.stdin.take().unwrap().write_all(b"/group team\nat once\n").await.unwrap();

@@ -75,8 +75,7 @@ pub(super) async fn make(client: Client, name: String, users: Vec<UserId>) -> An
 }
 
 pub(super) async fn add(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
-    let added = once(&client, |mid| client.add_members(mid, group, users.clone())).await;
-    Answered::Added(added.map(|()| users.len()))
+    Answered::Added(once(&client, |mid| client.add_members(mid, group, users.clone())).await)
 }
 
 pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
@@ -86,8 +85,7 @@ pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<Use
         if let Some(wrong) = users.iter().find(|user| members.iter().all(|member| member.user != **user)) {
             return Ok(Answered::NoMember(wrong.clone()));
         }
-        once(&client, |mid| client.remove_members(mid, group, users.clone())).await?;
-        Ok(Answered::Removed(Ok(users.len())))
+        Ok(Answered::Removed(once(&client, |mid| client.remove_members(mid, group, users.clone())).await))
     };
     removed.await.unwrap_or_else(|error| Answered::Removed(Err(error)))
 }

@@ -44,10 +44,10 @@ enum Answered {
     Left(ConversationId, Result<(), Error>),
     /// The event that follows says it to everybody.
     Changed(Result<(), Error>),
-    /// So many. In a large group no event says it.
-    Added(Result<usize, Error>),
+    /// In a large group no event says it.
+    Added(Result<(), Error>),
     /// The same; who is still there must not get what comes next.
-    Removed(Result<usize, Error>),
+    Removed(Result<(), Error>),
     /// Nobody was removed: this name is wrong, and whoever was meant is still there.
     NoMember(UserId),
 }
@@ -285,8 +285,8 @@ impl Shell {
             Answered::NoMember(user) => self.talk.without_group(&format!("{user} is no member, so nobody was removed")),
             Answered::Left(group, Ok(())) => self.talk.left(group),
             Answered::Changed(Ok(())) => Vec::new(),
-            Answered::Added(Ok(count)) => vec![Do::Print(format!("— {count} invited —"))],
-            Answered::Removed(Ok(count)) => vec![Do::Print(format!("— {count} removed —"))],
+            Answered::Added(Ok(())) => vec![Do::Print("— invited —".to_owned())],
+            Answered::Removed(Ok(())) => vec![Do::Print("— removed —".to_owned())],
             Answered::Lines(Err(error))
             | Answered::List(Err(error))
             | Answered::Left(_, Err(error))
