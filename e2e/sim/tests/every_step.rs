@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use e2e_sim::network::Direction::Both;
 use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
-use e2e_sim::world::{self, Outcome, Telling};
+use e2e_sim::world::{self, Telling};
 
 /// Longer than an election, and than a hand-over may take.
 const FAULT_MS: u64 = 2_000;
@@ -51,12 +51,17 @@ fn shrinking(chaos_ms: u64) -> Plan {
     Plan::calm(1, Sizes { scales, ..two_cells(chaos_ms) })
 }
 
-/// The first faults do nothing, and tell when each step came; the one that is tried is the last.
-fn live(mut plan: Plan, steps: &[Point], fault: Option<Fault>) -> (Plan, Outcome) {
+/// The first faults do nothing, and tell when each step came.
+fn probed(mut plan: Plan, steps: &[Point]) -> Plan {
     plan.faults.splice(..0, steps.iter().map(|step| upon(*step, 0, What::ClockJumps(Aim::Replica(0), 0))));
-    plan.faults.extend(fault);
-    let outcome = world::run(&plan, &Telling::Silent);
-    (plan, outcome)
+    plan
+}
+
+/// When each of its faults began.
+fn live(plan: &Plan, name: &str) -> Vec<Option<Duration>> {
+    let outcome = world::run(plan, &Telling::Silent);
+    assert_eq!(outcome.findings, [], "{name}: {plan:?}");
+    outcome.faults_began
 }
 
 fn meets_every_step(what: &What) {
@@ -66,25 +71,26 @@ fn meets_every_step(what: &What) {
 }
 
 fn meets(what: &What, steps: &[Point], world: fn(u64) -> Plan) {
-    let rehearsed = live(world(20_000), steps, None).1.faults_began;
+    let rehearsed = live(&probed(world(20_000), steps), "the rehearsal");
     for (place, &step) in steps.iter().enumerate() {
         let came = rehearsed[place].unwrap_or_else(|| panic!("{step:?} never came: {rehearsed:?}"));
         let before_ms = u64::try_from(came.saturating_sub(Duration::from_nanos(1)).as_millis()).expect("some seconds");
         for cell in 0..2 {
-            let after = upon(step, cell, what.clone());
-            let before = Fault { at_ms: before_ms, upon: None, ..after.clone() };
-            for (fault, is_before) in [(before, true), (after, false)] {
-                let (plan, outcome) = live(world(before_ms + 2 * FAULT_MS), steps, Some(fault));
-                let name = format!("{what:?} in c{cell} {} {step:?}", if is_before { "before" } else { "after" });
-                assert_eq!(outcome.findings, [], "{name}: {plan:?}");
-                let began = outcome.faults_began[plan.faults.len() - 1].unwrap_or_else(|| panic!("{name} never came"));
-                if is_before {
-                    let until_then = |all: &[Option<Duration>]| -> Vec<_> {
-                        all.iter().map(|came| came.filter(|came| *came <= began)).take(rehearsed.len()).collect()
-                    };
-                    assert_eq!(until_then(&outcome.faults_began), until_then(&rehearsed), "{name}: not as rehearsed");
-                }
-            }
+            let (fault, name) = (upon(step, cell, what.clone()), format!("{what:?} in c{cell} before {step:?}"));
+            let mut plan = probed(world(before_ms + 2 * FAULT_MS), steps);
+            plan.faults.push(Fault { at_ms: before_ms, upon: None, ..fault.clone() });
+            let mut all = live(&plan, &name);
+            let began = all.pop().flatten().unwrap_or_else(|| panic!("{name} never came"));
+            let until_then = |all: &[Option<Duration>]| -> Vec<_> {
+                all.iter().map(|came| came.filter(|came| *came <= began)).collect()
+            };
+            assert_eq!(until_then(&all), until_then(&rehearsed), "{name}: not as rehearsed");
+
+            // In its probe's place: one more that waits for a step would make it another world, in which the step need not come.
+            plan.faults.pop();
+            plan.faults[place] = fault;
+            let name = format!("{what:?} in c{cell} after {step:?}");
+            assert_eq!(live(&plan, &name)[place], Some(came), "{name}: not as rehearsed");
         }
     }
 }
