@@ -1,7 +1,7 @@
 //! Several cells in one world: clients come in through any of them, and faults hit each at its own moments.
 #![cfg(simulation)]
 
-use e2e_sim::plan::{Aim, Fault, Moves, Plan, Sizes, Step, Upon, What};
+use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
 use e2e_sim::reached::Reached;
 use e2e_sim::world::{self, Telling};
 
@@ -64,4 +64,19 @@ fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
     };
     let seconds = [1, 2, 3, 4, 5].map(later_by);
     assert!(seconds.iter().all(|later_by| *later_by < 0.05), "{seconds:?}");
+}
+
+/// Nothing that waits for it is given up, however long that takes.
+#[test]
+fn a_cell_that_was_down_for_an_hour_gets_all_that_was_said_meanwhile() {
+    const HOUR_MS: u64 = 3_600_000;
+    let sizes = Sizes { cells: 3, replicas: 1, users: 40, sends_ms: 200_000, groups: true, ..Sizes::usual() };
+    // The planner gives it a third of the users first.
+    let scales = vec![Scale { at_ms: 0, cells: 3 }];
+    let mut plan = Plan::calm(1, Sizes { scales, chaos_ms: 60_000 + HOUR_MS, ..sizes });
+    plan.faults = vec![Fault { at_ms: 60_000, upon: None, for_ms: HOUR_MS, cell: 1, what: What::PowerLossOfAll }];
+    let outcome = world::run(&plan, &Telling::Silent);
+    assert_eq!(outcome.findings, []);
+    assert_eq!(outcome.faults.len(), 1);
+    assert!(outcome.messages > 500, "people went on chatting: {}", outcome.messages);
 }
