@@ -1,9 +1,9 @@
 /** A group whose members live in different cells. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open as openChat } from "../client/index.ts";
 import { as, assertAccessible, message, open, texts, write } from "./browser.ts";
-import { address, locate, move, name, otherThan, skip, token } from "./cluster.ts";
+import { locate, move, name, otherThan, skip } from "./cluster.ts";
+import { connect } from "./connect.ts";
 
 /** Moves `user` alone, unless the two live in different cells already. */
 async function moveApart(user: string, other: string): Promise<void> {
@@ -38,8 +38,7 @@ test("a group across cells is made, talks, and is left", { skip }, async (t) => 
 
 test("an admin is offered what admins may, and is told when she is out and in again", { skip }, async (t) => {
   const [alice, bob, carol, dave] = [name("alice"), name("bob"), name("carol"), name("dave")];
-  const owner = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
-  t.after(() => owner.close());
+  const owner = await connect(t, bob);
   const conv = await owner.makeGroup("Team", [alice, carol, dave]);
   for (const admin of [alice, carol]) await owner.changeRole(conv, admin, "admin");
   const a = await open(t, as(alice));

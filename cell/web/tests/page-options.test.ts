@@ -1,9 +1,9 @@
 /** What people choose for a chat: how long messages stay, and what they want to see and hear of it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open as openChat } from "../client/index.ts";
 import { act, as, assertAccessible, choose, message, open, texts, write } from "./browser.ts";
-import { address, name, skip, token } from "./cluster.ts";
+import { name, skip } from "./cluster.ts";
+import { connect } from "./connect.ts";
 import { until } from "./until.ts";
 
 /** The shortest that a server takes. */
@@ -18,8 +18,7 @@ test("messages disappear by themselves once somebody has chosen so", { skip }, a
   await b.getByText(`${alice} set new messages to disappear after 1 day`).waitFor();
   await assertAccessible(b);
 
-  const bot = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
-  t.after(() => bot.close());
+  const bot = await connect(t, bob);
   await until(bot, "it knows the chat", () => bot.conversation(`user:${alice}`)?.head === 1);
   await bot.setTimer(`user:${alice}`, TIMER_MS);
   await a.getByText(`${bob} set new messages to disappear after 5 seconds`).waitFor();

@@ -1,19 +1,14 @@
 /** Who may see when somebody is online, and how all of one's devices know. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open as openChat } from "../client/index.ts";
 import { as, assertAccessible, open } from "./browser.ts";
-import { address, name, skip, token } from "./cluster.ts";
+import { name, skip } from "./cluster.ts";
+import { connect } from "./connect.ts";
 import { until } from "./until.ts";
 
 test("who shows themselves to nobody is online for nobody, on every device, until they change their mind", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
-  const connect = async (user: string) => {
-    const chat = await openChat({ token: () => token(user), urls: [`ws://${await address()}`], transport: "websocket" });
-    t.after(() => chat.close());
-    return chat;
-  };
-  const [phone, other] = [await connect(alice), await connect(bob)];
+  const [phone, other] = [await connect(t, alice), await connect(t, bob)];
   await until(phone, "it is there", () => phone.connection.state === "live");
   assert.equal(phone.visibleTo, "everybody");
   other.watch([alice]);
@@ -29,7 +24,7 @@ test("who shows themselves to nobody is online for nobody, on every device, unti
   await choose("Nobody");
   await until(phone, "what was chosen", () => phone.visibleTo === "nobody");
   await until(other, "that nobody sees alice", () => other.presence(alice)?.online !== true);
-  const tablet = await connect(alice);
+  const tablet = await connect(t, alice);
   await until(tablet, "what was chosen before", () => tablet.visibleTo === "nobody");
 
   await choose("Everybody");

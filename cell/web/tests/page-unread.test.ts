@@ -1,9 +1,9 @@
 /** What the page counts as unread. */
 import { test } from "node:test";
 import type { WebSocketRoute } from "playwright-core";
-import { open as openChat } from "../client/index.ts";
 import { as, open } from "./browser.ts";
-import { address, name, skip, token } from "./cluster.ts";
+import { name, skip } from "./cluster.ts";
+import { connect } from "./connect.ts";
 import { until } from "./until.ts";
 
 /** The shortest that a server takes. */
@@ -11,8 +11,7 @@ const TIMER_MS = 5_000;
 
 test("what has ended unseen is not unread, however much it was", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
-  const bot = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
-  t.after(() => bot.close());
+  const bot = await connect(t, bob);
   const conv = `user:${alice}`;
   await bot.send(conv, "stays");
   await until(bot, "it is sent", () => bot.conversation(conv)?.head === 1);
@@ -27,8 +26,7 @@ test("what has ended unseen is not unread, however much it was", { skip }, async
 
 test("in a large group one begins to read at the first new message, and the rest stays unread", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
-  const bot = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
-  t.after(() => bot.close());
+  const bot = await connect(t, bob);
   const conv = await bot.makeGroup("crowd", [alice]);
   await bot.addMembers(conv, Array.from({ length: 256 }, (_, number) => `${bob}-${number}`));
   await bot.send(conv, "seen");
@@ -40,8 +38,7 @@ test("in a large group one begins to read at the first new message, and the rest
   await page.goto("about:blank");
   await Promise.all(Array.from({ length: 80 }, (_, number) => bot.send(conv, `new ${number}`)));
   await until(bot, "all are sent", () => bot.conversation(conv)?.head === 81);
-  const other = await openChat({ token: () => token(alice), urls: [`ws://${await address()}`], transport: "websocket" });
-  t.after(() => other.close());
+  const other = await connect(t, alice);
   await until(other, "her home has all", () => other.conversation(conv)?.head === 81);
   await page.goto(url);
   await page.getByText("New messages").waitFor();
@@ -51,14 +48,12 @@ test("in a large group one begins to read at the first new message, and the rest
 for (const cause of ["a head that is far ahead", "a snapshot"]) {
   test(`who reads in a large group keeps their place after ${cause}`, { skip }, async (t) => {
     const [alice, bob] = [name("alice"), name("bob")];
-    const bot = await openChat({ token: () => token(bob), urls: [`ws://${await address()}`], transport: "websocket" });
-    t.after(() => bot.close());
+    const bot = await connect(t, bob);
     const conv = await bot.makeGroup("crowd", [alice]);
     // Each is an event: the first head is further from the last message than the client catches up.
     for (const part of "abc") await bot.addMembers(conv, Array.from({ length: 256 }, (_, number) => `${bob}-${part}${number}`));
     await Promise.all(Array.from({ length: 200 }, (_, number) => bot.send(conv, `new ${number}.`)));
-    const other = await openChat({ token: () => token(alice), urls: [`ws://${await address()}`], transport: "websocket" });
-    t.after(() => other.close());
+    const other = await connect(t, alice);
     await until(other, "her home has all", () => other.conversation(conv)?.head === 200);
     let socket!: WebSocketRoute;
     const neverResume = (near: WebSocketRoute) => {

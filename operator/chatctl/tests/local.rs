@@ -9,12 +9,11 @@ use std::process::Stdio;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use support::{Folder, PATIENCE, Person, Up, is_alive, names, pid_of, ranges, replicas, signal};
+use support::{Folder, ONE_REPLICA, PATIENCE, Person, Up, is_alive, names, pid_of, ranges, replicas, signal};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep, timeout};
 
 const ANY_PORT: &[&str] = &["--listen", "127.0.0.1:0"];
-const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];
 
 #[tokio::test]
 async fn a_cluster_starts_is_looked_at_and_stops() {

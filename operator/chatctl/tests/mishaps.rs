@@ -8,11 +8,9 @@ use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 
 use rustix::process::Signal;
-use support::{Folder, PATIENCE, pid_of, replicas, signal};
+use support::{Folder, ONE_REPLICA, PATIENCE, pid_of, replicas, signal};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
-
-const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];
 
 #[tokio::test]
 async fn a_cluster_with_the_keys_of_others_says_who_makes_tokens() {

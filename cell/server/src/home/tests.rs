@@ -157,6 +157,13 @@ fn user(name: &str) -> UserId {
     name.parse().unwrap()
 }
 
+/// Of everything, to a cell that is not there.
+async fn starts_move(replica: &Replica) -> Attempt {
+    let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
+    let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+    attempt
+}
+
 #[test]
 fn a_restarted_leader_shows_nobody_before_it_has_applied_who_is_blocked() {
     let folder = tempfile::tempdir().unwrap();
@@ -187,8 +194,7 @@ fn a_frozen_range_shows_nobody_and_its_watchers_ask_again_when_it_stays_in_any_s
         process.connects(SessionId(1), user("bob"));
         assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
         let replica = process.home.replica.clone();
-        let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
-        let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+        let attempt = starts_move(&replica).await;
         replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
         // The target may own it already, and know of a block.
         process.watches(SessionId(3), user("bob"), user("mallory"));
@@ -279,8 +285,7 @@ fn that_the_users_of_a_frozen_range_are_connected_stays_out_of_the_log() {
             (0..SEEN_PARTS).for_each(|part| home.note_connected(part));
             home.lock().acks.len()
         };
-        let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
-        let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+        let attempt = starts_move(replica).await;
         assert_eq!(noted(), 1);
         replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
         assert_eq!(noted(), 0);
@@ -305,8 +310,7 @@ fn commands_for_a_frozen_range_stay_out_of_the_log() {
             let Some(FromHome::Answered { result, .. }) = told else { panic!("told {told:?}") };
             is_at_once && result.is_err_and(|error| error.elsewhere)
         };
-        let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
-        let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
+        let attempt = starts_move(&replica).await;
         assert!(!is_refused_at_once().await);
         replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
         assert!(is_refused_at_once().await && is_refused_at_once().await);

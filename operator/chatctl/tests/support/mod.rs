@@ -14,6 +14,9 @@ use tokio::time::{Instant, sleep, timeout};
 /// Elections and founding on a machine that does other things too.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
 
+/// Arguments of `up` for the smallest cluster, on free ports.
+pub(crate) const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];
+
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 
 /// A folder that may hold a cluster.

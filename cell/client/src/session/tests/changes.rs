@@ -12,8 +12,8 @@ fn say(rig: &mut Rig, request: RequestId) {
     rig.input(Input::Send { request, to: team().into(), body: to_body("among us").unwrap(), re: None });
 }
 
-fn add(rig: &mut Rig, request: RequestId) {
-    let (mid, users) = (MessageId::from_u128(request.into()), vec![user("eve")]);
+fn add(rig: &mut Rig, request: RequestId, who: &str) {
+    let (mid, users) = (MessageId::from_u128(request.into()), vec![user(who)]);
     rig.input(Input::Query { request, command: Command::AddMembers { mid, conversation: Ok(team()), users } });
 }
 
@@ -46,7 +46,7 @@ fn rounds(rig: &mut Rig) -> Vec<String> {
 fn who_is_added_gets_what_was_written_afterwards_and_nothing_from_before() {
     let mut rig = Rig::live(9);
     say(&mut rig, 1);
-    add(&mut rig, 2);
+    add(&mut rig, 2, "eve");
     say(&mut rig, 3);
     rig.send(4, "bob");
     remove(&mut rig, 5);
@@ -70,8 +70,7 @@ fn a_removal_waits_for_no_message_and_later_ones_wait_for_it_on_every_connection
 fn a_removal_does_not_wait_for_others_to_be_added() {
     let mut rig = Rig::live(9);
     say(&mut rig, 1);
-    let (mid, users) = (MessageId::from_u128(2), vec![user("carol")]);
-    rig.input(Input::Query { request: 2, command: Command::AddMembers { mid, conversation: Ok(team()), users } });
+    add(&mut rig, 2, "carol");
     remove(&mut rig, 3);
     assert_eq!(rounds(&mut rig), ["Send RemoveMembers", "AddMembers"]);
 }
@@ -93,7 +92,7 @@ fn a_timer_counts_for_the_messages_after_it_however_they_name_their_conversation
 #[test]
 fn messages_go_when_a_change_before_them_is_refused_and_nothing_waits_for_a_leave() {
     let mut rig = Rig::live(9);
-    add(&mut rig, 1);
+    add(&mut rig, 1, "eve");
     rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(team()) } });
     say(&mut rig, 3);
     rig.forget();
