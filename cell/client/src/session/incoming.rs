@@ -1,10 +1,10 @@
 //! What a server says, frame by frame.
 
 use cell_protocol::{
-    Answer, ConversationView, ErrorCode, ErrorFrame, Event, EventKind, Extras, PageMore, ServerFrame, Snapshot,
-    Welcome, WhyFresh, parse_extended, split_lines,
+    Answer, ConversationView, ErrorCode, ErrorFrame, Event, EventKind, Extras, MessageView, PageMore, ServerFrame,
+    Snapshot, Welcome, WhyFresh, parse_extended, split_lines,
 };
-use cell_types::{ConversationId, ConversationKind, MessageId, Timestamp, Useq};
+use cell_types::{ConversationId, ConversationKind, Eseq, MessageId, Timestamp, Useq};
 
 use super::feed::Mark;
 use super::io::{Now, Output, RequestId, Sent};
@@ -155,7 +155,17 @@ impl Session {
             EventKind::Member { conversation, user, change, role, by, ts } => {
                 Some(Update::Member { conversation, user, change, role, by, ts })
             }
-            EventKind::Head { conversation, cseq, eseq } | EventKind::InlineHead { conversation, cseq, eseq, .. } => {
+            EventKind::InlineHead { conversation, cseq, eseq, since, mut messages, extras } => {
+                self.deliver(EventKind::Head { conversation, cseq, eseq }, &extras, mark);
+                if self.feed.wants_pages() && self.pulls.accepts_inline(conversation, since, mark) {
+                    // A page may have brought the first ones already.
+                    let shown = self.pulls.shown(conversation).cseq;
+                    messages.retain(|message| message.cseq > shown);
+                    self.show_page(conversation, (messages, &extras), eseq, false);
+                }
+                return;
+            }
+            EventKind::Head { conversation, cseq, eseq } => {
                 if !self.feed.is_unheard() {
                     self.pulls.head(conversation, (cseq, eseq), mark);
                     self.owe(conversation);
@@ -222,7 +232,7 @@ impl Session {
             Some(Asked::Query(request)) if self.is_legacy => self.answer_query(request, Ok(answer)),
             Some(Asked::Query(request)) => self.answer_query(request, Ok(answer.with(extras))),
             Some(Asked::Pull(conversation)) => self.pulled(now, conversation, answer, &extras),
-            Some(Asked::Presence) => {}
+            Some(Asked::Presence | Asked::Inline) => {}
             // Its query ran out of time.
             None => {}
         }
@@ -237,6 +247,21 @@ impl Session {
         if self.pulls.goes_back(conversation, &messages) {
             return;
         }
+        self.show_page(conversation, (messages, extras), eseq, more);
+        if more && !self.pulls.go_on(conversation) {
+            tracing::warn!(%conversation, "the server reported more events but returned none");
+            self.not_pulled(now, conversation, None);
+        }
+    }
+
+    /// Passes a large group's messages to the application. They cover the events up to `eseq`.
+    fn show_page(
+        &mut self,
+        conversation: ConversationId,
+        (messages, extras): (Vec<MessageView>, &Extras),
+        eseq: Eseq,
+        more: bool,
+    ) {
         for event in self.pulls.page(conversation, messages, extras, eseq) {
             if let Update::Message(message) = &event {
                 self.note_own(message);
@@ -250,9 +275,6 @@ impl Session {
         if !more {
             self.pulls.finish(conversation, self.feed.pulled());
             self.note_taken();
-        } else if !self.pulls.go_on(conversation) {
-            tracing::warn!(%conversation, "the server reported more events but returned none");
-            self.not_pulled(now, conversation, None);
         }
     }
 
@@ -295,7 +317,7 @@ impl Session {
             Some(Asked::Send(mid)) => self.refused(mid, error),
             Some(Asked::Query(request)) => self.answer_query(request, Err(Error::Refused(error))),
             Some(Asked::Pull(conversation)) => self.not_pulled(now, conversation, Some(&error)),
-            Some(Asked::Presence) | None => {}
+            Some(Asked::Presence | Asked::Inline) | None => {}
         }
     }
 

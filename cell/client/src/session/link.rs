@@ -58,6 +58,7 @@ pub(super) struct Link {
     next_id: u32,
     /// When the server was asked whether it is still there; until it says something.
     pinged: Option<Duration>,
+    pub(super) has_asked_inline: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,6 +85,8 @@ pub(super) enum Asked {
     Pull(ConversationId),
     /// Whether it is still there.
     Presence,
+    /// That a large group's `head` carries its messages. After a refusal, pages keep working.
+    Inline,
 }
 
 #[derive(Debug)]
@@ -110,6 +113,7 @@ impl Link {
             in_flight: BTreeMap::new(),
             next_id: 1,
             pinged: None,
+            has_asked_inline: false,
         }
     }
 

@@ -70,6 +70,13 @@ impl Session {
             let (page, limit) = (Page::Since(since), Some(HISTORY_LIMIT_MAX));
             let command = Command::History { conversation: Ok(conversation), page, limit };
             frames.push(ClientFrame { ack: None, message: ClientMessage::Command { id, command } });
+            // Release 0.1.0 announces no features, and does not know `inline`.
+            if !link.has_asked_inline && link.room() > 0 && !self.features.is_empty() {
+                link.has_asked_inline = true;
+                let id = link.ask(Asked::Inline, now.elapsed);
+                frames
+                    .push(ClientFrame { ack: None, message: ClientMessage::Command { id, command: Command::Inline } });
+            }
         }
     }
 

@@ -180,6 +180,20 @@ impl Pulls {
         }
     }
 
+    /// Whether the events after `since`, which came with the `head` at `at`, can replace a page. That needs the `head` to be the only
+    /// thing missing, and the events to follow without a gap on what was shown. If so, the caller must pass them on as the last page.
+    #[must_use]
+    pub(super) fn accepts_inline(&mut self, conversation: ConversationId, since: Eseq, at: Mark) -> bool {
+        let follows = self.exact.contains(&conversation) && since <= self.since(conversation);
+        let Some(place) = self.position(conversation).filter(|_| follows) else { return false };
+        let behind = &mut self.behind[place];
+        let is_accepted = behind.heads == [at.useq] && !behind.is_asked && behind.owed == Cseq::ZERO;
+        if is_accepted {
+            behind.covered = 1;
+        }
+        is_accepted
+    }
+
     /// The group to ask now, and from which event on.
     pub(super) fn next(&mut self, now: Duration) -> Option<(ConversationId, Eseq)> {
         let asked = || self.behind.iter().filter(|behind| behind.is_asked);

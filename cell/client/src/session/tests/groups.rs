@@ -5,6 +5,8 @@ use cell_types::{ConversationKind, Eseq, MemberChange, MemberRole};
 
 use super::*;
 
+mod inline;
+
 fn group(number: u128) -> ConversationId {
     ConversationId::group(&user("alice"), MessageId::from_u128(number))
 }
