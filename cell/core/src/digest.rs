@@ -14,6 +14,9 @@ use crate::{Effect, LogPosition};
 /// Entries whose digests are remembered: a comparison is proposed some entries after it was taken.
 const REMEMBERED_MAX: usize = 1_024;
 
+/// Enough for a full entry of direct messages.
+const BUFFER_KEPT_MAX: usize = 512 << 10;
+
 /// The digests after the last entries. Lost by a restart, and then filled again.
 #[derive(Debug, Default)]
 pub(crate) struct Recent(VecDeque<(u64, u64)>);
@@ -36,8 +39,14 @@ impl Recent {
 /// The digest after an entry: of the one before, where the entry stands, and what it decided.
 ///
 /// Written by hand, field by field: it must be the same in every version of this program.
-pub(crate) fn chain(before: u64, at: LogPosition, replies: &[Reply], effects: &[Effect], decisions: &[u64]) -> u64 {
-    let mut decided = Decided(Vec::with_capacity(64 + 32 * replies.len() + 64 * effects.len() + 8 * decisions.len()));
+pub(crate) fn chain(
+    decided: &mut Decided,
+    before: u64,
+    at: LogPosition,
+    (replies, effects, decisions): (&[Reply], &[Effect], &[u64]),
+) -> u64 {
+    decided.0.clear();
+    decided.0.shrink_to(BUFFER_KEPT_MAX);
     decided.number(at.term).number(at.node.get()).number(at.index);
     replies.iter().for_each(|reply| decided.reply(reply));
     effects.iter().for_each(|effect| decided.effect(effect));
@@ -47,7 +56,9 @@ pub(crate) fn chain(before: u64, at: LogPosition, replies: &[Reply], effects: &[
     xxh3_64_with_seed(&decided.0, before)
 }
 
-struct Decided(Vec<u8>);
+/// The bytes that are hashed. The buffer is reused: allocating one for each entry caused page faults that took 1% of a busy replica's CPU.
+#[derive(Default)]
+pub(crate) struct Decided(Vec<u8>);
 
 impl Decided {
     fn number(&mut self, number: u64) -> &mut Self {

@@ -60,6 +60,7 @@ pub enum Error {
 pub struct State {
     pub(crate) tables: Tables,
     digests: Recent,
+    decided: digest::Decided,
     durable: Position,
     is_checkpointing: bool,
     /// See [`Self::request_conversion`].
@@ -86,6 +87,7 @@ impl State {
         Ok(Self {
             tables,
             digests: Recent::default(),
+            decided: digest::Decided::default(),
             durable,
             is_checkpointing: false,
             is_conversion_requested: false,
@@ -341,7 +343,8 @@ impl State {
     fn advance(&mut self, at: LogPosition, replies: &[Reply], effects: &[Effect]) {
         let position = &mut self.tables.position;
         position.applied = Some(at);
-        position.digest = digest::chain(position.digest, at, replies, effects, &self.tables.decisions);
+        let outcome = (replies, effects, self.tables.decisions.as_slice());
+        position.digest = digest::chain(&mut self.decided, position.digest, at, outcome);
         self.tables.decisions.clear();
         self.digests.push(at.index, position.digest);
     }

@@ -1,6 +1,5 @@
 //! The check of a message's body, which is otherwise opaque and kept byte for byte.
 
-use bytes::Bytes;
 use cell_types::Body;
 use serde_json::value::RawValue;
 
@@ -27,7 +26,7 @@ pub fn check_json(json: &RawValue, len_max: usize) -> Result<Body, InvalidJson> 
         return Err(InvalidJson { code: ErrorCode::TooLarge, why: format!("must be at most {len_max} bytes long") });
     }
     check_content(&kept).map_err(|why| InvalidJson { code: ErrorCode::BadRequest, why: why.to_owned() })?;
-    Ok(Body::from_checked(kept.into_boxed_slice().into()))
+    Ok(Body::copy_checked(&kept))
 }
 
 /// Takes a body over unchanged once it is within its limits.
@@ -37,7 +36,7 @@ pub(crate) fn check_body(value: Value<'_>) -> Result<Body, Fault> {
         return Err(Fault::too_large(format!("`body` must be at most {BODY_LEN_MAX} bytes long")));
     }
     check_content(raw).map_err(|why| value.bad(why))?;
-    Ok(Body::from_checked(Bytes::copy_from_slice(raw)))
+    Ok(Body::copy_checked(raw))
 }
 
 /// Walks over JSON that is known to be valid.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use cell_types::{
     Body, ConversationId, ConversationKind, Cseq, MemberChange, MemberRole, MessageId, Reaction, Timestamp, Ttl, UserId,
 };
@@ -46,7 +45,7 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de Raw
 
 /// The server checked it when it took it.
 pub(crate) fn opaque(raw: &RawValue) -> Body {
-    Body::from_checked(Bytes::copy_from_slice(raw.get().as_bytes()))
+    Body::copy_checked(raw.get().as_bytes())
 }
 
 impl MessageWire<'_> {

@@ -212,11 +212,11 @@ impl Rig {
     }
 
     fn hello(&self) -> &Hello {
-        let hellos = self.frames.iter().filter_map(|frame| match &frame.message {
+        let mut hellos = self.frames.iter().filter_map(|frame| match &frame.message {
             ClientMessage::Hello(hello) => Some(hello),
             _ => None,
         });
-        hellos.last().expect("a hello went out")
+        hellos.next_back().expect("a hello went out")
     }
 
     fn acks(&mut self) -> Vec<u64> {
