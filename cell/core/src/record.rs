@@ -101,6 +101,11 @@ impl Command {
         matches!(self, Self::StageRows(_) | Self::FreezeRange(_) | Self::InstallRange(_))
     }
 
+    /// It need not wait for the interval between entries: it follows the entry of a send at once, and fills an entry by itself.
+    pub fn skips_pacing(&self) -> bool {
+        matches!(self, Self::TellHead(_))
+    }
+
     /// It carries what was acknowledged already between cells. Whichever commands it overtakes, at worst something is brought again.
     pub fn is_delivery(&self) -> bool {
         matches!(self, Self::TakeParcels(_) | Self::SettleParcels(_))

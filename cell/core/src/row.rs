@@ -29,7 +29,7 @@ mod withdrawal;
 pub(crate) use account::{Ban, BanKey, Erasure, ErasureKey, ProfileKey};
 pub(crate) use bucket::{Bucket, BucketKey, Sent};
 pub(crate) use conversation::{Conversation, Floor, Pinned};
-pub(crate) use end::{End, EndKey};
+pub(crate) use end::{End, EndKey, Expiring};
 pub(crate) use event::{Event, EventBlock, EventBlockKey};
 pub(crate) use file::{Discarded, DiscardedKey, File, FileKey, Held, Holder, HolderKey, Uploading};
 pub(crate) use glimpse::Glimpse;

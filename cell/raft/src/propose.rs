@@ -277,8 +277,7 @@ pub(crate) async fn run(
                     return;
                 }
                 is_urgent |= arrived.iter().any(|(command, _): &(Command, _)| command.is_urgent());
-                // It follows a send's entry at once, so it would wait for the whole interval, and it fills an entry by itself.
-                if arrived.iter().any(|(command, _)| matches!(command, Command::TellHead(_))) {
+                if arrived.iter().any(|(command, _)| command.skips_pacing()) {
                     next_at = next_at.min(Instant::now());
                 }
                 pending.extend(arrived.drain(..));

@@ -9,6 +9,7 @@ use cell_backup::files::FileKey;
 use cell_gateway::transfers::FILES_PATH;
 use cell_types::Timestamp;
 use cell_types::file::{DOWNLOAD_WITHIN, UPLOAD_WITHIN};
+use data_encoding::HEXLOWER;
 use http::Method;
 use ring::hmac::{self, HMAC_SHA256};
 use subtle::ConstantTimeEq;
@@ -70,13 +71,10 @@ impl FileUrls {
     }
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn signature(secret: &str, method: &Method, signed: &str) -> String {
     let key = hmac::sign(&hmac::Key::new(HMAC_SHA256, secret.as_bytes()), KEY_PURPOSE);
-    hex(hmac::sign(&hmac::Key::new(HMAC_SHA256, key.as_ref()), format!("{method} {signed}").as_bytes()).as_ref())
+    let tag = hmac::sign(&hmac::Key::new(HMAC_SHA256, key.as_ref()), format!("{method} {signed}").as_bytes());
+    HEXLOWER.encode(tag.as_ref())
 }
 
 fn parse(signed: &str) -> Option<(FileKey, Timestamp)> {

@@ -247,11 +247,8 @@ impl<'a> Pager<'a> {
         if let Some(message) = last.and_then(|(_, messages)| messages.take(cseq)) {
             return Ok(message);
         }
-        let block = expect_row(self.state.tables.messages.get(&key)?, "message")?;
-        // A block that did not have to be decoded is held by the table too.
-        if Arc::strong_count(&block) == 1 {
-            self.decoded_bytes += block.decoded_len();
-        }
+        let block = self.state.tables.messages.get_noting(&key, |block| self.decoded_bytes += block.decoded_len())?;
+        let block = expect_row(block, "message")?;
         expect_row(self.block.insert((key, block.into_messages())).1.take(cseq), "message")
     }
 

@@ -6,6 +6,12 @@ use serde::{Deserialize, Serialize};
 use crate::store::codec::postcard_row;
 use crate::store::{Entity, KeyBytes, RowKey};
 
+/// A block whose bodies can expire.
+pub(crate) trait Expiring {
+    /// When the first of them does.
+    fn next_end(&self) -> Option<Timestamp>;
+}
+
 /// Its key says everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct End;

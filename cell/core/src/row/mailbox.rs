@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Timestamp, Useq, UserKey};
 
-use super::Glimpse;
+use super::{Expiring, Glimpse};
 use crate::record::content_len;
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
@@ -13,9 +13,6 @@ use crate::stored::{MailboxEntry, MailboxKind};
 /// Entries per row: a B-tree row per entry costs ten times as much to write, and a larger block is written again
 /// and again while it fills up.
 const ENTRIES: u64 = 16;
-
-/// The variant index of [`MailboxKind::Message`] in the stored form.
-const MESSAGE_TAG: u32 = 1;
 
 /// Entries with neighbouring numbers, from the block's first on, without gaps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -42,9 +39,10 @@ impl MailboxBlock {
         let entries = self.entries.iter().skip(place(useq));
         entries.enumerate().map(move |(n, entry)| (Useq::new(useq.get() + n as u64), entry))
     }
+}
 
-    /// When the next body ends by itself.
-    pub(crate) fn next_end(&self) -> Option<Timestamp> {
+impl Expiring for MailboxBlock {
+    fn next_end(&self) -> Option<Timestamp> {
         self.entries.iter().filter_map(|entry| entry.kind.end()).min()
     }
 }
@@ -109,9 +107,9 @@ impl Peek<'_, MailboxBlock> {
                 _ => None,
             },
             Self::Growing(block) => {
-                let ((_, tag), rest): ((Timestamp, u32), _) =
+                let ((_, tag), rest): ((Timestamp, u8), _) =
                     postcard::take_from_bytes(block.item(place(useq))?).expect(OWN);
-                (tag == MESSAGE_TAG).then(|| read_postcard(rest).expect(OWN))
+                (tag == MailboxKind::MESSAGE_TAG).then(|| read_postcard(rest).expect(OWN))
             }
         })
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
-use super::Glimpse;
+use super::{Expiring, Glimpse};
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
 use crate::stored::{Amendment, Message};
@@ -118,11 +118,6 @@ impl MessageBlock {
         self.hashes.push(hash);
     }
 
-    /// When the next body ends by itself.
-    pub(crate) fn next_end(&self) -> Option<Timestamp> {
-        self.messages.iter().filter_map(|message| message.end()).min()
-    }
-
     /// Takes out the bodies that have ended.
     pub(crate) fn remove_ended(&mut self, now: Timestamp) {
         self.remove_where(|message| message.has_ended(now));
@@ -139,6 +134,12 @@ impl MessageBlock {
             let message = Arc::make_mut(message);
             message.amend(message.revision, &Amendment::Deleted);
         }
+    }
+}
+
+impl Expiring for MessageBlock {
+    fn next_end(&self) -> Option<Timestamp> {
+        self.messages.iter().filter_map(|message| message.end()).min()
     }
 }
 

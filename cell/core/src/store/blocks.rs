@@ -21,14 +21,10 @@ impl<'a, K: RowKey, V: Row + Clone> Blocks<'a, K, V> {
         self.get_noting(key, |_| {})
     }
 
-    /// Tells of a block that had to be `decoded` for this call. That differs between replicas: `apply` must not go by it.
+    /// See [`Table::get_noting`].
     pub(crate) fn get_noting(&mut self, key: K, decoded: impl FnOnce(&V)) -> Result<Option<&V>, Error> {
         if self.last.as_ref().is_none_or(|(last, _)| *last != key) {
-            self.last = self.table.get(&key)?.map(|block| (key, block));
-            // One that is in memory is held there, too.
-            if let Some((_, block)) = self.last.as_ref().filter(|(_, block)| Arc::strong_count(block) == 1) {
-                decoded(block);
-            }
+            self.last = self.table.get_noting(&key, decoded)?.map(|block| (key, block));
         }
         Ok(self.last.as_ref().map(|(_, block)| &**block))
     }

@@ -123,6 +123,17 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         })
     }
 
+    /// As [`Self::get`], and reports a row that had to be `decoded` for this call. That differs between replicas, so `apply` must not
+    /// depend on it.
+    pub(crate) fn get_noting(&self, key: &K, decoded: impl FnOnce(&V)) -> Result<Option<Arc<V>>, Error> {
+        let row = self.get(key)?;
+        // The table holds a second reference to a row that it keeps decoded.
+        if let Some(row) = row.as_ref().filter(|row| Arc::strong_count(row) == 1) {
+            decoded(row);
+        }
+        Ok(row)
+    }
+
     /// As [`Self::get`], but a block that was only appended to is not decoded.
     pub(crate) fn peek(&self, key: &K) -> Result<Option<Peek<'_, V>>, Error> {
         peek(self.active.get(key).or_else(|| self.base.get(key)), &self.disk, key)

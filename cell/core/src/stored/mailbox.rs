@@ -262,6 +262,9 @@ pub enum MailboxKind {
 }
 
 impl MailboxKind {
+    /// The variant index of [`Self::Message`], which is the first byte of its stored form.
+    pub(crate) const MESSAGE_TAG: u8 = 1;
+
     /// Stands for an event that members do not get: a mailbox takes its number, and makes no entry.
     pub(crate) const fn blank(conversation: ConversationId) -> Self {
         Self::Hidden { conversation, cseq: Cseq::ZERO }

@@ -260,7 +260,7 @@ fn shown_file(Attachment { conversation, file, uploader, message, info }: &Attac
     }
     if let Some(content) = content {
         shown["type"] = content.media_type.as_str().into();
-        shown["sha256"] = content.sha256.iter().map(|byte| format!("{byte:02x}")).collect::<String>().into();
+        shown["sha256"] = data_encoding::HEXLOWER.encode(&content.sha256).into();
     }
     shown
 }

@@ -11,6 +11,7 @@ use cell_api::op::FileOp;
 use cell_backup::files::{Chunks, FileKey, Object, Presigned};
 use cell_protocol::ErrorCode;
 use cell_raft::runtime::spawn;
+use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use http::header::{
     ACCEPT_RANGES, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_RANGE, LOCATION, RANGE,
@@ -25,7 +26,6 @@ use super::headers::{self, CACHING, Wanted};
 use super::metrics::Direction;
 use super::pace::Pace;
 use super::{STORE_TIMEOUT, Transfers};
-use crate::file_url::hex;
 
 /// For this long, a redirected client can still read a file that was deleted.
 const REDIRECT_LIFETIME: Duration = Duration::from_secs(60);
@@ -48,7 +48,7 @@ impl Transfers {
             return Ok((StatusCode::TEMPORARY_REDIRECT, [(LOCATION, url)]).into_response());
         }
 
-        let tag = format!("\"{}\"", hex(&content.sha256));
+        let tag = format!("\"{}\"", HEXLOWER.encode(&content.sha256));
         let is_same = head.headers.get(IF_RANGE).is_none_or(|known| *known == tag);
         let asked = head.headers.get(RANGE).filter(|_| is_same).and_then(|range| range.to_str().ok());
         let (status, range, content_range) = match headers::wanted(asked, info.size) {

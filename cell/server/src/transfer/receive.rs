@@ -83,13 +83,13 @@ fn detect(start: &[u8]) -> MediaType {
 
 #[cfg(test)]
 mod tests {
+    use data_encoding::HEXLOWER;
     use std::convert::Infallible;
 
     use futures_util::stream;
     use tokio::time::{Instant, sleep};
 
     use super::*;
-    use crate::file_url::hex;
 
     /// Sends one byte after each pause.
     fn trickle(bytes: &[u8], pause_s: u64) -> Body {
@@ -123,7 +123,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_body_has_exactly_the_reserved_size() {
-        let hash = hex(&receive(trickle(b"abc", 1), 3).await.unwrap().sha256);
+        let hash = HEXLOWER.encode(&receive(trickle(b"abc", 1), 3).await.unwrap().sha256);
         assert_eq!(hash, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
         for (body, ending) in
             [(Body::from("ab"), "has 2"), (trickle(b"ab", 0), "has 2"), (trickle(b"abcd", 0), "has more")]

@@ -11,6 +11,7 @@ use cell_backup::files::{FileKey, Object};
 use cell_protocol::ErrorCode;
 use cell_raft::runtime::spawn;
 use cell_types::FileContent;
+use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use serde_json::json;
 use tokio::sync::{mpsc, oneshot};
@@ -19,7 +20,6 @@ use tokio::time::{sleep, timeout};
 use super::metrics::Direction;
 use super::receive::Receiver;
 use super::{STORE_TIMEOUT, Transfers};
-use crate::file_url::hex;
 
 /// Lets the client's connection and the store work at the same time.
 const QUEUED_CHUNKS_MAX: usize = 4;
@@ -39,7 +39,7 @@ impl Transfers {
             Some(first) => compare(receiver, first).await?,
             None => self.store_and_record(Object { key, upload: self.entropy.u64() }, info.size, receiver).await?,
         };
-        let (media_type, sha256) = (content.media_type, hex(&content.sha256));
+        let (media_type, sha256) = (content.media_type, HEXLOWER.encode(&content.sha256));
         Ok(axum::Json(json!({ "file": key.file, "size": info.size, "type": media_type, "sha256": sha256 }))
             .into_response())
     }

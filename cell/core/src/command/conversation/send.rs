@@ -10,11 +10,10 @@ use super::log::push_event;
 use super::mark_read::tell_read;
 use super::restrict::restriction;
 use crate::command::mailbox::fan_out::{Happened, adds_to_backlog, give_all, lacks_room};
-use crate::command::removal::remove_ended::note_end;
+use crate::command::removal::remove_ended::append_expiring;
 use crate::dedupe::{self, Lookup};
 use crate::record::{Recipient, SendMessage};
 use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage};
-use crate::store::Entity;
 use crate::stored::{Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -235,12 +234,8 @@ fn store(
     let lineage = conversation.lineage;
 
     let key = MessageBlockKey::of(id, cseq);
-    let (is_first, mut next_end) = (MessageBlockKey::begins_with(cseq), None);
-    if message.end().is_some() && !is_first {
-        next_end = expect_row(tables.messages.get_mut(&key)?, "message")?.next_end();
-    }
-    expect_row(tables.messages.append(key, is_first, NewMessage(&message, hash))?, "message")?;
-    note_end(tables, (Entity::conversation(id), key.block), message.end(), next_end)?;
+    let to = (key, key.block, MessageBlockKey::begins_with(cseq));
+    append_expiring(&mut tables.messages, &mut tables.ends, to, NewMessage(&message, hash), message.end())?;
     push_event(tables, id, eseq, Event::Message(cseq))?;
     Ok(Stored { message, lineage, prev })
 }

@@ -6,11 +6,10 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Useq, UserId, UserKey};
 
 use super::withdrawn::end_body;
-use crate::command::removal::remove_ended::note_end;
+use crate::command::removal::remove_ended::append_expiring;
 use crate::row::MailboxBlockKey;
-use crate::store::Entity;
 use crate::stored::MailboxEntry;
-use crate::tables::{Tables, expect_row};
+use crate::tables::Tables;
 use crate::{Effect, Error};
 
 /// Gives the entry the next number of the mailbox.
@@ -34,12 +33,8 @@ pub(in crate::command) fn append(
     user.head = useq;
     let at = MailboxBlockKey::of(key, useq);
     let stored = tables.set_apart(key, useq, &entry);
-    let (is_first, mut next_end) = (MailboxBlockKey::begins_with(useq), None);
-    if entry.kind.end().is_some() && !is_first {
-        next_end = expect_row(tables.mailboxes.get_mut(&at)?, "mailbox")?.next_end();
-    }
-    expect_row(tables.mailboxes.append(at, is_first, stored)?, "mailbox")?;
-    note_end(tables, (Entity::user(key), at.block), entry.kind.end(), next_end)?;
+    let to = (at, at.block, MailboxBlockKey::begins_with(useq));
+    append_expiring(&mut tables.mailboxes, &mut tables.ends, to, stored, entry.kind.end())?;
     effects.push(Effect::Appended { user: key, useq, entry });
     Ok(useq)
 }

@@ -7,27 +7,32 @@ use cell_types::Timestamp;
 use super::budget::Budget;
 use crate::command::mailbox::withdrawn::end_body;
 use crate::long_bodies::is_apart;
-use crate::row::{End, EndKey, MailboxBlockKey, MessageBlockKey};
-use crate::store::{Entity, Row};
-use crate::tables::Tables;
+use crate::row::{End, EndKey, Expiring, MailboxBlockKey, MessageBlockKey};
+use crate::store::{Item, Row, RowKey, Table};
+use crate::tables::{Tables, expect_row};
 use crate::{Error, Reply, State};
 
 /// Blocks of one entry, at some ten microseconds each: apply must not stall.
 const BLOCKS_MAX: u32 = 512;
 
-/// A body that ends at `end` has come into a block, in which the next one ended at `next` until now.
-pub(in crate::command) fn note_end(
-    tables: &mut Tables,
-    (entity, block): (Entity, u64),
+/// Appends an item to the block with this key and number. If the item's body expires at `end`, before any other in the block, the
+/// block's row in `ends` moves to that time.
+pub(in crate::command) fn append_expiring<K: RowKey, V: Row + Clone + Expiring>(
+    blocks: &mut Table<K, V>,
+    ends: &mut Table<EndKey, End>,
+    (key, block, is_first): (K, u64, bool),
+    item: impl Item<V>,
     end: Option<Timestamp>,
-    next: Option<Timestamp>,
 ) -> Result<(), Error> {
+    let next = if end.is_some() && !is_first { expect_row(blocks.get_mut(&key)?, V::NAME)?.next_end() } else { None };
+    expect_row(blocks.append(key, is_first, item)?, V::NAME)?;
     let Some(at) = end.filter(|end| next.is_none_or(|next| *end < next)) else { return Ok(()) };
+    let entity = key.entity();
     if let Some(at) = next {
-        tables.ends.remove(&EndKey { entity, at, block });
+        ends.remove(&EndKey { entity, at, block });
     }
     // The row may be there for a body that was deleted.
-    tables.ends.get_mut_or(&EndKey { entity, at, block }, || End)?;
+    ends.get_mut_or(&EndKey { entity, at, block }, || End)?;
     Ok(())
 }
 

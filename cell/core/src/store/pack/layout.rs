@@ -11,9 +11,6 @@ use crate::store::RowKey;
 use crate::store::codec::BLOCK_PAYLOAD_AT;
 use crate::stored::MailboxKind;
 
-/// The number of [`MailboxKind::Message`].
-const MESSAGE_VARIANT: u8 = 1;
-
 /// Of a `mid`, and of the tag in a conversation's ID.
 const ID_LEN: usize = 16;
 
@@ -50,7 +47,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn mailbox_entry(&mut self) -> Option<Range<usize>> {
         let _at = self.number()?;
-        let Some(rest) = self.rest.strip_prefix(&[MESSAGE_VARIANT]) else {
+        let Some(rest) = self.rest.strip_prefix(&[MailboxKind::MESSAGE_TAG]) else {
             self.rest = postcard::take_from_bytes::<MailboxKind>(self.rest).ok()?.1;
             return Some(self.nothing());
         };
