@@ -46,8 +46,9 @@ fn every_alert_has_a_heading_on_the_alerts_page() {
 
 #[test]
 fn the_changelog_knows_this_version() {
-    let heading = format!("\n## {}", env!("CARGO_PKG_VERSION"));
-    assert!(tree::read("CHANGELOG.md").contains(&heading), "CHANGELOG.md has no section{heading}");
+    let (changelog, version) = (tree::read("CHANGELOG.md"), env!("CARGO_PKG_VERSION"));
+    let sections = [format!("\n## {version}\n"), format!("\n## Unreleased\n\nThe next release is {version}.\n")];
+    assert!(sections.iter().any(|section| changelog.contains(section)), "CHANGELOG.md has none of {sections:?}");
 }
 
 #[test]

@@ -16,12 +16,16 @@ const READY_MAX: Duration = Duration::from_secs(20);
 /// As it was before its version was raised.
 pub(crate) const PREVIOUS_CHART: &str = "e2e/kube/tests/operator/chatcells-0.1.0.tgz";
 
+/// Makes [`PREVIOUS_CHART`] run the images under test. The nodes have none with its own `appVersion`.
+pub(crate) const CURRENT_IMAGES: &str =
+    concat!("--set image.tag=", env!("CARGO_PKG_VERSION"), ",cellImage.tag=", env!("CARGO_PKG_VERSION"));
+
 /// By way of the previous chart, as `docs/operations/upgrades.md` says that one upgrades.
 pub(crate) async fn the_operator(cluster: &Cluster) -> anyhow::Result<()> {
     make_namespace(cluster).await?;
-    cluster.helm(&format!("install chatcells {PREVIOUS_CHART}")).await?;
+    cluster.helm(&format!("install chatcells {PREVIOUS_CHART} {CURRENT_IMAGES}")).await?;
     cluster.kubectl("apply --server-side --force-conflicts -f crds/generated/chatcells.yaml").await?;
-    cluster.helm("upgrade chatcells charts/chatcells --wait --timeout 60s").await?;
+    cluster.helm("upgrade chatcells charts/chatcells --reset-values --wait --timeout 60s").await?;
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use e2e_kube::{Cluster, Load, is_kind, tell, until};
 use serde_json::json;
 use tokio::net::UnixListener;
 
-use crate::install::{PREVIOUS_CHART, make_namespace};
+use crate::install::{CURRENT_IMAGES, PREVIOUS_CHART, make_namespace};
 use crate::refusals::chat_cluster;
 use crate::{HEAL_LIMIT, settles};
 
@@ -43,7 +43,7 @@ pub(crate) async fn of_a_release_with_the_usual_values(cluster: &Cluster) -> any
 
     make_namespace(team).await?;
     team.kubectl("create priorityclass traced --value=0").await?;
-    team.helm(&format!("install chatcells {PREVIOUS_CHART} --skip-crds --set replicas=1")).await?;
+    team.helm(&format!("install chatcells {PREVIOUS_CHART} {CURRENT_IMAGES} --skip-crds --set replicas=1")).await?;
     team.helm("upgrade chatcells charts/chatcells --reuse-values --wait --timeout 60s").await?;
     let upgrade = "upgrade chatcells charts/chatcells --reuse-values --wait --timeout 60s --values";
     team.helm(&format!("{upgrade} {}", file.display())).await?;

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 automountServiceAccountToken: false
 ---
 # Source: chatcells/templates/rights.yaml
@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatclusters, chatcells, rangemoves], verbs: [get, list, watch] }
 - { apiGroups: [chatcells.dev], resources: [chatclusters/status], verbs: [patch] }
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
@@ -90,7 +90,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
@@ -120,7 +120,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
 ---
@@ -134,7 +134,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -164,7 +164,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-lease }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -180,7 +180,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   replicas: 1
   selector:
@@ -193,7 +193,7 @@ spec:
         app.kubernetes.io/instance: chatcells
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: chatcells-operator
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       serviceAccountName: chatcells-operator
       automountServiceAccountToken: true
@@ -222,10 +222,10 @@ spec:
       - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
       containers:
       - name: operator
-        image: docker.io/chatcells/operator:0.1.0
+        image: docker.io/chatcells/operator:0.3.0
         imagePullPolicy: IfNotPresent
         args:
-        - --cell-image=docker.io/chatcells/cell:0.1.0
+        - --cell-image=docker.io/chatcells/cell:0.3.0
         - --log=info
         env:
         - name: POD_NAMESPACE
@@ -265,7 +265,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 
 ---
 # Source: chatcells/templates/protection.yaml
@@ -278,7 +278,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -298,7 +298,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   failurePolicy: Fail
   paramKind: { apiVersion: chatcells.dev/v1alpha1, kind: ChatCluster }
@@ -329,7 +329,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   # A missing CRD must not keep every namespace from being deleted. The policy above still guards the data.
   failurePolicy: Ignore
@@ -352,7 +352,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   policyName: chatcells-chat-deletion
   validationActions: [Deny]
@@ -366,7 +366,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   policyName: chatcells-chat-deletion-of-data
   # The policy is evaluated once for each ChatCluster in the namespace of the request.
@@ -382,7 +382,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   policyName: chatcells-chat-deletion-of-namespaces
   # The policy is evaluated once for each ChatCluster in the namespace of the request.

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 automountServiceAccountToken: false
 ---
 # Source: chatcells/templates/rights.yaml
@@ -42,7 +42,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatclusters, chatcells, rangemoves], verbs: [get, list, watch] }
 - { apiGroups: [chatcells.dev], resources: [chatclusters/status], verbs: [patch] }
@@ -63,7 +63,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
@@ -93,7 +93,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
 ---
@@ -107,7 +107,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -125,7 +125,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -140,7 +140,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-lease }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -156,7 +156,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   replicas: 2
   selector:
@@ -169,7 +169,7 @@ spec:
         app.kubernetes.io/instance: chatcells
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: chatcells-operator
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       serviceAccountName: chatcells-operator
       automountServiceAccountToken: true
@@ -196,10 +196,10 @@ spec:
       - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
       containers:
       - name: operator
-        image: docker.io/chatcells/operator:0.1.0
+        image: docker.io/chatcells/operator:0.3.0
         imagePullPolicy: IfNotPresent
         args:
-        - --cell-image=docker.io/chatcells/cell:0.1.0
+        - --cell-image=docker.io/chatcells/cell:0.3.0
         - --log=info
         - --watch-namespace=$(POD_NAMESPACE)
         env:
@@ -240,7 +240,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 
 ---
 # Source: chatcells/templates/protection.yaml
@@ -253,7 +253,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -275,7 +275,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   failurePolicy: Fail
   paramKind: { apiVersion: chatcells.dev/v1alpha1, kind: ChatCluster }
@@ -308,7 +308,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   # A missing CRD must not keep every namespace from being deleted. The policy above still guards the data.
   failurePolicy: Ignore
@@ -333,7 +333,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   policyName: chatcells-chat-deletion
   validationActions: [Deny]
@@ -347,7 +347,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   policyName: chatcells-chat-deletion-of-data
   # The policy is evaluated once for each ChatCluster in the namespace of the request.
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   policyName: chatcells-chat-deletion-of-namespaces
   # The policy is evaluated once for each ChatCluster in the namespace of the request.
