@@ -170,9 +170,10 @@ stage_kube() {
     fi
 }
 
-readonly OLD_RELEASE=0fca2568
+# The previous release, 0.2.0.
+readonly OLD_RELEASE=9579bded
 
-# Builds the binaries of release 0.1.0 once. It needs its own target directory: Cargo would take its crates for the current ones.
+# Builds the binaries of the previous release once. It needs its own target directory: Cargo would take its crates for the current ones.
 build_old_release() {
     [ ! -d "$OLD_BINARIES" ] || return 0
     mkdir -p "$OLD_CHECKOUT" "$OLD_BINARIES.partial"
@@ -190,10 +191,10 @@ stage_upgrade() {
         return
     fi
     export OLD_CHECKOUT=$CHATCELLS_CACHE/$OLD_RELEASE/source OLD_BINARIES=$CHATCELLS_CACHE/$OLD_RELEASE/binaries
-    step "upgrade: build release 0.1.0" build_old_release
+    step "upgrade: build the previous release" build_old_release
     build
     step "upgrade: processes" cargo_test --test upgrade -- --test-threads=2
-    SCENARIOS=from_0_1_0 step_with "upgrade: Kubernetes" need_test_nodes kube_scenarios
+    SCENARIOS=from_previous_release step_with "upgrade: Kubernetes" need_test_nodes kube_scenarios
 }
 
 stage_kind() {

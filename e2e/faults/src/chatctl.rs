@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use cell_types::Level;
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -13,7 +14,7 @@ use crate::status::Status;
 /// Names the binary where it does not lie beside the tests.
 pub const VARIABLE: &str = "CHATCTL";
 
-/// Names the directory with the binaries of release 0.1.0.
+/// Names the directory with the binaries of the previous release.
 const OLD_VARIABLE: &str = "OLD_BINARIES";
 
 /// `status` asks processes that may be stopped; it must say so within its own time-outs.
@@ -25,13 +26,16 @@ const NOTHING_RUNS: i32 = 4;
 /// Which binaries a test runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Release {
-    /// Release 0.1.0, which `./test upgrade` builds.
+    /// The previous release, which `./test upgrade` builds.
     Old,
     /// The code under test.
     New,
 }
 
 impl Release {
+    /// The highest feature level of the previous release, at which its clusters start.
+    pub const OLD_LEVEL: Level = Level::SIXTH;
+
     /// Its `chatctl`. The other binaries are in the same directory.
     pub fn chatctl(self) -> anyhow::Result<Chatctl> {
         match self {

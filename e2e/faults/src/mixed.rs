@@ -64,7 +64,7 @@ pub struct Addresses {
 }
 
 impl MixedCluster {
-    /// Starts every replica with release 0.1.0, and waits until all are healthy.
+    /// Starts every replica with the previous release, and waits until all are healthy.
     pub async fn start() -> anyhow::Result<Self> {
         Self::start_with(Release::Old).await
     }

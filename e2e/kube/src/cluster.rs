@@ -47,7 +47,7 @@ impl Cluster {
         Self::of(nodes, namespace).await
     }
 
-    /// Loads the images of release 0.1.0 onto every node, with the tag `old`.
+    /// Loads the images of the previous release onto every node, with the tag `old`.
     ///
     /// # Errors
     /// If `OLD_BINARIES` is not set, or lacks a binary.

@@ -15,7 +15,7 @@ const IMAGES: [(&str, &str, &str); 4] = [
     ("load", "chatcells/load", "test"),
 ];
 
-/// The same for release 0.1.0.
+/// The same for the previous release.
 const OLD_IMAGES: [(&str, &str, &str); 2] =
     [("operator", "chatcells/operator", "old"), ("cell", "chatcells/cell", "old")];
 
@@ -25,7 +25,7 @@ pub(crate) async fn build() -> anyhow::Result<Vec<String>> {
     build_from(&folder, &IMAGES).await
 }
 
-/// Returns the archives of release 0.1.0.
+/// Returns the archives of the previous release.
 pub(crate) async fn build_old() -> anyhow::Result<Vec<String>> {
     let folder = std::env::var("OLD_BINARIES").context("OLD_BINARIES is not set: run `./test upgrade`")?;
     build_from(Path::new(&folder), &OLD_IMAGES).await

@@ -9,7 +9,7 @@ use e2e_faults::{MixedCluster, Release};
 use e2e_load::chat::{Config, Load, Run};
 
 use crate::mutual_tls::certificates::{Authority, Edit, NAME};
-use crate::mutual_tls::deliver;
+use crate::mutual_tls::delivery::deliver;
 
 const USER_PAIRS: u32 = 100;
 

@@ -1,29 +1,53 @@
-//! Replicas of release 0.1.0, which know no TLS and one peer token, beside replicas that prefer TLS and a newer token.
+//! Replicas of both releases require mutual TLS of each other, and rotate the peer token together.
 
+use cell_admin::client::Error;
 use cell_admin::tls::Mode;
-use e2e_faults::{Chat, MixedCluster, Release};
+use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release};
 
 use crate::certificates::{Authority, Edit, NAME};
+use crate::delivery::deliver;
+
+const NEW: [&str; 2] = ["c0-0", "c1-0"];
+const OLD: [&str; 4] = ["c0-1", "c0-2", "c1-1", "c1-2"];
+
+const NEW_TOKEN: &str = "the-peer-token-after-its-rotation";
+
+/// Longer than the time over which a replica spreads the closing of its peer connections.
+const ACKS_PER_STEP: u64 = 1_000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_replicas_fall_back_to_plain_text_and_the_old_token() -> anyhow::Result<()> {
+async fn old_and_new_replicas_require_tls_and_rotate_the_peer_token() -> anyhow::Result<()> {
     let mut cluster = MixedCluster::start().await?;
     let (authority, mut secret) = (Authority::new("ours")?, cluster.secret_of("c0-0")?.clone());
-    secret.trust(&[&authority]).leaf(&authority.issue(NAME)?).mode(Mode::Send);
-    secret.rotate_token("the-peer-token-after-its-rotation", 1)?;
-    // From here on, the admin client falls back too.
-    cluster.replicas().iter().try_for_each(|replica| cluster.mount(replica, &secret))?;
-    for replica in ["c0-0", "c1-0"] {
+    let all = [NEW.as_slice(), OLD.as_slice()].concat();
+    secret.trust(&[&authority]).leaf(&authority.issue(NAME)?);
+    for mode in [Mode::Accept, Mode::Send, Mode::Require] {
+        deliver(&mut cluster, &all, secret.mode(mode)).await?;
+    }
+    for replica in NEW {
         cluster.stop(replica).await?;
         cluster.spawn(replica, Release::New)?;
-        assert!(cluster.wait_healthy(replica).await?.keys.is_some());
+        cluster.wait_healthy(replica).await?;
     }
-    assert_eq!(cluster.wait_healthy("c0-1").await?.keys, None);
 
     // A new leader of old followers, and an old leader of a new follower.
     cluster.make_leader("c0-0").await?;
     cluster.make_leader("c1-1").await?;
-    Chat::start_on(cluster.target()?, &[]).await?.end().await.assert_clean();
+    let mut chat = Chat::start_on(cluster.target()?, &[]).await?;
+    let before = secret.clone();
+    for steps in [0, 1, 1] {
+        deliver(&mut cluster, &all, secret.rotate_token(NEW_TOKEN, steps)?).await?;
+        chat.acks(ACKS_PER_STEP, HEAL_LIMIT).await?;
+    }
+
+    for replica in all {
+        cluster.wait_healthy(replica).await?;
+        let refused = cluster.admin_with(replica, secret.clone().mode(Mode::Off))?.status().await;
+        assert!(refused.is_err(), "{replica} accepts plain text");
+        let refused = cluster.admin_with(replica, &before)?.status().await;
+        assert!(matches!(refused, Err(Error::Unauthenticated)), "{replica}, the previous token: {refused:?}");
+    }
+    chat.end().await.assert_clean();
     cluster.finish();
     Ok(())
 }

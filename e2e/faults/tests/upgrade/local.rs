@@ -11,29 +11,29 @@ use crate::Conversation;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_local_cluster_can_be_rolled_back_until_it_is_finalized() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut conversation = Conversation::new();
+    let manual = json!({"upgrade": {"finalize": "manual"}});
 
     let mut cluster = up(folder.path(), Release::Old, json!({})).await?;
     cluster.scale(2).await?;
+    cluster.wait_level(Release::OLD_LEVEL).await?;
+    let mut conversation = Conversation::start(&cluster.target().await?).await?;
     chat(&mut cluster, &mut conversation, "old").await?;
     cluster.finish().await?;
 
-    let mut cluster = up(folder.path(), Release::New, json!({"upgrade": {"finalize": "manual"}})).await?;
-    let supported = cluster.wait_for("a supported level", HEAL_LIMIT, |status| status.supported_level).await?;
-    assert_eq!(supported, Level::NEWEST);
-    chat(&mut cluster, &mut conversation, "new, not finalized").await?;
-    assert_eq!(cluster.status().await?.level, Some(Level::FIRST));
-    conversation.assert_pin_is_unavailable(&cluster.target().await?).await?;
-    cluster.finish().await?;
-
-    let mut cluster = up(folder.path(), Release::Old, json!({})).await?;
-    chat(&mut cluster, &mut conversation, "rolled back").await?;
-    cluster.finish().await?;
+    for (release, newest, step) in
+        [(Release::New, Level::NEWEST, "new, not finalized"), (Release::Old, Release::OLD_LEVEL, "rolled back")]
+    {
+        let mut cluster = up(folder.path(), release, manual.clone()).await?;
+        let supported = cluster.wait_for("a supported level", HEAL_LIMIT, |status| status.supported_level).await?;
+        assert_eq!(supported, newest, "{step}");
+        chat(&mut cluster, &mut conversation, step).await?;
+        assert_eq!(cluster.status().await?.level, Some(Release::OLD_LEVEL), "{step}");
+        cluster.finish().await?;
+    }
 
     let mut cluster = up(folder.path(), Release::New, json!({"upgrade": {"finalize": "automatic"}})).await?;
     cluster.wait_level(Level::NEWEST).await?;
     chat(&mut cluster, &mut conversation, "finalized").await?;
-    conversation.assert_pin_works(&cluster.target().await?).await?;
     cluster.finish().await
 }
 
@@ -52,7 +52,7 @@ async fn up(folder: &Path, release: Release, spec: Value) -> anyhow::Result<Loca
 }
 
 /// Runs the checker's load for some seconds, and checks the history that the earlier starts wrote.
-async fn chat(cluster: &mut LocalCluster, conversation: &mut Conversation, body: &str) -> anyhow::Result<()> {
+async fn chat(cluster: &mut LocalCluster, conversation: &mut Conversation, step: &str) -> anyhow::Result<()> {
     Chat::start(cluster).await?.end().await.assert_clean();
-    conversation.append(&cluster.target().await?, body).await
+    conversation.append(&cluster.target().await?, step).await
 }

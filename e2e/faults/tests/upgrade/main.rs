@@ -1,65 +1,57 @@
-//! Upgrades from release 0.1.0 and rollbacks to it, with the real binaries of both. `./test upgrade` sets `OLD_BINARIES`.
+//! Upgrades from the previous release and rollbacks to it, with the real binaries of both. `./test upgrade` sets `OLD_BINARIES`.
 
 #[path = "../real_processes/mutual_tls/certificates.rs"]
 mod certificates;
+#[path = "../real_processes/mutual_tls/delivery.rs"]
+mod delivery;
 mod keys;
 mod local;
 mod rolling;
 
-use cell_types::Level;
 use e2e_faults::Poller;
 use e2e_load::net::Target;
 use serde_json::{Value, json};
 
-/// The feature level that introduced `pin`.
-const PINS: Level = Level::new(2);
-
-/// A direct conversation beside the checker's load, in which the tests try a command of level 2.
+/// A direct conversation beside the checker's load, in which the tests use features that need a level.
 struct Conversation {
     id: Value,
     bodies: Vec<String>,
+    /// What the previous release announced in `welcome`.
+    features: Value,
 }
 
 impl Conversation {
-    fn new() -> Self {
-        Self { id: Value::Null, bodies: Vec::new() }
+    /// The target must run the previous release.
+    async fn start(target: &Target) -> anyhow::Result<Self> {
+        let features = Poller::new(target, "alice")?.welcome().await?["features"].clone();
+        let has = |name: &str| features.as_array().is_some_and(|all| all.contains(&json!(name)));
+        assert!(has("pins") && has("search"), "{features}");
+        Ok(Self { id: Value::Null, bodies: Vec::new(), features })
     }
 
-    /// Sends a message, and checks that the history has it after all earlier ones.
-    async fn append(&mut self, target: &Target, body: &str) -> anyhow::Result<()> {
-        let mid = format!("00000000-0000-4000-8000-{:012}", self.bodies.len());
-        let send = json!({"t": "send", "to": {"user": "bob"}, "mid": mid, "body": body});
-        self.id = Poller::new(target, "alice")?.execute(send).await?["conv"].clone();
-        self.bodies.push(body.to_owned());
+    /// Sends and pins a message, and checks that the history, the pins and a search have it and all earlier ones.
+    async fn append(&mut self, target: &Target, step: &str) -> anyhow::Result<()> {
+        let (alice, bob) = (Poller::new(target, "alice")?, Poller::new(target, "bob")?);
+        assert_eq!(alice.welcome().await?["features"], self.features, "{step}");
 
-        let page = Poller::new(target, "bob")?.ask(json!({"t": "hist", "conv": self.id})).await?;
-        let stored: Vec<_> = page["msgs"].as_array().into_iter().flatten().map(|message| &message["body"]).collect();
-        assert_eq!(json!(stored), json!(self.bodies), "{page}");
+        let (mid, body) = (format!("00000000-0000-4000-8000-{:012}", self.bodies.len()), format!("step: {step}"));
+        let sent = alice.execute(json!({"t": "send", "to": {"user": "bob"}, "mid": mid, "body": body})).await?;
+        self.id = sent["conv"].clone();
+        self.bodies.push(body);
+        alice.execute(json!({"t": "pin", "conv": self.id, "cseq": sent["cseq"], "on": true})).await?;
+
+        let history = bob.ask(json!({"t": "hist", "conv": self.id})).await?;
+        assert_eq!(json!(of_messages(&history, "body")), json!(self.bodies), "{history}");
+        let pins = bob.ask(json!({"t": "pins", "conv": self.id})).await?;
+        assert_eq!(pins["pins"], json!(of_messages(&history, "cseq")), "{pins}");
+        let found = bob.ask(json!({"t": "search", "conv": self.id, "q": "step"})).await?;
+        let newest_first: Vec<_> = self.bodies.iter().rev().collect();
+        assert_eq!(json!(of_messages(&found, "body")), json!(newest_first), "{found}");
         Ok(())
     }
+}
 
-    /// The new release at level 1 announces no feature and refuses `pin`.
-    async fn assert_pin_is_unavailable(&self, target: &Target) -> anyhow::Result<()> {
-        let alice = Poller::new(target, "alice")?;
-        assert_eq!(alice.welcome().await?["features"], json!([]));
-        let refused = alice.ask(self.pin()).await?;
-        assert_eq!([&refused["code"], &refused["name"]], [&json!(503), &json!("unavailable")], "{refused}");
-        assert!(refused["msg"].as_str().is_some_and(|text| text.contains("level")), "{refused}");
-        assert_eq!(refused["retry_ms"], Value::Null);
-        Ok(())
-    }
-
-    async fn assert_pin_works(&self, target: &Target) -> anyhow::Result<()> {
-        let alice = Poller::new(target, "alice")?;
-        let features = alice.welcome().await?["features"].clone();
-        assert!(features.as_array().is_some_and(|features| features.contains(&json!("pins"))), "{features}");
-        alice.execute(self.pin()).await?;
-        let pins = Poller::new(target, "bob")?.ask(json!({"t": "pins", "conv": self.id})).await?;
-        assert_eq!(pins["pins"], json!([1]), "{pins}");
-        Ok(())
-    }
-
-    fn pin(&self) -> Value {
-        json!({"t": "pin", "conv": self.id, "cseq": 1, "on": true})
-    }
+/// One field of each message in a page.
+fn of_messages<'a>(page: &'a Value, field: &str) -> Vec<&'a Value> {
+    page["msgs"].as_array().into_iter().flatten().map(|message| &message[field]).collect()
 }

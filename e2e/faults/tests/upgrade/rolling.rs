@@ -6,7 +6,7 @@ use cell_admin::{Refusal, Status};
 use cell_types::Level;
 use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release, await_condition};
 
-use crate::{Conversation, PINS};
+use crate::Conversation;
 
 const CELLS: [&str; 2] = ["c0", "c1"];
 
@@ -18,25 +18,18 @@ async fn replicas_are_upgraded_rolled_back_and_upgraded_again_under_load() -> an
     let cluster = MixedCluster::start().await?;
     let target = cluster.target()?;
     let chat = Chat::start_on(target.clone(), &[]).await?;
-    let mut rollout = Rollout { cluster, chat };
-    let mut conversation = Conversation::new();
-    conversation.append(&target, "old").await?;
+    let conversation = Conversation::start(&target).await?;
+    let mut rollout = Rollout { cluster, chat, conversation };
+    rollout.use_features("old").await?;
 
     rollout.upgrade().await?;
-    conversation.append(&target, "upgraded").await?;
-    conversation.assert_pin_is_unavailable(&target).await?;
-
     rollout.roll_back().await?;
-    conversation.append(&target, "rolled back").await?;
-
     rollout.upgrade().await?;
-    conversation.assert_pin_is_unavailable(&target).await?;
     rollout.finalize().await?;
-    conversation.assert_pin_works(&target).await?;
+    rollout.use_features("finalized").await?;
 
     rollout.assert_old_release_exits("c0-2").await?;
-    conversation.append(&target, "finalized").await?;
-    conversation.assert_pin_works(&target).await?;
+    rollout.use_features("after a refused rollback").await?;
 
     rollout.chat.end().await.assert_clean();
     rollout.cluster.finish();
@@ -47,6 +40,7 @@ async fn replicas_are_upgraded_rolled_back_and_upgraded_again_under_load() -> an
 struct Rollout {
     cluster: MixedCluster,
     chat: Chat,
+    conversation: Conversation,
 }
 
 impl Rollout {
@@ -75,13 +69,13 @@ impl Rollout {
             // A leader refuses until the replica that restarted last has reported its support.
             await_condition(&format!("{cell} is finalized"), HEAL_LIMIT, async || {
                 let leader = self.cluster.leader(cell).await.map_err(|error| format!("{error:#}"))?;
-                leader.activate(PINS).await.map_err(|error| error.to_string())
+                leader.activate(Level::NEWEST).await.map_err(|error| error.to_string())
             })
             .await?;
             self.serve().await?;
         }
         for replica in self.cluster.replicas() {
-            self.cluster.wait_for(&replica, "has applied the level", |status| status.level == PINS).await?;
+            self.cluster.wait_for(&replica, "has applied the level", |status| status.level == Level::NEWEST).await?;
         }
         Ok(())
     }
@@ -89,33 +83,33 @@ impl Rollout {
     async fn assert_activation_is_refused(&self) -> anyhow::Result<()> {
         for cell in CELLS {
             self.cluster.make_leader(&format!("{cell}-0")).await?;
-            let outcome = self.cluster.leader(cell).await?.activate(PINS).await;
+            let outcome = self.cluster.leader(cell).await?.activate(Level::NEWEST).await;
             assert!(matches!(outcome, Err(Error::Refused(Refusal::Unavailable(_)))), "{cell}: {outcome:?}");
         }
         Ok(())
     }
 
-    /// Release 0.1.0 exits on a finalized volume, and leaves it usable for the new release.
+    /// The previous release exits on a finalized volume, and leaves it usable for the new release.
     async fn assert_old_release_exits(&mut self, replica: &str) -> anyhow::Result<()> {
         let before = self.cluster.wait_healthy(replica).await?;
         self.cluster.stop(replica).await?;
         self.cluster.spawn(replica, Release::Old)?;
         let status = self.cluster.wait_exited(replica).await?;
         assert!(!status.success(), "the old release exited with {status}");
-        assert_eq!(self.restart(&before, Release::New).await?.level, PINS);
+        assert_eq!(self.restart(&before, Release::New).await?.level, Level::NEWEST);
         Ok(())
     }
 
-    /// Restarts these replicas with a release, one at a time.
+    /// Restarts these replicas with a release, one at a time, and then uses the features.
     async fn swap(&mut self, replicas: &[&str], release: Release) -> anyhow::Result<()> {
         for replica in replicas {
             let before = self.cluster.wait_healthy(replica).await?;
             self.cluster.stop(replica).await?;
             let after = self.restart(&before, release).await?;
-            assert_eq!(after.level, Level::FIRST, "{replica}: only a planner raises the level");
+            assert_eq!(after.level, Release::OLD_LEVEL, "{replica}: only a planner raises the level");
             println!("{replica} runs the {release:?} release");
         }
-        Ok(())
+        self.use_features(&format!("{replicas:?} run the {release:?} release")).await
     }
 
     /// Starts the stopped replica that reported `before`, and returns its status after some load.
@@ -128,7 +122,7 @@ impl Rollout {
         // A quarantined volume is replaced by an empty one, which has another ID.
         assert_eq!((&after.volume, &after.node), (&before.volume, &before.node), "{replica} was rebuilt");
         let supported = match release {
-            Release::Old => Level::FIRST,
+            Release::Old => Release::OLD_LEVEL,
             Release::New => Level::NEWEST,
         };
         assert_eq!(after.level_supported, supported, "{replica} runs another release");
@@ -143,6 +137,10 @@ impl Rollout {
             self.serve().await?;
         }
         Ok(())
+    }
+
+    async fn use_features(&mut self, step: &str) -> anyhow::Result<()> {
+        self.conversation.append(&self.cluster.target()?, step).await
     }
 
     async fn serve(&mut self) -> anyhow::Result<()> {

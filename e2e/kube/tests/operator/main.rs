@@ -119,7 +119,7 @@ const ALONE: &[Scenario] = scenarios![
     end::of_everything,
 ];
 
-/// These need `OLD_BINARIES`. They run after `from_0_1_0`, or by the name of their function.
+/// These need `OLD_BINARIES`. They run after `from_previous_release`, or by the name of their function.
 const WITH_OLD_IMAGES: &[Scenario] = scenarios![mutual_tls::with_the_previous_image];
 
 /// Needs a Kubernetes without the CRDs.
@@ -171,10 +171,13 @@ async fn an_operator_looks_after_a_chat_cluster() -> Result<(), String> {
 
 async fn live() -> anyhow::Result<()> {
     // It starts from an empty Kubernetes and needs the old binaries, so `all` does not include it.
-    if wanted().iter().any(|one| one == "from_0_1_0") {
-        anyhow::ensure!(wanted().len() == 1, "SCENARIOS: `from_0_1_0` cannot be combined with other scenarios");
+    if wanted().iter().any(|one| one == "from_previous_release") {
+        anyhow::ensure!(
+            wanted().len() == 1,
+            "SCENARIOS: `from_previous_release` cannot be combined with other scenarios"
+        );
         let cluster = Cluster::up("chat").await?;
-        run(&cluster, scenarios![previous_release::from_0_1_0]).await?;
+        run(&cluster, scenarios![previous_release::from_previous_release]).await?;
         return run(&cluster, WITH_OLD_IMAGES).await;
     }
     let known = [FIRST_DAY, TIMED, AT_HOME, NEXT_DOOR, WITH_OLD_IMAGES, ALONE, QUICK_START, LAST_DAY].concat();

@@ -1,16 +1,16 @@
-//! Mutual TLS under load: switching it, rotating its certificates, a cert-manager Secret, and an image without it.
+//! Mutual TLS under load: switching it, rotating its certificates, a cert-manager Secret, and the previous release.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use e2e_kube::{Cluster, Load, until};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 use crate::refusals::{chat_cluster, refusal};
@@ -91,24 +91,38 @@ pub(crate) async fn from_a_secret(cluster: &Cluster) -> anyhow::Result<()> {
     ends_undisturbed(cluster, load, &before).await
 }
 
-/// A new cluster on the image of release 0.1.0, an upgrade, and a rollback.
+/// A new cluster on the image of the previous release, an upgrade, and a rollback. TLS stays required throughout.
 pub(crate) async fn with_the_previous_image(cluster: &Cluster) -> anyhow::Result<()> {
     let (old, new) = ("docker.io/chatcells/cell:old", "docker.io/chatcells/cell:next");
     cluster.load_old_images().await?;
     let spec = json!({ "image": old, "upgrade": { "finalize": "manual" }, "resources": { "cpu": "50m" } });
     cluster.kubectl_with("apply -f -", &chat_cluster("mixed", &spec.to_string())).await?;
     runs(cluster, old).await?;
-    reports(cluster, "mixed", "Optional", "TlsUnsupported").await?;
+    reports(cluster, "mixed", "Required", "TlsRequired").await?;
     let load = Load::on(cluster, "mixed", "mixed").await?;
-    for (image, mode, reason) in [(new, "Required", "TlsRequired"), (old, "Optional", "TlsUnsupported")] {
+    for image in [new, old] {
         wish_of(cluster, "mixed", &json!({ "image": image }).to_string()).await?;
-        runs(cluster, image).await?;
-        reports(cluster, "mixed", mode, reason).await?;
+        tokio::select! {
+            rolled_out = runs(cluster, image) => rolled_out?,
+            mode = leaves_required(cluster) => bail!("mutual TLS was {} during the update to {image}", mode?),
+        }
+        reports(cluster, "mixed", "Required", "TlsRequired").await?;
         cluster.kubectl("chat -c mixed users locate alice").await?;
     }
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < Duration::from_secs(3), "the cell stopped serving: {outcome:?}");
     get_rid_of(cluster, "mixed").await
+}
+
+/// Returns the first mode of the cluster `mixed` that is not `Required`.
+async fn leaves_required(cluster: &Cluster) -> anyhow::Result<Value> {
+    loop {
+        let mode = cluster.get("chatcluster mixed").await?["status"]["mutualTls"]["mode"].clone();
+        if mode != "Required" {
+            return Ok(mode);
+        }
+        sleep(Duration::from_millis(500)).await;
+    }
 }
 
 /// Waits until the cluster `mixed` is ready with this image.

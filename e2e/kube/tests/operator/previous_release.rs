@@ -1,4 +1,4 @@
-//! An upgrade of the CRDs, chart, operator and cells from release 0.1.0 under load, a rollback, and a second upgrade.
+//! An upgrade of the CRDs, chart, operator and cells from the previous release under load, a rollback, and a second upgrade.
 //!
 //! `./test upgrade` runs it, and provides that release's binaries in `OLD_BINARIES` and its source tree in `OLD_CHECKOUT`.
 
@@ -18,25 +18,28 @@ const NEW_CELL: &str = "docker.io/chatcells/cell:next";
 const OLD_OPERATOR: &str = "docker.io/chatcells/operator:old";
 const NEW_OPERATOR: &str = concat!("docker.io/chatcells/operator:", env!("CARGO_PKG_VERSION"));
 
+/// The highest feature level of the previous release, at which its clusters start.
+const OLD_LEVEL: Level = Level::SIXTH;
+
 const CELL_PODS: &str = "chatcells.dev/cluster=demo";
 const OPERATOR_PODS: &str = "app.kubernetes.io/name=chatcells-operator";
 
 /// The waiting period of automatic finalization, shortened from ten minutes.
 const FINALIZE_AFTER_S: u64 = 5;
 
-pub(crate) async fn from_0_1_0(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn from_previous_release(cluster: &Cluster) -> anyhow::Result<()> {
     let old_tree = std::env::var("OLD_CHECKOUT").context("OLD_CHECKOUT is not set: run `./test upgrade`")?;
     install_old(cluster, &old_tree).await?;
     let load = Load::start(cluster, "release").await?;
 
     upgrade_operator(cluster).await?;
-    crate::rotation::is_reported_if_replicas_cannot_reload(cluster).await?;
+    crate::rotation::of_the_peer_token(cluster).await?;
     upgrade_cells(cluster, "manual").await?;
     wait_status(cluster, "/upgrade/supportedLevel", Level::NEWEST.get()).await?;
     // An operator that ignored `manual` would finalize during this time.
     sleep(Duration::from_secs(2 * FINALIZE_AFTER_S)).await;
     let level = status(cluster, "/level").await?;
-    ensure!(level == 1, "the level is {level} although finalization is manual");
+    ensure!(level == OLD_LEVEL.get(), "the level is {level} although finalization is manual");
 
     roll_back(cluster, &old_tree).await?;
 
@@ -58,6 +61,7 @@ async fn install_old(cluster: &Cluster, old_tree: &str) -> anyhow::Result<()> {
     let spec = json!({"image": OLD_CELL}).to_string();
     cluster.kubectl_with("apply -f -", &chat_cluster("demo", &spec)).await?;
     wait_image(cluster, CELL_PODS, OLD_CELL).await?;
+    wait_old_level(cluster).await?;
     settles(cluster).await.map(drop)
 }
 
@@ -67,7 +71,7 @@ async fn upgrade_operator(cluster: &Cluster) -> anyhow::Result<()> {
     apply_crds(cluster, ".").await?;
     cluster.helm("upgrade chatcells charts/chatcells --reset-values --wait --timeout 90s").await?;
     wait_operator(cluster, NEW_OPERATOR).await?;
-    wait_status(cluster, "/level", 1).await?;
+    wait_old_level(cluster).await?;
     let after = cell_processes(cluster).await?;
     ensure!(after == before, "the operator's upgrade restarted cells: `{before}` became `{after}`");
     Ok(())
@@ -85,11 +89,14 @@ async fn roll_back(cluster: &Cluster, old_tree: &str) -> anyhow::Result<()> {
     wish(cluster, &json!({"image": OLD_CELL}).to_string()).await?;
     wait_image(cluster, CELL_PODS, OLD_CELL).await?;
     settles(cluster).await?;
-    // The old operator rejects a spec with an unknown field.
-    wish(cluster, r#"{"upgrade":null}"#).await?;
+    let before = cell_processes(cluster).await?;
     cluster.helm("rollback chatcells 1 --wait --timeout 90s").await?;
     apply_crds(cluster, old_tree).await?;
-    wait_operator(cluster, OLD_OPERATOR).await
+    wait_operator(cluster, OLD_OPERATOR).await?;
+    wait_old_level(cluster).await?;
+    let after = cell_processes(cluster).await?;
+    ensure!(after == before, "the operator's rollback restarted cells: `{before}` became `{after}`");
+    Ok(())
 }
 
 async fn apply_crds(cluster: &Cluster, tree: &str) -> anyhow::Result<()> {
@@ -121,6 +128,12 @@ async fn wait_image(cluster: &Cluster, label: &str, image: &str) -> anyhow::Resu
 async fn cell_processes(cluster: &Cluster) -> anyhow::Result<String> {
     let fields = "{.items[*].metadata.uid},{.items[*].status.containerStatuses[0].restartCount}";
     cluster.kubectl(&format!("get pods -l {CELL_PODS} -o jsonpath={fields}")).await
+}
+
+/// Waits until the cluster is at the level of the previous release, and has no upgrade to finalize.
+async fn wait_old_level(cluster: &Cluster) -> anyhow::Result<()> {
+    wait_status(cluster, "/level", OLD_LEVEL.get()).await?;
+    wait_status(cluster, "/upgrade/supportedLevel", OLD_LEVEL.get()).await
 }
 
 async fn wait_status(cluster: &Cluster, pointer: &str, expected: u32) -> anyhow::Result<()> {

@@ -8,7 +8,6 @@ use e2e_kube::{Cluster, Load, until};
 use serde_json::{Value, json};
 
 use crate::refusals::refusal;
-use crate::runbook::says_of;
 use crate::{HEAL_LIMIT, settles, wish};
 
 const PODS: [&str; 3] = ["demo-c0-0", "demo-c0-1", "demo-c0-2"];
@@ -86,17 +85,16 @@ pub(crate) async fn of_a_key_in_an_existing_secret(cluster: &Cluster) -> anyhow:
     cluster.kubectl("delete secret app").await.map(drop)
 }
 
-/// The replicas of `demo` must be of release 0.1.0.
-pub(crate) async fn is_reported_if_replicas_cannot_reload(cluster: &Cluster) -> anyhow::Result<()> {
-    keys_become(cluster, "KeysNotReloadable", "upgrade").await?;
-    refusal(cluster.kubectl("chat rotate peer-token").await, "only at startup")?;
-    let original = cluster.get("secret demo-keys").await?["data"]["peer-token"].clone();
+/// A step of the upgrade scenario, in which the new operator rotates the token of the previous release's replicas.
+pub(crate) async fn of_the_peer_token(cluster: &Cluster) -> anyhow::Result<()> {
+    keys_become(cluster, "KeysLoaded", "").await?;
+    let before = processes(cluster).await?;
     set_entry(cluster, "demo-keys", "peer-token", VALUES[0]).await?;
-    // The message names the replicas, so the operator still reaches them.
-    let message = says_of(cluster, "demo", "Degraded", "KeysNotReloaded").await?;
-    ensure!(PODS.iter().all(|pod| message.contains(pod)), "not all replicas are named: {message}");
-    let patch = json!({ "data": { "peer-token": original } });
-    cluster.kubectl(&format!("patch secret demo-keys --type=merge -p {patch}")).await?;
+    keys_become(cluster, "KeysOverlap", "the new peer-token is in use").await?;
+    cluster.kubectl("chat rotate peer-token --now").await?;
+    keys_become(cluster, "KeysLoaded", "").await?;
+    let after = processes(cluster).await?;
+    ensure!(after == before, "a rotation restarted pods: `{before}` became `{after}`");
     settles(cluster).await.map(drop)
 }
 

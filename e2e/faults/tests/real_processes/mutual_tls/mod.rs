@@ -1,6 +1,7 @@
 //! Mutual TLS and the rotation of certificates and the peer token, on two cells whose replicas get each change at different times.
 
 pub(crate) mod certificates;
+pub(crate) mod delivery;
 mod probe;
 
 use std::time::Duration;
@@ -8,12 +9,13 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_admin::Status;
 use cell_admin::client::Error;
-use cell_admin::keys::{TLS_CA, TLS_FILES, TLS_KEY, TLS_MODE};
+use cell_admin::keys::{TLS_CA, TLS_KEY, TLS_MODE};
 use cell_admin::tls::Mode;
 use e2e_faults::mixed::{PEER_TOKEN, Secret};
-use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release, await_condition, metrics};
+use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release, metrics};
 
-use self::certificates::{Authority, EXPIRY, Edit, NAME, rotation_in};
+use self::certificates::{Authority, EXPIRY, Edit, NAME};
+use self::delivery::{deliver, has_loaded, wait_for};
 use self::probe::{Caller, HTTP2_PREFACE, greeting};
 
 /// Both halves have replicas of both cells.
@@ -148,35 +150,4 @@ async fn only_a_certificate_of_this_cluster_opens_a_port_and_broken_files_change
     assert!(matches!(refused, Err(Error::Unauthenticated)), "{refused:?}");
     cluster.finish();
     Ok(())
-}
-
-/// Gives these replicas new key files, and waits until they have loaded them.
-pub(crate) async fn deliver(cluster: &mut MixedCluster, replicas: &[&str], secret: &Secret) -> anyhow::Result<()> {
-    replicas.iter().try_for_each(|replica| cluster.mount(replica, secret))?;
-    let is_done =
-        |status: &Status| has_loaded(status, secret) && status.keys.as_ref().is_some_and(|keys| keys.errors.is_empty());
-    for replica in replicas {
-        wait_for(cluster, replica, secret, is_done).await?;
-    }
-    Ok(())
-}
-
-fn has_loaded(status: &Status, secret: &Secret) -> bool {
-    let (Some(keys), Ok(rotation)) = (&status.keys, rotation_in(secret)) else { return false };
-    keys.peer_token == Some(rotation.fingerprint())
-        && TLS_FILES.iter().all(|file| keys.has(file, secret.get(*file).map(String::as_bytes)))
-}
-
-async fn wait_for(
-    cluster: &MixedCluster,
-    replica: &str,
-    secret: &Secret,
-    accept: impl Fn(&Status) -> bool,
-) -> anyhow::Result<Status> {
-    let admin = cluster.admin_with(replica, secret)?;
-    await_condition(&format!("{replica} has read its key files"), HEAL_LIMIT, async || match admin.status().await {
-        Ok(status) if accept(&status) => Ok(status),
-        other => Err(format!("{:?}", other.map(|status| status.keys))),
-    })
-    .await
 }
