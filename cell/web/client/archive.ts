@@ -184,6 +184,18 @@ export class Archive {
     if (conv.role) this.#effects.tell({ kind: "role", conv: id });
   }
 
+  /** Forgets every conversation, message and setting. */
+  clear(): void {
+    this.pins.forgetAll();
+    for (const conv of this.all()) {
+      this.remove(conv.id);
+      this.touch(nameOf(conv));
+    }
+    for (const id of this.#lists.keys()) this.setList(id, []);
+    this.own.clear();
+    this.touchAll();
+  }
+
   /** How far a message of this conversation has got. */
   state(conv: Kept, from: string, cseq: number): MessageState {
     if (from !== this.user || conv.with === this.user) return "sent";

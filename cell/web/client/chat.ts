@@ -5,8 +5,10 @@ import { refusal } from "./calls.ts";
 import { Driver, type Surroundings } from "./driver.ts";
 import type { OnlineCalls } from "./online.ts";
 import type { Entry } from "./outbox.ts";
+import type { Owner } from "./owner.ts";
+import { SignOut } from "./sign-out.ts";
 import type { State } from "./state.ts";
-import type { Audience, Body, Change, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, Message, SendDelay, SendOptions, StoredMessage, Update, WaitOptions } from "./types.ts";
+import type { Audience, Body, Change, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, Message, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, WaitOptions } from "./types.ts";
 import { timeoutOf, Waits } from "./waits.ts";
 
 /** What servers take. */
@@ -15,6 +17,8 @@ const BODY_LEN_MAX = 65_536;
 const CLOSE_TIMEOUT_MS = 10_000;
 /** How long it waits for messages that stay in the store. */
 const CLOSE_TIMEOUT_PERSISTENT_MS = 2000;
+/** How long `signOut` waits for unsent messages, and then for the removal of push registrations. */
+const SIGN_OUT_TIMEOUT_MS = 3000;
 
 const NO_NOTICES: readonly GroupNotice[] = [];
 
@@ -32,6 +36,7 @@ const CHANGES: Record<Change["kind"], true> = {
 };
 
 export interface Storage {
+  readonly owner: Owner;
   /** Whether the outbox outlasts this client. */
   readonly isPersistent: boolean;
   /** Releases the store, after the client has closed. */
@@ -47,15 +52,17 @@ export class Client implements ChatClient {
   /** The listener that stands for each subscriber: a function that subscribes twice is called once. */
   readonly #subscribers = new WeakMap<(change: Change) => void, (update: Update) => void>();
   readonly #waits: Waits;
+  readonly #signOut: SignOut;
   readonly #isPersistent: boolean;
   readonly #end: () => void;
   #closing: Promise<void> | undefined;
 
-  constructor(state: State, around: Omit<Surroundings, "changed">, { isPersistent, end }: Storage) {
+  constructor(state: State, around: Omit<Surroundings, "changed">, { owner, isPersistent, end }: Storage) {
     this.#state = state;
     this.#waits = new Waits(state);
     this.#isPersistent = isPersistent;
     this.#driver = new Driver(state, { ...around, changed: (changes) => this.#changed(changes) });
+    this.#signOut = new SignOut(state, this.#driver, owner);
     const wake = () => {
       if (globalThis.document?.hidden) return;
       state.session.wake();
@@ -71,6 +78,7 @@ export class Client implements ChatClient {
     for (const name of ONLINE.split(" ") as (keyof OnlineCalls)[]) {
       this[name] = (...args: readonly unknown[]) => this.#online(name, args) as Promise<never>;
     }
+    owner.onSignOut((reason) => this.#signOut.follow(reason));
     this.#driver.run();
   }
 
@@ -100,6 +108,10 @@ export class Client implements ChatClient {
 
   get banned(): boolean {
     return this.#state.session.isBanned;
+  }
+
+  get signedOut(): SignOutReason | undefined {
+    return this.#state.session.signedOut;
   }
 
   pinned(conv: string): readonly number[] {
@@ -216,6 +228,29 @@ export class Client implements ChatClient {
     return () => this.#listeners.delete(listener);
   }
 
+  async countUnsent(): Promise<number> {
+    if (this.#signOut.result) return 0;
+    if (this.#closing) throw new Error("the chat was closed");
+    return this.#signOut.countUnsent();
+  }
+
+  async signOut(options: SignOutOptions = {}): Promise<SignOutResult> {
+    const timeoutMs = timeoutOf(options, SIGN_OUT_TIMEOUT_MS);
+    if (!options.discardUnsent && !this.#signOut.result) {
+      await this.#waits.drain(timeoutMs);
+      const unsent = await this.countUnsent();
+      const message = `not signed out: ${unsent} unsent ${unsent === 1 ? "message" : "messages"} would be lost; pass discardUnsent to continue`;
+      if (unsent) throw Object.assign(new Error(message), { unsent });
+    }
+    if (this.#closing && !this.#signOut.result) throw new Error("the chat was closed");
+    try {
+      return await this.#signOut.request(timeoutMs);
+    } finally {
+      // The result reports what was lost.
+      await this.close().catch(() => {});
+    }
+  }
+
   async close(options?: WaitOptions): Promise<void> {
     // Only the first call reports lost messages.
     if (this.#closing) return this.#closing.catch(() => {});
@@ -228,18 +263,22 @@ export class Client implements ChatClient {
     const failure = await this.#waits.drain(timeoutMs);
     // What was taken in is acked only when it is kept.
     await this.#driver.durable().catch(() => {});
+    await this.#signOut.result?.catch(() => {});
     const unsent = outbox.unsent();
-    const error = failure ?? (unsent.length ? this.#waits.unsentError(unsent) : undefined);
+    const error = failure ?? (unsent.length ? this.#waits.unsentError(unsent) : outbox.discarded);
     this.#driver.closed = true;
     session.stop("closed", "the chat was closed");
     await this.#driver.durable().catch(() => {});
+    await this.#signOut.result?.catch(() => {});
     this.#end();
     if (!error) return;
     if (!this.#isPersistent) throw error;
-    console.warn(`chatcells: closed with messages left in the stored outbox: ${error.message}`);
+    if (!this.signedOut) console.warn(`chatcells: closed with messages left in the stored outbox: ${error.message}`);
   }
 
   #changed(changes: readonly Update[]): void {
+    // Listeners must find the conversations gone when they learn of it.
+    if (this.signedOut) this.#signOut.follow(this.signedOut);
     this.#waits.check();
     for (const change of changes) {
       for (const listener of this.#listeners) {
@@ -253,6 +292,7 @@ export class Client implements ChatClient {
   }
 
   async #online(name: keyof OnlineCalls, args: readonly unknown[]): Promise<unknown> {
+    if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
     // Some browsers never load again what they once failed to load.
     if (globalThis.navigator?.onLine === false) throw new Error("the device is offline");
     const { changes, newest } = this.#state.outbox;
@@ -270,6 +310,7 @@ export class Client implements ChatClient {
   }
 
   #post(conv: string, body: string, { re, files = [] }: Pick<Entry, "re" | "files">): Entry {
+    if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
     if (this.#driver.closed) throw new Error("the chat was closed");
     if (!Array.isArray(files) || files.some((id) => typeof id !== "string")) throw new TypeError("files must be an array of file IDs");
     if (files.length > FILES_MAX) throw refusal({ code: 413, name: "too_large", temp: false, msg: `a message has at most ${FILES_MAX} files` });

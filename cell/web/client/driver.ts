@@ -23,6 +23,8 @@ export class Driver {
   #channel: Channel | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isWriting = false;
+  #lastWrite: Promise<void> = Promise.resolve();
+  #isSealed = false;
   #isRunning = false;
   #isAgain = false;
   /** Who waits until what is in memory now is in the store. */
@@ -64,6 +66,12 @@ export class Driver {
     return durable;
   }
 
+  /** Ends all writing. Resolves when the write in progress has ended. */
+  seal(): Promise<void> {
+    this.#isSealed = true;
+    return this.#lastWrite;
+  }
+
   /** One write at a time, each with everything that is new since the one before. */
   #write(): void {
     const { connection } = this.#state.session;
@@ -74,6 +82,10 @@ export class Driver {
       for (const { reject } of waiting) reject(new Error(connection.message));
       return;
     }
+    if (this.#isSealed) {
+      for (const { reject } of waiting) reject(new Error("the user has signed out"));
+      return;
+    }
     const changes = this.#state.changes();
     if (!changes) return waiting.forEach(({ resolve }) => resolve());
     const end = (then: () => void) => {
@@ -82,7 +94,7 @@ export class Driver {
       this.run();
     };
     this.#isWriting = true;
-    this.#around.store.write(changes.entries.map(([key, value]) => [this.#around.prefix + key, value])).then(
+    this.#lastWrite = this.#around.store.write(changes.entries.map(([key, value]) => [this.#around.prefix + key, value])).then(
       () =>
         end(() => {
           changes.saved();

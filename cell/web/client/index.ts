@@ -2,6 +2,7 @@
 import { Client } from "./chat.ts";
 import { CLOCK } from "./clock.ts";
 import { indexedDbStore } from "./indexed-db.ts";
+import { Owner } from "./owner.ts";
 import { takeLeftovers, takeSlot } from "./slots.ts";
 import { State } from "./state.ts";
 import { endpoint, transport } from "./transport.ts";
@@ -22,21 +23,27 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
   const owner = encodeURIComponent(options.user ?? "");
   // A store of the application's own is not shared between tabs.
   const slot = options.store ? undefined : await takeSlot(`${database}/${owner}`);
+  let data: Owner | undefined;
   try {
     const persistent = options.store ?? (await browserStore(database));
     // Few browsers need this module.
     const store = persistent ?? (await import("./memory.ts")).memoryStore();
     const prefix = `${owner}/${slot?.number ?? 0}/`;
-    if (slot) await takeLeftovers(store, `${database}/${owner}`, owner, slot.number);
-    const entries = (await store.list(prefix)).map(([key, value]) => [key.slice(prefix.length), value] as const);
+    data = new Owner(store, { database, id: owner, slot: slot?.number ?? 0, isShared: !options.store && !!globalThis.indexedDB });
+    const entries = await data.load(async () => {
+      if (slot) await takeLeftovers(store, `${database}/${owner}`, owner, slot.number);
+      return (await store.list(prefix)).map(([key, value]) => [key.slice(prefix.length), value] as const);
+    });
     const state = new State(CLOCK, { ...options, urls, isTokenFixed }, entries);
     const end = () => {
+      data?.close();
       store.close();
       slot?.release();
     };
     const connect = transport(options, () => state.archive.user);
-    return new Client(state, { store, prefix, connect, token: isTokenFixed ? () => token : token }, { end, isPersistent: !!persistent });
+    return new Client(state, { store, prefix, connect, token: isTokenFixed ? () => token : token }, { owner: data, end, isPersistent: !!persistent });
   } catch (error) {
+    data?.close();
     slot?.release();
     throw error;
   }

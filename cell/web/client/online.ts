@@ -290,11 +290,25 @@ export class Online implements OnlineCalls {
 
   async registerPush(subscription: PushSubscriptionData | undefined): Promise<void> {
     const registration = { t: "push.reg", provider: "webpush", token: JSON.stringify(subscription), text: true };
-    await this.#inTurn(["push"], () => this.#ask(subscription ? registration : { t: "push.unreg" }));
+    await this.#register(subscription && registration);
   }
 
   async registerDevice({ provider, token, text, quiet }: DeviceRegistration): Promise<void> {
-    await this.#inTurn(["push"], () => this.#ask({ t: "push.reg", provider, token, text, quiet }));
+    await this.#register({ t: "push.reg", provider, token, text, quiet });
+  }
+
+  /** The store has a registration before the server does, so that a sign-out in any tab can remove it. */
+  async #register(registration: Command | undefined): Promise<void> {
+    const { effects } = this.#state;
+    await this.#inTurn(["push"], async () => {
+      if (registration) {
+        effects.write("push", registration);
+        await this.#driver.durable();
+      }
+      await this.#ask(registration ?? { t: "push.unreg" });
+      if (!registration) effects.write("push", undefined);
+      this.#driver.run();
+    });
   }
 
   async upload(conv: string, data: Blob | Uint8Array | ArrayBuffer, options: UploadOptions = {}): Promise<UploadedFile> {

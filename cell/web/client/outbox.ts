@@ -66,6 +66,8 @@ export class Outbox {
   readonly observers = new Set<(mid: string, outcome: Outcome) => void>();
   /** Changes that have no answer yet: of which conversation, and behind which place. Later messages there wait for them. */
   readonly changes = new Set<readonly [conv: string, n: number]>();
+  /** Why messages that were being sent are gone, after {@link discardAll}. */
+  discarded: Error | undefined;
   #saved: number;
   newest = 0;
 
@@ -114,6 +116,16 @@ export class Outbox {
     this.#refused.delete(mid);
     this.#effects.write(`o/${mid}`, undefined);
     this.#archive.touch(entry.to);
+  }
+
+  /** Empties the outbox. Whoever waits for a message gets `error`. */
+  discardAll(error: Error): void {
+    for (const entry of this.all()) {
+      this.remove(entry.mid);
+      if (!isOpen(entry)) continue;
+      this.discarded = error;
+      this.#finish(entry.mid, error);
+    }
   }
 
   /** Everything up to this place is in the store and may go out. */

@@ -96,6 +96,10 @@ export class Pins {
     if (this.#tracked.delete(conv)) this.#effects.write(`p/${conv}`, undefined);
   }
 
+  forgetAll(): void {
+    for (const conv of this.#tracked.keys()) this.forget(conv);
+  }
+
   #advance(conv: string): void {
     this.#versions.set(conv, this.version(conv) + 1);
   }

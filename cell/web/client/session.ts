@@ -13,7 +13,7 @@ import { Link } from "./link.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Cursor, Output, Parts } from "./parts.ts";
 import { sendMessages } from "./sends.ts";
-import type { Connection, Feature } from "./types.ts";
+import type { Connection, Feature, SignOutReason } from "./types.ts";
 
 /** From the start of an attempt to `welcome`: past it, another server may be quicker. */
 const OPEN_TIME_MAX_MS = 10_000;
@@ -23,6 +23,15 @@ const ATTEMPT_INTERVAL_MIN_MS = 100;
 
 type Phase = "waiting" | "token" | "connecting" | "hello" | "snapshot" | "replay" | "live" | "stopped";
 type Stop = Extract<Connection, { state: "stopped" }>["why"];
+
+/** How a `401` starts for a revoked token. Its code and close code are those of any invalid token, which must not cost the outbox. */
+const REVOKED = "the token was revoked";
+
+const SIGN_OUTS: Record<SignOutReason, { readonly why: Stop; readonly message: string }> = {
+  user: { why: "closed", message: "the user has signed out" },
+  revoked: { why: "token", message: REVOKED },
+  banned: { why: "protocol", message: "the user is banned" },
+};
 
 export class Session {
   connection: Connection = { state: "connecting" };
@@ -37,7 +46,8 @@ export class Session {
   declare pushKey: string | undefined;
   /** The same array until it changes. */
   features: readonly Feature[] = [];
-  isBanned = false;
+  /** Why the user is signed out. Whoever drives the session then calls {@link signOut} and purges the store. */
+  signedOut: SignOutReason | undefined;
   /** The endpoint of the latest attempt. */
   url = "";
   declare readonly calls: Calls;
@@ -70,6 +80,10 @@ export class Session {
 
   get isStopped(): boolean {
     return this.#phase === "stopped";
+  }
+
+  get isBanned(): boolean {
+    return this.signedOut === "banned";
   }
 
   /** Takes whatever the application's token provider returned. */
@@ -141,6 +155,22 @@ export class Session {
     this.company.lost();
     this.calls.stop(message);
     this.#connection({ state: "stopped", why, message });
+  }
+
+  /** The server's explanation, if it has given one. */
+  signOutMessage(reason: SignOutReason): string {
+    return this.signedOut && this.connection.state === "stopped" ? this.connection.message : SIGN_OUTS[reason].message;
+  }
+
+  /** Stops, and forgets the token and all conversations. */
+  signOut(reason: SignOutReason): void {
+    const { why, message } = SIGN_OUTS[reason];
+    this.stop(why, message);
+    if (!this.signedOut) this.#connection({ state: "stopped", why, message });
+    this.signedOut ??= reason;
+    this.#dialer.token = undefined;
+    this.mailbox.total.unlisted = undefined;
+    this.#parts.archive.clear();
   }
 
   /** Does what is due, and says when something will be. */
@@ -221,8 +251,12 @@ export class Session {
       case "err":
         if (frame.name === "banned") {
           // Not by the close code, which an invalid token shares: no other token would help.
-          this.isBanned = true;
+          this.signedOut = "banned";
           return this.stop("protocol", frame.msg || "the user is banned");
+        }
+        if (frame.code === 401 && frame.msg?.startsWith(REVOKED)) {
+          this.signedOut = "revoked";
+          return this.stop("token", frame.msg);
         }
         if (frame.code === 401) this.#dialer.refused(frame.msg || frame.name);
     }

@@ -11,7 +11,7 @@ import { View } from "./view.ts";
 
 type Entries = readonly (readonly [key: string, value: unknown])[];
 
-/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), pins (`p/`) and the outbox (`o/`). */
+/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), pins (`p/`), the outbox (`o/`) and the registration (`push`). */
 interface Saved {
   readonly device: string;
   readonly user: string | undefined;

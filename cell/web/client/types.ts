@@ -238,6 +238,21 @@ export interface WaitOptions {
   readonly timeoutMs?: number;
 }
 
+/** `user`: the application called `signOut`, in this tab or another one. */
+export type SignOutReason = "user" | "revoked" | "banned";
+
+export interface SignOutOptions extends WaitOptions {
+  /** Signs out at once, even if messages are unsent. Warn the user first: see {@link ChatClient.countUnsent}. */
+  readonly discardUnsent?: boolean;
+}
+
+export interface SignOutResult {
+  /** The number of unsent messages that were removed. */
+  readonly discarded: number;
+  /** False if the server has not confirmed the removal of the push registration. Invalidate the token with its push provider then. */
+  readonly pushRemoved: boolean;
+}
+
 /** A message that the server has stored. */
 export interface StoredMessage extends Message {
   /** The server's ID of the conversation. */
@@ -383,6 +398,19 @@ export interface ChatClient extends Chat {
   readonly features: readonly Feature[];
   /** The client has stopped because the user is banned. {@link connection} has the server's explanation, with `why: "protocol"`. */
   readonly banned: boolean;
+  /** Set once the client has stopped and dropped the user's conversations. A `connection` update reports it. An expired token does not set it. */
+  readonly signedOut: SignOutReason | undefined;
+
+  /** Counts the `sending` and `failed` messages that {@link signOut} would remove, including those of other tabs. */
+  countUnsent(): Promise<number>;
+  /**
+   * Removes the user's token, conversations, outbox and push registration from this device, in all tabs, and closes the client. It works
+   * offline. A revocation or a ban does the same by itself, and this call then resolves when that has finished.
+   *
+   * Without `discardUnsent`, it waits up to `timeoutMs` (3 s by default) for the outbox. If messages remain, it removes nothing and rejects
+   * with an error whose `unsent` is their number.
+   */
+  signOut(options?: SignOutOptions): Promise<SignOutResult>;
 
   conversations(): readonly ClientConversation[];
   conversation(conv: string): ClientConversation | undefined;

@@ -48,7 +48,7 @@ export class Waits {
     const { outbox } = this.#state;
     const entries = outbox.unsent();
     const earlier = outbox.all().filter((entry) => entry.error && !this.#reported.has(entry));
-    const failure = (await this.drain(timeoutMs)) ?? (earlier[0] && new Error(earlier[0].error));
+    const failure = (await this.drain(timeoutMs)) ?? outbox.discarded ?? (earlier[0] && new Error(earlier[0].error));
     for (const { mid } of [...earlier, ...entries]) {
       const entry = outbox.get(mid);
       if (entry?.error) this.#reported.add(entry);

@@ -46,10 +46,13 @@ export class App {
   #isFromSearch = false;
   #watched = "";
   #hasBeenLive = false;
+  #isClosed = false;
+  readonly #signOut: () => void;
   readonly #updateList = batched(() => this.#refresh());
   readonly #updateMessages = batched(() => this.#open?.updateMessages());
 
-  constructor(chat: ChatClient, { user, isLocal, problem, editsProfile }: Identity) {
+  constructor(chat: ChatClient, { user, isLocal, editsProfile }: Identity, signOut: () => void) {
+    this.#signOut = signOut;
     this.#chat = chat;
     this.#isLocal = isLocal;
     this.#editsProfile = editsProfile;
@@ -59,7 +62,7 @@ export class App {
     startProfiles(chat, user);
     this.#list = new ConversationList(chat, noConversations(user, isLocal), (place, cseq) => this.#reveal(place, cseq));
     this.#unsent = new Unsent(chat);
-    this.#connection = new ConnectionBar(chat, problem);
+    this.#connection = new ConnectionBar(chat);
     const side = h("div", { class: "side", "aria-label": "Chats" }, this.#header(), this.#list.element, this.#unsent.element);
     document.body.replaceChildren(this.#connection.element, h("div", { class: "app" }, side, this.#main));
     // A narrow screen shows the list alone, so it is the main content there.
@@ -72,6 +75,15 @@ export class App {
     for (const event of ["focus", "visibilitychange"]) addEventListener(event, () => this.#open?.markRead());
     onProfiles(() => this.#updateAll());
     setInterval(() => this.#updateAll(), REFRESH_MS);
+    if (chat.connection.state === "live") this.#connectionChanged();
+  }
+
+  /** The sign-in has ended. Nothing is shown or marked as read afterwards. */
+  close(): void {
+    this.#isClosed = true;
+    this.#open?.close();
+    this.#open = undefined;
+    document.body.classList.remove("in-conversation");
   }
 
   #updateAll(): void {
@@ -107,6 +119,7 @@ export class App {
       ...notificationItems(this.#chat),
       visibilityItem(this.#chat, this.#more),
       ...(this.#isLocal ? [{ label: "Use another name", choose: () => location.assign("./") }] : []),
+      { label: "Sign out", choose: this.#signOut },
     ];
   }
 
@@ -117,6 +130,7 @@ export class App {
   }
 
   #show(place: string | undefined): void {
+    if (this.#isClosed) return;
     const cseq = this.#revealing?.place === place ? this.#revealing?.cseq : undefined;
     this.#revealing = undefined;
     this.#isFromSearch = cseq !== undefined || (place === undefined && this.#isFromSearch);
@@ -131,6 +145,7 @@ export class App {
   }
 
   #refresh(): void {
+    if (this.#isClosed) return;
     // A push names a conversation by its id alone.
     const conversation = this.#open && this.#chat.conversation(this.#open.place);
     if (conversation && placeOf(conversation) !== this.#open?.place) return location.replace(hrefOf(placeOf(conversation)));
@@ -138,7 +153,6 @@ export class App {
     this.#list.update();
     this.#unsent.update();
     this.#open?.updateHeader();
-    this.#more.hidden = this.#moreItems().length === 0;
     updateTitle(this.#chat);
     this.#watch();
   }
@@ -154,6 +168,7 @@ export class App {
   }
 
   #changed(change: Update): void {
+    if (this.#isClosed) return;
     switch (change.kind) {
       case "connection":
         return this.#connectionChanged();

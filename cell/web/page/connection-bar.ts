@@ -12,26 +12,20 @@ const ELSEWHERE_AFTER_MS = 8_000;
 export class ConnectionBar {
   readonly element = h("div", { class: "connection", role: "status" });
   readonly #chat: ChatClient;
-  readonly #problem: () => string | undefined;
   #since: number | undefined;
 
-  /** `problem`: why nobody can sign in any more, if so. */
-  constructor(chat: ChatClient, problem: () => string | undefined) {
+  constructor(chat: ChatClient) {
     this.#chat = chat;
-    this.#problem = problem;
     this.update();
   }
 
   update(): void {
     const { connection } = this.#chat;
-    const problem = this.#problem();
     if (connection.state === "live") {
       this.#since = undefined;
       this.element.replaceChildren();
     } else if (connection.state === "stopped") {
-      this.element.replaceChildren(...stopped(this.#chat.banned ? "banned" : connection.why, connection.message));
-    } else if (problem !== undefined) {
-      this.element.replaceChildren(...stopped("token", problem));
+      this.element.replaceChildren(...stopped(connection.why, connection.message));
     } else if (this.#since === undefined) {
       const since = (this.#since = Date.now());
       setTimeout(() => void this.#offerElsewhere(since), ELSEWHERE_AFTER_MS);
@@ -62,8 +56,5 @@ function stopped(why: string, message: string): Node[] {
   if (why === "replaced") {
     return [h("b", {}, "This chat is open in another tab"), h("span", {}, "Only one at a time is kept up to date."), again("Use this one")];
   }
-  if (why === "banned") {
-    return [h("b", {}, "You are banned from this chat"), h("span", {}, "You cannot send or receive messages until the ban ends."), again("Try again")];
-  }
-  return [h("b", {}, why === "token" ? "You are not signed in" : "Disconnected"), h("span", {}, message), again("Try again")];
+  return [h("b", {}, "Disconnected"), h("span", {}, message), again("Try again")];
 }

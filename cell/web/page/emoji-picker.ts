@@ -3,10 +3,10 @@ import { defined } from "./defined.ts";
 import { h } from "./dom.ts";
 import { EMOJI } from "./emoji.ts";
 import { showPopover } from "./menu.ts";
+import { RECENT_EMOJI_KEY } from "./storage.ts";
 
 /** As in the style sheet. One row is also as many as are remembered. */
 const COLUMNS = 8;
-const RECENT_KEY = "recent emoji";
 
 interface Emoji {
   readonly sign: string;
@@ -75,7 +75,7 @@ function move(event: KeyboardEvent, field: HTMLInputElement, buttons: readonly H
 
 function recent(): Emoji[] {
   try {
-    return (localStorage.getItem(RECENT_KEY) ?? "").split(" ").flatMap((sign) => ALL.filter((emoji) => emoji.sign === sign));
+    return (localStorage.getItem(RECENT_EMOJI_KEY) ?? "").split(" ").flatMap((sign) => ALL.filter((emoji) => emoji.sign === sign));
   } catch {
     // Storage is disabled.
     return [];
@@ -84,7 +84,7 @@ function recent(): Emoji[] {
 
 function remember(sign: string): void {
   try {
-    localStorage.setItem(RECENT_KEY, [...new Set([sign, ...recent().map((emoji) => emoji.sign)])].slice(0, COLUMNS).join(" "));
+    localStorage.setItem(RECENT_EMOJI_KEY, [...new Set([sign, ...recent().map((emoji) => emoji.sign)])].slice(0, COLUMNS).join(" "));
   } catch {
     // Storage is disabled or full. The picker works without this row.
   }

@@ -4,47 +4,72 @@
  * A local cluster, made for trying things, gives a token for any name: `?user=alice`. Everywhere else the application that people
  * sign in to opens this page with a token in the address: `#token=…`.
  */
+import { Admission } from "./admission.ts";
+import { read, TOKEN_KEY, userKey, write } from "./storage.ts";
 
 export interface Identity {
   readonly user: string;
   /** The server believes any name, so the page can be opened as somebody else. */
   readonly isLocal: boolean;
+  readonly admission: Admission;
   readonly token: () => Promise<string>;
+  /** Whether the chats may be shown before the client has connected. */
+  readonly check: () => Promise<boolean>;
   /** Why there is no token, if trying again cannot help. */
   readonly problem: () => string | undefined;
   /** The server lets this user edit their profile. Known once a token has been fetched. */
   readonly editsProfile: () => boolean;
 }
 
-/** In the tab's own storage: reloading keeps one signed in, closing the tab does not. */
-const TOKEN = "token";
+/** The proof of every development sign-in. */
+const BY_NAME = "by name";
+/** The end of a signature identifies its token, and is too short to restore it. */
+const PROOF_LEN = 16;
+/** How long the page waits for a development token before it starts offline. */
+const CHECK_TIME_MAX_MS = 2_000;
 
 let editsProfile = false;
 
 export function identify(): Identity | undefined {
   const given = takeToken();
-  if (given) sessionStorage.setItem(TOKEN, given);
+  if (given) write("session", TOKEN_KEY, given);
   const user = new URLSearchParams(location.search).get("user");
-  if (user) return identity(user, true, () => localToken(user));
-  const token = sessionStorage.getItem(TOKEN) ?? "";
+  if (user) return identity(user, true, new Admission(user, BY_NAME), () => localToken(user));
+  const token = given || (read("session", TOKEN_KEY) ?? "");
   const { sub, exp } = claimsOf(token);
-  return sub ? identity(sub, false, async () => unexpired(token, exp)) : undefined;
+  if (!sub) return undefined;
+  const admission = new Admission(sub, `${exp} ${token.slice(-PROOF_LEN)}`);
+  if (given) admission.reset();
+  if (!admission.isWithdrawn) return identity(sub, false, admission, async () => unexpired(token, exp));
+  write("session", TOKEN_KEY, undefined);
+  admission.reset();
+  return undefined;
 }
 
 /** Nothing but signing in again helps. */
 class SignInNeeded extends Error {}
 
-function identity(user: string, isLocal: boolean, fetchToken: () => Promise<string>): Identity {
+function identity(user: string, isLocal: boolean, admission: Admission, fetchToken: () => Promise<string>): Identity {
   let problem: string | undefined;
+  /** From `check`, for the first connection. */
+  let checked: string | undefined;
   const token = async (): Promise<string> => {
     try {
-      return await fetchToken();
+      return checked ?? (await fetchToken());
     } catch (error) {
       if (error instanceof SignInNeeded) problem = error.message;
+      if (error instanceof SignInNeeded && isLocal) admission.refuse();
       throw error;
+    } finally {
+      checked = undefined;
     }
   };
-  return { user, isLocal, token, problem: () => problem, editsProfile: () => editsProfile };
+  const check = async (): Promise<boolean> => {
+    const late = new Promise<undefined>((resolve) => setTimeout(resolve, CHECK_TIME_MAX_MS));
+    checked = await Promise.race([token().catch(() => undefined), late]);
+    return problem === undefined && (admission.isAccepted || (isLocal && checked !== undefined));
+  };
+  return { user, isLocal, admission, token, check, problem: () => problem, editsProfile: () => editsProfile };
 }
 
 /** Out of the address at once: addresses are copied, shown and kept. */
@@ -75,23 +100,15 @@ function unexpired(token: string, exp = Infinity): string {
 
 /** A scale-in can remove the replica that signs this page in. Its last token remains valid on the others until it expires. */
 async function localToken(user: string): Promise<string> {
-  const key = `${TOKEN} ${location.pathname} ${user}`;
+  const key = userKey("token", user);
   try {
     const token = await tokenFor(user);
-    keepToken(key, token);
+    write("session", key, token);
     return token;
   } catch (error) {
-    const last = error instanceof SignInNeeded ? null : sessionStorage.getItem(key);
-    if (last !== null && (claimsOf(last).exp ?? 0) * 1_000 > Date.now()) return last;
+    const last = error instanceof SignInNeeded ? undefined : read("session", key);
+    if (last !== undefined && (claimsOf(last).exp ?? 0) * 1_000 > Date.now()) return last;
     throw error;
-  }
-}
-
-function keepToken(key: string, token: string): void {
-  try {
-    sessionStorage.setItem(key, token);
-  } catch {
-    // Storage is disabled or full. The token still signs the user in now.
   }
 }
 

@@ -1,29 +1,22 @@
 /** Starts the page: signs in, opens the chat, shows it. */
-import { openClient } from "../client/index.ts";
-import { App } from "./app.ts";
-import { h } from "./dom.ts";
 import { ignoreStrayDrops } from "./drop.ts";
-import { fallbackUrls, learnGateways } from "./gateways.ts";
+import { openGate } from "./gate.ts";
+import { learnGateways } from "./gateways.ts";
 import { identify } from "./identity.ts";
 import { showSignIn } from "./sign-in.ts";
+import { showFailure } from "./sign-in-status.ts";
 
 const identity = identify();
 if (identity === undefined) {
   await showSignIn();
 } else {
-  const { user, token } = identity;
-  try {
-    const base = new URL(".", location.href);
-    // Clusters under different paths of one origin must not share an outbox.
-    const database = base.pathname === "/" ? "chatcells" : `chatcells:${base.pathname}`;
-    new App(await openClient({ user, token, urls: [base.href], fallbackUrls, database }), identity);
-    ignoreStrayDrops();
-    void learnGateways();
-  } catch (error) {
-    const again = h("button", { type: "button", onclick: () => location.reload() }, "Try again");
-    document.body.replaceChildren(h("main", { class: "sign-in" }, h("h1", {}, "Chatcells"), h("p", {}, (error as Error).message), again));
-  }
+  ignoreStrayDrops();
+  void learnGateways();
+  await openGate(identity).catch((error: Error) => showFailure(error.message));
 }
+
+// The user may have signed out while the page was in the back-forward cache.
+addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
 
 // A new fragment alone loads nothing.
 addEventListener("hashchange", () => /[#&]token=/.test(location.hash) && location.reload());

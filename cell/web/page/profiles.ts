@@ -5,6 +5,7 @@
  */
 import type { ChatClient, Profile } from "../client/types.ts";
 import { batched } from "./dom.ts";
+import { userKey, write } from "./storage.ts";
 
 /** How long a changed profile can stay unnoticed, plus the page's refresh interval. */
 const FRESH_MS = 5 * 60_000;
@@ -35,8 +36,7 @@ let source: { readonly chat: ChatClient; readonly storageKey: string } | undefin
 
 /** Call this once, before the first lookup. */
 export function startProfiles(chat: ChatClient, user: string): void {
-  // Clusters under different paths of one origin have different users.
-  source = { chat, storageKey: `profiles ${location.pathname} ${user}` };
+  source = { chat, storageKey: userKey("profiles", user) };
   try {
     const stored: [string, string | null, string | null][] = JSON.parse(localStorage.getItem(source.storageKey) ?? "[]");
     for (const [id, name, avatar] of stored) entries.set(id, { name: name ?? undefined, avatar: avatar ?? undefined, isLoaded: true, staleAt: 0 });
@@ -127,9 +127,5 @@ function remember(user: string, entry: Entry): void {
 
 function store(): void {
   const known = [...entries].filter(([, { name, avatar }]) => name ?? avatar).slice(-STORED_MAX);
-  try {
-    if (source) localStorage.setItem(source.storageKey, JSON.stringify(known.map(([user, { name, avatar }]) => [user, name, avatar])));
-  } catch {
-    // Storage is disabled or full. The cache in memory still works.
-  }
+  if (source) write("local", source.storageKey, JSON.stringify(known.map(([user, { name, avatar }]) => [user, name, avatar])));
 }

@@ -32,3 +32,11 @@ export async function stopPushes(chat: Chat): Promise<void> {
   }
   await chat.registerPush(undefined);
 }
+
+/** Closes the user's notifications and ends the browser's subscription. Unlike `push.unreg`, this also works offline and after a ban. */
+export async function endNotifications(user: string): Promise<void> {
+  const registration = await navigator.serviceWorker?.getRegistration();
+  const shown = (await registration?.getNotifications?.()) ?? [];
+  for (const notification of shown) if (notification.tag.startsWith(`${user} `)) notification.close();
+  await (await registration?.pushManager?.getSubscription())?.unsubscribe();
+}

@@ -43,9 +43,19 @@ export function trayFor(chat: ChatClient, place: string, key: string, host: Tray
   return tray;
 }
 
+/** The messages that wait for their files, and are therefore not in the outbox. */
+export function countWaiting(): number {
+  return [...trays.values()].reduce((sum, tray) => sum + tray.waiting, 0);
+}
+
+/** The sign-in has ended, so no tray can send any more. */
+export function dropTrays(): void {
+  trays.clear();
+}
+
 // Unlike the outbox, these files are lost when the page is closed.
 addEventListener("beforeunload", (event) => {
-  if ([...trays.values()].some((tray) => tray.isWaiting)) event.preventDefault();
+  if (countWaiting() > 0) event.preventDefault();
 });
 
 export class UploadTray implements UploadHost {
@@ -67,8 +77,8 @@ export class UploadTray implements UploadHost {
     return this.#chosen.length > 0;
   }
 
-  get isWaiting(): boolean {
-    return this.#waiting.length > 0;
+  get waiting(): number {
+    return this.#waiting.length;
   }
 
   add(files: readonly File[]): void {
@@ -134,7 +144,7 @@ export class UploadTray implements UploadHost {
 
   #updateVisibility(): void {
     this.#list.hidden = !this.hasFiles;
-    this.element.hidden = !this.hasFiles && !this.isWaiting;
+    this.element.hidden = !this.hasFiles && this.waiting === 0;
   }
 }
 

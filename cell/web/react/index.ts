@@ -1,6 +1,6 @@
 /** React hooks for a {@link ChatClient}. Each re-renders its component only when the value that it returns has changed. */
 import { createContext, createElement, type ReactElement, type ReactNode, useCallback, useContext, useEffect, useMemo, useSyncExternalStore } from "react";
-import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, Message, SendOptions } from "../client/types.ts";
+import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, Message, SendOptions, SignOutReason } from "../client/types.ts";
 import { watch } from "./watches.ts";
 
 const Context = createContext<ChatClient | undefined>(undefined);
@@ -25,6 +25,11 @@ export function useChat(): ChatClient {
 
 export function useConnection(): Connection {
   return useValue((chat) => chat.connection);
+}
+
+/** Why the user is signed out, or `undefined`. It follows `useChat().signOut()` in any tab, a revocation and a ban. */
+export function useSignedOut(): SignOutReason | undefined {
+  return useValue((chat) => chat.signedOut);
 }
 
 /** The loaded conversations, newest activity first. `useChat().loadConversations()` fetches more. */

@@ -66,3 +66,12 @@ test("the app uploads a file with progress into a new conversation, and download
   const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "notes.txt" }).click()]);
   assert.ok(buffer.equals(await readFile(await download.path())));
 });
+
+test("a sign-out in one tab reaches the hooks of another", { skip }, async (t) => {
+  const page = await openApp(t, name("alice"));
+  const other = await page.context().newPage();
+  await other.goto(page.url());
+  await other.getByText("live", { exact: true }).waitFor();
+  await page.getByRole("button", { name: "Sign out" }).click();
+  for (const tab of [page, other]) await tab.getByText("You are signed out.").waitFor();
+});

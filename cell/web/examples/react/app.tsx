@@ -1,17 +1,19 @@
 /** A small messenger: conversations, messages with files, typing indicators and presence. */
 import { bodyFiles, bodyText, type ClientConversation, type ClientMessage } from "chatcells";
-import { useChat, useConnection, useConversation, useConversations, useMessages, usePresence, useTyping } from "chatcells/react";
+import { useChat, useConnection, useConversation, useConversations, useMessages, usePresence, useSignedOut, useTyping } from "chatcells/react";
 import { type ReactElement, useEffect, useState } from "react";
 
 export function App(): ReactElement {
   const conversations = useConversations();
   const connection = useConnection();
   const [open, setOpen] = useState<string>();
+  if (useSignedOut()) return <main>You are signed out.</main>;
   return (
     <>
       <nav aria-label="Conversations">
         <h1>Chats</h1>
         <p role="status">{connection.state === "stopped" ? connection.message : connection.state}</p>
+        <SignOut />
         <form action={(form) => setOpen(`user:${form.get("user")}`)}>
           <input name="user" aria-label="Start a chat with" placeholder="Start a chat with" required />
         </form>
@@ -28,6 +30,19 @@ export function App(): ReactElement {
       </nav>
       <main>{open && <Conversation key={open} conv={open} />}</main>
     </>
+  );
+}
+
+function SignOut(): ReactElement {
+  const chat = useChat();
+  const signOut = async () => {
+    const unsent = await chat.countUnsent();
+    if (unsent === 0 || confirm(`Sign out and discard unsent messages (${unsent})?`)) await chat.signOut({ discardUnsent: true });
+  };
+  return (
+    <button type="button" onClick={() => signOut().catch(console.error)}>
+      Sign out
+    </button>
   );
 }
 
