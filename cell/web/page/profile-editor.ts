@@ -1,4 +1,4 @@
-/** Edits the user's own name and picture. Only the development sign-in allows this: elsewhere, the application's backend sets profiles. */
+/** Edits the user's own name. Only the development sign-in allows this: elsewhere, the application's backend sets profiles. */
 import type { ChatClient } from "../client/types.ts";
 import { openDialog } from "./dialog.ts";
 import { h } from "./dom.ts";
@@ -7,8 +7,6 @@ import { directWith } from "./place.ts";
 import { showProfile } from "./profiles.ts";
 
 const NAME_LEN_MAX = 128;
-/** With the longest name and user ID, a request stays within the 1 KiB that the server reads. */
-const AVATAR_LEN_MAX = 400;
 /** The server accepts a change before it has stored it, so the page reads it back. A failover takes a few seconds. */
 const CONFIRM_TIME_MAX_MS = 15_000;
 const CONFIRM_PAUSE_MS = 150;
@@ -16,14 +14,13 @@ const CONFIRM_PAUSE_MS = 150;
 export async function openProfileEditor(chat: ChatClient, user: string): Promise<void> {
   const [profile] = await chat.profiles([user]);
   const name = h("input", { type: "text", dir: "auto", maxlength: NAME_LEN_MAX, autocomplete: "name", placeholder: user, value: profile?.name });
-  const picture = h("input", { type: "url", maxlength: AVATAR_LEN_MAX, pattern: "https://.+", placeholder: "https://…", value: profile?.avatar });
   const problem = h("p", { class: "danger", role: "alert" });
   const save = h("button", { type: "submit", class: "primary" }, "Save");
   const onsubmit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     save.disabled = true;
     try {
-      await store(chat, { user, name: name.value.trim() || undefined, avatar: picture.value.trim() || undefined });
+      await store(chat, { user, name: name.value.trim() || undefined, avatar: profile?.avatar });
       dialog.close();
     } catch (error) {
       problem.textContent = `Your profile was not saved: ${(error as Error).message}`;
@@ -37,7 +34,6 @@ export async function openProfileEditor(chat: ChatClient, user: string): Promise
       { onsubmit },
       h("div", { class: "own" }, avatar(directWith(user)), h("p", { class: "hint" }, "Others start a chat with you as ", h("b", { dir: "auto" }, user))),
       h("label", {}, "Display name", name),
-      h("label", {}, "Picture URL (https)", picture),
       problem,
       h("div", { class: "buttons" }, h("button", { type: "button", onclick: () => dialog.close() }, "Cancel"), save),
     ),

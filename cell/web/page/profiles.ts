@@ -56,8 +56,10 @@ export function displayName(user: string): string {
   return lookUp(user)?.name ?? user;
 }
 
+/** Only a picture on the page's own origin. Any other host would learn who is looking at whom. */
 export function avatarUrl(user: string): string | undefined {
-  return lookUp(user)?.avatar;
+  const avatar = lookUp(user)?.avatar;
+  return avatar?.toLowerCase().startsWith(`${location.origin}/`) ? avatar : undefined;
 }
 
 /** Waits briefly for a profile that has never been loaded, for text that cannot be redrawn. */
@@ -108,8 +110,7 @@ export function showProfile(profile: Profile): void {
 }
 
 function accept({ user, name, avatar }: Profile): void {
-  const shown = { name: name?.trim() || undefined, avatar: avatar?.match(/^https:\/\//i) ? avatar : undefined };
-  remember(user, { ...shown, isLoaded: true, staleAt: Date.now() + FRESH_MS });
+  remember(user, { name: name?.trim() || undefined, avatar, isLoaded: true, staleAt: Date.now() + FRESH_MS });
 }
 
 function publish(): void {

@@ -2,6 +2,7 @@
 import type { ChatClient, Refusal } from "../client/types.ts";
 import { type Attachment, fileName, fileSize, isImageType } from "./body.ts";
 import { h, icon, iconButton } from "./dom.ts";
+import { withoutLocation } from "./metadata/index.ts";
 import { explain } from "./notice.ts";
 import { type Picture, readPicture } from "./thumbnail.ts";
 
@@ -62,7 +63,9 @@ export class Upload {
     const { chat, place } = this.#host;
     const { signal } = this.#cancelling;
     const onProgress = ({ sent }: { sent: number }): void => this.#progress.setAttribute("value", String(sent));
-    const { id, name, size, type } = await chat.upload(place, this.#file, { signal, onProgress });
+    const file = await withoutLocation(this.#file);
+    this.#progress.max = file.size;
+    const { id, name, size, type } = await chat.upload(place, file, { signal, onProgress });
     const picture = await this.#picture;
     // The server tells the type from the content, whatever the name says.
     if (picture === undefined || !isImageType(type)) return { id, name, size, type };

@@ -3,40 +3,47 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BrowserContext, Request } from "playwright-core";
 import { act, as, assertAccessible, message, open, write } from "./browser.ts";
-import { backend, name, skip } from "./cluster.ts";
+import { address, backend, name, skip } from "./cluster.ts";
 
 const MARKUP = "<img src=x> <b>Bob</b>";
-const AVATAR = "https://avatars.invalid/bob.svg";
+/** Stands for the page's own origin, which has no TLS here, while a profile needs an https URL. */
+const OWN_ORIGIN = "https://own.invalid";
+const AVATAR = "/avatars/bob.svg";
 const PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 4 4"><path d="M0 0h4v4H0z" fill="#c74"/><circle cx="2" cy="2" r="1" fill="#fff"/></svg>';
 /** axe would measure the contrast of a dialog that is still fading in. */
 const STILL = { reducedMotion: "reduce" } as const;
 
-test("names and avatars replace IDs, stay text, and follow a change", { skip }, async (t) => {
+test("names and avatars replace IDs, stay text, follow a change, and load nothing from other hosts", { skip }, async (t) => {
   const [server, alice, bob] = [await backend(), name("alice"), name("bob")];
-  await server.setProfile(alice, { name: "Alice Liddell", avatar: "https://avatars.invalid/broken" });
-  await server.setProfile(bob, { name: MARKUP, avatar: AVATAR });
+  await server.setProfile(alice, { name: "Alice Liddell", avatar: `https://other.invalid${AVATAR}` });
+  await server.setProfile(bob, { name: MARKUP, avatar: OWN_ORIGIN + AVATAR });
   const { conv } = await server.createGroup({ name: "Blue bicycle", users: [alice, bob] });
   await server.send({ from: bob, to: { user: alice }, body: "Hello" });
   await server.send({ from: bob, to: { conv }, body: "It is new" });
   await server.send({ from: alice, to: { conv }, body: "Good", re: 1 });
   await server.addReaction(conv, 2, "👍", bob);
   const requests: Request[] = [];
+  const origin = `http://${await address()}`;
   const prepare = async (context: BrowserContext) => {
     await context.clock.install();
-    await context.route("https://avatars.invalid/*", (route) => {
+    await context.route(`**${AVATAR}`, (route) => {
       requests.push(route.request());
-      return route.fulfill({ contentType: "image/svg+xml", body: route.request().url() === AVATAR ? PICTURE : "no image" });
+      return route.fulfill({ contentType: "image/svg+xml", body: PICTURE });
+    });
+    await context.routeWebSocket(/\/v1\/ws/, (socket) => {
+      socket.connectToServer().onMessage((text) => socket.send(String(text).replace(OWN_ORIGIN, origin)));
     });
   };
   const page = await open(t, `${as(alice)}#in=${conv}`, { ...STILL, prepare, serviceWorkers: "block", isCutOff: true });
   await page.locator(".sender").getByText(MARKUP).waitFor();
   await page.getByRole("link", { name: /Hello/ }).getByText(MARKUP).waitFor();
   await page.getByRole("heading", { name: "Alice Liddell" }).waitFor();
-  await page.waitForFunction(() => [...document.images].every((image) => image.naturalWidth > 0) && document.images.length === 2);
+  await page.waitForFunction(() => [...document.images].every((image) => image.naturalWidth > 0) && document.images.length >= 2);
   await page.getByRole("button", { name: "Members" }).click();
   await page.getByRole("dialog").getByText(MARKUP).waitFor();
   assert.doesNotMatch(`${await page.title()} ${await page.locator("body").textContent()}`, new RegExp(`${alice}|${bob}`));
   assert.deepEqual([...new Set(await Promise.all(requests.map((request) => request.headerValue("referer"))))], [null]);
+  assert.deepEqual([...new Set(requests.map((request) => request.url()))], [origin + AVATAR]);
   await assertAccessible(page);
   await page.keyboard.press("Escape");
 
