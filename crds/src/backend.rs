@@ -19,6 +19,8 @@ pub const SIGNING_DIRECTORY: &str = "/signing";
 /// The entry of the [`api_keys_secret`] that holds the hashed keys.
 pub const API_KEYS_ENTRY: &str = "keys.json";
 
+/// The entry of a signing Secret.
+pub const SIGNING_ENTRY: &str = "signing.key";
 const TIMEOUT_MS: u32 = 1_000;
 
 #[cfg(feature = "kube")]

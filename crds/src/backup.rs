@@ -37,8 +37,7 @@ pub enum Error {
     KeepDays,
     #[error("spec.restore.store must be a bucket or a folder; the store `cells` is lost with its cluster")]
     NotExternal,
-    #[error("spec.backup.store must differ from spec.restore.store, because a restored cluster needs an empty store")]
-    SameStore,
+
     #[error("spec.restore.at must be an RFC 3339 time after 1970, such as 2027-01-04T12:00:00Z")]
     Time,
 }
@@ -67,6 +66,9 @@ pub struct Backup {
     /// URL of an S3-compatible server, for example `https://s3.example.org`. Default: Amazon S3.
     #[cfg_attr(feature = "kube", schemars(length(max = 1024), regex(pattern = "^https?://[^@?#]+$")))]
     pub endpoint: Option<String>,
+    /// Region of the bucket. Default: the variable `AWS_REGION`, or `us-east-1`.
+    #[cfg_attr(feature = "kube", schemars(regex(pattern = "^[A-Za-z0-9_-]{1,63}$")))]
+    pub region: Option<String>,
     /// Name of a Secret with the encryption key (64 hexadecimal digits) under `backup.key` and, unless the pods use
     /// workload identity, `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`. Without the key the backup is lost.
     /// Kubernetes only. Required for a bucket; the store `cells` uses a generated key.
@@ -93,13 +95,17 @@ pub struct Backup {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Restore {
-    /// The store to read: `s3://BUCKET/PREFIX`, or `file:///FOLDER` for a local cluster. It is never written, and must
-    /// differ from `backup.store`. Required.
+    /// The store to read: `s3://BUCKET/PREFIX`, or `file:///FOLDER` for a local cluster. If it is also
+    /// `backup.store`, this cluster takes over the store and the attachments from the lost one. Otherwise it is never
+    /// written. Required.
     #[cfg_attr(feature = "kube", schemars(length(min = 1, max = 1024)))]
     pub store: Option<String>,
     /// URL of an S3-compatible server. Default: Amazon S3.
     #[cfg_attr(feature = "kube", schemars(length(max = 1024), regex(pattern = "^https?://[^@?#]+$")))]
     pub endpoint: Option<String>,
+    /// Region of the bucket. Default: the variable `AWS_REGION`, or `us-east-1`.
+    #[cfg_attr(feature = "kube", schemars(regex(pattern = "^[A-Za-z0-9_-]{1,63}$")))]
+    pub region: Option<String>,
     /// Name of a Secret with the backup's key and credentials, as for `backup.secret`. Kubernetes only. Required.
     #[cfg_attr(feature = "kube", schemars(length(min = 1, max = 253)))]
     pub secret: Option<String>,
@@ -117,18 +123,9 @@ pub struct Restore {
 /// # Errors
 /// For the first setting that cannot work.
 pub fn check(spec: &Spec, platform: Platform) -> Result<(), Error> {
-    let backup = spec.backup.as_ref().map(|backup| backup.check(platform)).transpose()?;
-    let restore = spec.restore.as_ref().map(|restore| restore.check(platform)).transpose()?;
-    if restore.is_some() && restore == backup { Err(Error::SameStore) } else { Ok(()) }
+    spec.backup.iter().try_for_each(|backup| backup.check(platform).map(drop))?;
+    spec.restore.iter().try_for_each(|restore| restore.check(platform))
 }
-
-/// The CEL rule of a ChatCluster for [`Error::SameStore`]. It catches only equal spellings.
-#[cfg(feature = "kube")]
-pub(crate) const STORES_DIFFER: &str = "!has(self.spec.backup) || !has(self.spec.restore) \
-    || !has(self.spec.backup.store) || !has(self.spec.restore.store) \
-    || self.spec.backup.store != self.spec.restore.store \
-    || has(self.spec.backup.endpoint) != has(self.spec.restore.endpoint) \
-    || (has(self.spec.backup.endpoint) && self.spec.backup.endpoint != self.spec.restore.endpoint)";
 
 impl Backup {
     fn check(&self, platform: Platform) -> Result<Location, Error> {
@@ -138,8 +135,8 @@ impl Backup {
         if self.keep_days.is_some_and(|days| !KEEP_DAYS.contains(&days)) {
             return Err(Error::KeepDays);
         }
-        let Self { store, endpoint, secret, key_file, .. } = self;
-        Access { group: "backup", store, endpoint, secret, key_file }.check(platform)
+        let Self { store, endpoint, region, secret, key_file, .. } = self;
+        Access { group: "backup", store, endpoint, region, secret, key_file }.check(platform)
     }
 
     /// These settings laid over earlier ones. An earlier endpoint applies only to a bucket.
@@ -148,6 +145,7 @@ impl Backup {
         let store = self.store.or(earlier.store).filter(|store| store != "none")?;
         Some(operator_plan::Backup {
             endpoint: self.endpoint.or(earlier.endpoint.filter(|_| store.starts_with("s3://"))),
+            region: self.region.or(earlier.region.filter(|_| store.starts_with("s3://"))),
             secret: self.secret.or(earlier.secret),
             key_file: self.key_file.or(earlier.key_file),
             interval_s: self.interval_s.or(earlier.interval_s).unwrap_or(INTERVAL_S_DEFAULT),
@@ -159,9 +157,10 @@ impl Backup {
 
 impl From<&operator_plan::Backup> for Backup {
     fn from(backup: &operator_plan::Backup) -> Self {
-        let operator_plan::Backup { store, endpoint, secret, key_file, interval_s, keep_days } = backup.clone();
+        let operator_plan::Backup { store, endpoint, region, secret, key_file, interval_s, keep_days } = backup.clone();
         Self {
             store: Some(store),
+            region,
             endpoint,
             secret,
             key_file,
@@ -172,12 +171,12 @@ impl From<&operator_plan::Backup> for Backup {
 }
 
 impl Restore {
-    fn check(&self, platform: Platform) -> Result<Location, Error> {
+    fn check(&self, platform: Platform) -> Result<(), Error> {
         self.at.as_deref().map(parse_time).transpose()?;
-        let Self { store, endpoint, secret, key_file, .. } = self;
-        match (Access { group: "restore", store, endpoint, secret, key_file }).check(platform)? {
+        let Self { store, endpoint, region, secret, key_file, .. } = self;
+        match (Access { group: "restore", store, endpoint, region, secret, key_file }).check(platform)? {
             Location::None | Location::Cells => Err(Error::NotExternal),
-            location => Ok(location),
+            Location::Folder(_) | Location::S3(_) => Ok(()),
         }
     }
 
@@ -188,6 +187,7 @@ impl Restore {
         Some(RestoreFrom {
             store: self.store.or(earlier.store)?,
             endpoint: self.endpoint.or(earlier.endpoint),
+            region: self.region.or(earlier.region),
             secret: self.secret.or(earlier.secret),
             key_file: self.key_file.or(earlier.key_file),
             // Reading a spec has refused an invalid time.
@@ -198,8 +198,8 @@ impl Restore {
 
 impl From<&RestoreFrom> for Restore {
     fn from(restore: &RestoreFrom) -> Self {
-        let RestoreFrom { store, endpoint, secret, key_file, at } = restore.clone();
-        Self { store: Some(store), endpoint, secret, key_file, at: at.map(rfc3339) }
+        let RestoreFrom { store, endpoint, region, secret, key_file, at } = restore.clone();
+        Self { store: Some(store), endpoint, region, secret, key_file, at: at.map(rfc3339) }
     }
 }
 
@@ -208,6 +208,7 @@ struct Access<'a> {
     group: &'static str,
     store: &'a Option<String>,
     endpoint: &'a Option<String>,
+    region: &'a Option<String>,
     secret: &'a Option<String>,
     key_file: &'a Option<String>,
 }
@@ -222,6 +223,7 @@ impl Access<'_> {
             return Ok(location);
         }
         let location = location.with_endpoint(self.endpoint.as_deref()).map_err(invalid("endpoint"))?;
+        let location = location.with_region(self.region.as_deref()).map_err(invalid("region"))?;
         let (field, key) = match platform {
             Platform::Local => ("keyFile", self.key_file),
             Platform::Kubernetes => ("secret", self.secret),

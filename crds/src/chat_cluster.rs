@@ -78,9 +78,6 @@ pub const KIND: &str = "ChatCluster";
         validation = crate::autoscaling::removal_rule(),
         validation = crate::key_set::url_rule(),
         validation = crate::key_set::discovery_rule(),
-        validation = Rule::new(crate::backup::STORES_DIFFER)
-            .message("backup.store must differ from restore.store, because a restored cluster needs an empty store")
-            .field_path(".spec.backup.store"),
     )
 )]
 pub struct Spec {
@@ -217,8 +214,9 @@ pub struct Spec {
     pub retention: Option<Retention>,
     /// Continuous, encrypted backup of every cell. Changing it starts a rolling update. Default: off.
     pub backup: Option<Backup>,
-    /// Creates the cluster from the backup of another one, with the same cell names. It is read only while no cell was
-    /// ever bootstrapped. Afterwards the cluster scales to `cells`. Default: an empty cluster.
+    /// Creates the cluster from a backup, with its cells, API keys and attachments. Application settings that this spec
+    /// omits, such as `permissions` and `retention`, are added from the backup. A cluster that has other data is blocked
+    /// until the field is removed. Default: an empty cluster.
     pub restore: Option<Restore>,
 }
 

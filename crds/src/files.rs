@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::backend::Error;
 use crate::backend::check::{is_loopback, parse, require};
 use crate::backup::Platform;
-pub use cell_backup::files::AccessKey;
+pub use cell_backup::store::AccessKey;
 
 /// On Kubernetes, the volume of the Secret with the credentials. It is mounted at its name.
 pub const CREDENTIALS_VOLUME: &str = "files-s3";
@@ -46,7 +46,8 @@ pub struct Files {
     pub s3: Option<S3>,
 }
 
-/// The S3 bucket that holds the files. Backups do not include it, and files are not copied when it changes. Default:
+/// The S3 bucket that holds the files. With backups on, deletions from it wait for `backup.keepDays`. Files are not
+/// copied when it changes. Default:
 /// the data directory of a local cluster, and no attachments on Kubernetes.
 #[cfg_attr(feature = "kube", derive(kube::KubeSchema))]
 #[cfg_attr(feature = "kube", x_kube(validation = Rule::new("has(self.bucket)").message("files.s3 needs a bucket")))]
@@ -81,7 +82,8 @@ pub struct S3 {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Credentials {
-    /// Name of a Secret with the credentials under the key `s3.json`. Kubernetes only.
+    /// Name of a Secret with the credentials under the key `s3.json`, or under `AWS_ACCESS_KEY_ID` and
+    /// `AWS_SECRET_ACCESS_KEY` as for `backup.secret`. Kubernetes only.
     #[cfg_attr(feature = "kube", schemars(length(max = 253), regex(pattern = crate::backend::SECRET_NAME)))]
     pub secret: Option<String>,
     /// Path of a file with the credentials. Local clusters only; rejected on Kubernetes.

@@ -5,6 +5,7 @@
 pub mod autoscaling;
 pub mod backend;
 pub mod backup;
+pub mod backup_settings;
 pub mod capacity;
 #[cfg(feature = "kube")]
 pub mod chat_cell;

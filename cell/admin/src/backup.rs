@@ -6,7 +6,7 @@ mod status;
 
 use std::collections::BTreeSet;
 
-use cell_types::restore::{BackupStatus, CellRestore, Load};
+use cell_types::restore::{BackupStatus, CellRestore, CopiedVolume, Load, StoreUse};
 use cell_types::{CellName, Era};
 
 /// A loaded source lists every erasure and revocation since its restore point: several hundred thousand fit.
@@ -22,6 +22,13 @@ pub struct Durability {
     pub backup: Option<BackupStatus>,
     /// Why the cell counts as restored from old volumes. It does not serve then.
     pub rolled_back: Option<String>,
+    /// The term of the entry at [`crate::Status::log_index`].
+    pub log_term: u64,
+    pub copied: Option<CopiedVolume>,
+    /// From an empty replica whose backup store is a folder or a bucket.
+    pub store_use: Option<StoreUse>,
+    /// From the leader: why the cluster may not delete attachments.
+    pub foreign_files: Option<String>,
 }
 
 /// What the store of `spec.restore` holds.
@@ -29,4 +36,8 @@ pub struct Durability {
 pub struct StoredCluster {
     pub cells: BTreeSet<CellName>,
     pub highest_era: Era,
+    /// Every cell that has objects in the store, including decommissioned ones.
+    pub names_used: BTreeSet<CellName>,
+    /// The JSON of `cell_backup::ClusterSettings`.
+    pub settings: Option<String>,
 }

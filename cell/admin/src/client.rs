@@ -106,7 +106,12 @@ impl Client {
     }
 
     pub async fn status(&self) -> Result<Status, Error> {
-        let message = wire::StatusRequest { fence: Some((&self.fence).into()) };
+        self.status_on(None).await
+    }
+
+    /// The same, and reports the UID of the replica's PVC to it.
+    pub async fn status_on(&self, pvc: Option<String>) -> Result<Status, Error> {
+        let message = wire::StatusRequest { fence: Some((&self.fence).into()), pvc };
         let answer = call!(self.admin.status(message), STATUS_TIMEOUT).await?;
         answer.try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
     }

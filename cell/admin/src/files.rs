@@ -16,6 +16,8 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 pub enum Orphans {
     Report,
     Delete,
+    /// Reports them, after making this cluster the owner of the store.
+    Adopt,
 }
 
 /// One page of a check.
@@ -44,7 +46,7 @@ impl Client {
     /// For any replica. The first page has no cursor.
     pub async fn check_file_store(&self, cursor: Option<String>, orphans: Orphans) -> Result<CheckedFiles, Error> {
         let (fence, delete) = (Some((&self.fence).into()), orphans == Orphans::Delete);
-        let message = wire::CheckFileStoreRequest { fence, cursor, delete };
+        let message = wire::CheckFileStoreRequest { fence, cursor, delete, adopt: orphans == Orphans::Adopt };
         let answer = call!(self.users.check_file_store(message), PAGE_TIMEOUT).await;
         answer?.try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
     }

@@ -56,6 +56,9 @@ pub trait Admin: Send + Sync + 'static {
     /// Starts loading a source into a staged file; success also if that is under way or done.
     fn load(&self, era: Era, source: LoadSource) -> impl Future<Output = Result<(), Refusal>> + Send;
 
+    /// Takes the UID of the PVC of a process that has one.
+    fn report_pvc(&self, _uid: String) {}
+
     /// Lists the store that the cluster is restored from. Changes nothing.
     fn stored_cluster(&self) -> impl Future<Output = Result<StoredCluster, Refusal>> + Send;
 
@@ -134,7 +137,9 @@ impl<A: Admin> Checked<A> {
 #[tonic::async_trait]
 impl<A: Admin> WireAdmin for Checked<A> {
     async fn status(&self, request: Request<wire::StatusRequest>) -> Result<Response<wire::StatusResponse>, Rpc> {
-        self.check_any_term(request.into_inner().fence)?;
+        let wire::StatusRequest { fence, pvc } = request.into_inner();
+        self.check_any_term(fence)?;
+        pvc.into_iter().for_each(|uid| self.admin.report_pvc(uid));
         let mut status = self.admin.status().await;
         status.operator_term = OperatorTerm::new(self.term_seen.load(Ordering::Relaxed));
         Ok(Response::new(status.into()))

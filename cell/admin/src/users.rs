@@ -215,9 +215,14 @@ impl<U: Users> WireUsers for Checked<U> {
         &self,
         request: Request<wire::CheckFileStoreRequest>,
     ) -> Result<Response<wire::CheckFileStoreResponse>, Rpc> {
-        let wire::CheckFileStoreRequest { fence, cursor, delete } = request.into_inner();
+        let wire::CheckFileStoreRequest { fence, cursor, delete, adopt } = request.into_inner();
         self.check(fence)?;
-        answer(self.0.check_file_store(cursor, if delete { Orphans::Delete } else { Orphans::Report }).await)
+        let orphans = match (adopt, delete) {
+            (true, _) => Orphans::Adopt,
+            (false, true) => Orphans::Delete,
+            (false, false) => Orphans::Report,
+        };
+        answer(self.0.check_file_store(cursor, orphans).await)
     }
 
     async fn list_dead_pushes(

@@ -11,8 +11,8 @@ use cell_admin::{
 };
 use cell_types::compaction::Compaction;
 use cell_types::restore::{
-    BackupProblem, BackupProgress, BackupStatus, CellRestore, Load, LoadSource, LoadState, Loaded, RestoreStage,
-    RestoreStep, Revocation, Verification,
+    BackupProblem, BackupProgress, BackupStatus, CellRestore, CopiedVolume, Load, LoadSource, LoadState, Loaded,
+    RestoreStage, RestoreStep, Revocation, StoreUse, Verification,
 };
 use cell_types::{
     ArrivedMove, Epoch, Era, Incarnation, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, PlacementKey,
@@ -97,7 +97,12 @@ impl Admin for Recorder {
     }
 
     async fn stored_cluster(&self) -> Result<StoredCluster, Refusal> {
-        Ok(StoredCluster { cells: ["c3".parse().unwrap()].into(), highest_era: ERA })
+        Ok(StoredCluster {
+            cells: ["c3".parse().unwrap()].into(),
+            highest_era: ERA,
+            names_used: ["c1".parse().unwrap()].into(),
+            settings: Some("{}".into()),
+        })
     }
 
     async fn backup_now(&self) -> Result<u64, Refusal> {
@@ -208,6 +213,10 @@ fn durability() -> Durability {
         load: Some(Load { era: ERA, state: LoadState::Loaded(loaded()) }),
         backup: Some(backup),
         rolled_back: Some("the store has a longer log".into()),
+        log_term: 4,
+        copied: Some(CopiedVolume { is_foreign: true, now: Timestamp::from_millis(3), backup_end: Ok(8) }),
+        store_use: Some(StoreUse::Occupied("chat".into())),
+        foreign_files: Some("another cluster owns the bucket".into()),
     }
 }
 
@@ -220,6 +229,7 @@ fn loaded() -> Loaded {
         revocations: vec![Revocation { user, device, before: Timestamp::from_millis(10) }],
         erasures: vec!["bob".parse().unwrap()],
         notes_error: Some("the store is down".to_owned()),
+        last_owned: vec![KeyRange::of_slice(1)],
     }
 }
 

@@ -1,11 +1,12 @@
 //! A parsed listing. The modules `chain`, `summary` and `retention` add the pure functions over it.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, Timestamp};
 
 use crate::name::{BaseName, LogName, Name, NoteName};
-use crate::store::Listed;
+use crate::store::{self, Listed, Store};
 
 /// Objects with foreign names are ignored, and therefore never deleted.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +20,7 @@ pub struct Catalog {
 pub(crate) struct CellObjects {
     /// Sorted by era, index and time.
     pub(crate) bases: Vec<Base>,
-    /// Sorted by era and first index.
+    /// Sorted by era and first index. Of those that begin together, a heartbeat is first, and then the longest.
     pub(crate) logs: Vec<StoredLog>,
 }
 
@@ -55,7 +56,9 @@ impl Catalog {
         }
         for cell in catalog.cells.values_mut() {
             cell.bases.sort_by_key(|Base { name, .. }| (name.writer.era, name.index, name.time));
-            cell.logs.sort_by_key(|StoredLog { name, .. }| (name.writer.era, name.first, name.last, name.until));
+            cell.logs.sort_by_key(|StoredLog { name, .. }| {
+                (name.writer.era, name.first, !name.is_heartbeat(), Reverse(name.last), name.until)
+            });
         }
         catalog.notes.sort();
         catalog
@@ -144,4 +147,42 @@ fn add(bases: &mut BTreeMap<BaseName, Base>, name: BaseName, len: u64) -> &mut B
     let base = bases.entry(name.clone()).or_insert(Base { name, chunks: BTreeSet::new(), is_done: false, len: 0 });
     base.len += len;
     base
+}
+
+/// Lists a cell's newest base and the log from there on, with a few requests however many older objects there are.
+pub async fn list_newest(store: &dyn Store, cell: &CellName) -> Result<Vec<Listed>, store::Error> {
+    let mut listed = Vec::new();
+    for era in store.folders(&crate::cell_prefix(cell)).await?.iter().rev() {
+        let mut index = None;
+        for base in store.folders(&format!("{era}base/")).await?.iter().rev() {
+            let objects = store.list(base).await?;
+            index = objects.iter().find_map(|object| match Name::parse(&object.name)? {
+                Name::Done(base) => Some(base.index),
+                _ => None,
+            });
+            listed.extend(objects);
+            if index.is_some() {
+                break;
+            }
+        }
+        listed.extend(list_log(store, &format!("{era}log/"), index.unwrap_or(0)).await?);
+        if index.is_some() {
+            break;
+        }
+    }
+    Ok(listed)
+}
+
+/// Names sort by their first entry, so this searches backwards for an object that begins at or before entry `index`.
+async fn list_log(store: &dyn Store, folder: &str, index: u64) -> Result<Vec<Listed>, store::Error> {
+    let bound = |index: u64| format!("{folder}{index:016}");
+    let mut distance = 1_024_u64;
+    while distance < index {
+        let next = store.list_after(folder, &bound(index - distance), 1).await?;
+        if next.first().is_some_and(|next| next.name < bound(index + 1)) {
+            break;
+        }
+        distance = distance.saturating_mul(16);
+    }
+    store.list_after(folder, &bound(index.saturating_sub(distance)), usize::MAX).await
 }

@@ -73,6 +73,18 @@ impl Catalog {
     }
 }
 
+impl Catalog {
+    /// The log objects that continue a certain base until a time, or until their first gap.
+    pub fn logs_from(&self, base: &BaseName, until: Timestamp) -> Vec<LogName> {
+        let Some(objects) = self.cells.get(&base.writer.cell) else { return Vec::new() };
+        objects
+            .done_bases()
+            .find(|stored| stored.name == *base)
+            .map(|base| objects.walk(base, until).chain.logs)
+            .unwrap_or_default()
+    }
+}
+
 impl Chain {
     /// Every object of the chain.
     pub fn names(&self) -> Vec<String> {

@@ -70,6 +70,11 @@ impl ClusterFile {
             Err(Error::NoBackup) => {}
             result => return result,
         }
+        self.take_over(store).await
+    }
+
+    /// Takes the store from its owner, which notices at its next `check`.
+    pub async fn take_over(&self, store: &dyn Store) -> Result<(), Error> {
         let json = Json { format: FORMAT, cluster: self.cluster.clone(), uid: format!("{:032x}", self.uid) };
         store.put(CLUSTER_FILE, serde_json::to_vec(&json).expect("numbers and strings serialize").into()).await?;
         self.check(store).await

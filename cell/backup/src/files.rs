@@ -4,9 +4,11 @@
 //! upload can therefore replace another's bytes, and a partial object is never served. A name contains neither a cell nor a
 //! cluster, so that range moves and restores copy no bytes.
 
-mod access_key;
+mod copies;
 mod folder;
+pub mod owner;
 mod s3;
+mod trash;
 
 use std::fmt;
 use std::ops::Range;
@@ -16,13 +18,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cell_types::{ConversationId, FileId, Timestamp};
-use futures_util::stream::BoxStream;
-
-pub use access_key::{AccessKey, InvalidAccessKey, SharedAccessKey};
+pub use copies::{Copies, Error as CopyError};
 pub use folder::FolderFiles;
-pub use s3::S3Files;
+use futures_util::stream::BoxStream;
+pub use trash::{Trash, Trashed};
 
-use crate::store::Error;
+use crate::store::{Error, Store};
 
 /// The bytes of an object, or of a range of it. An error ends the stream.
 pub type Chunks = BoxStream<'static, Result<Bytes, Error>>;
@@ -30,6 +31,8 @@ pub type Chunks = BoxStream<'static, Result<Bytes, Error>>;
 /// The caller of `put` and `get` limits their time, which depends on a client. The other calls end within a bounded time.
 #[async_trait]
 pub trait FileStore: Send + Sync {
+    /// The same folder or bucket, for the small objects that name its owner and schedule its deletions.
+    fn records(&self) -> &dyn Store;
     /// Returns once the object is durable. Fails if `chunks` ends before `len` bytes, and may then leave a partial object.
     async fn put(&self, object: Object, len: u64, chunks: BoxStream<'static, Bytes>) -> Result<(), Error>;
 
@@ -78,6 +81,14 @@ pub struct Presigned<'a> {
     pub content_type: &'a str,
     pub content_disposition: &'a str,
     pub cache_control: &'a str,
+}
+
+/// Returns at the first object that cannot be deleted.
+async fn delete_folder(store: &dyn Store, folder: &str) -> Result<(), Error> {
+    for listed in store.list(folder).await? {
+        store.delete(&listed.name).await?;
+    }
+    Ok(())
 }
 
 impl fmt::Display for FileKey {

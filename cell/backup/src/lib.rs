@@ -15,9 +15,11 @@
 //! write a note     name = writer.note(index, time, number); store.put(name, note.seal(key, name, salt))
 //!
 //! read a listing   catalog = Catalog::new(store.list(cell_prefix(cell)))                or list("") for everything
+//!                  catalog = Catalog::new(catalog::list_newest(store, cell))            from the newest base on
 //! restore, verify  chain = catalog.chain(cell, Target::Newest or Target::At(time))
 //!                  Done::open, key.open for chunks 1..=done.chunks, Log::open for chain.logs, catalog.notes_since
 //! backup list      catalog.summary(cluster)
+//! merge            catalog.mergeable(cell, now), Merger; then delete catalog.superseded(cell)
 //! delete           catalog.expired(cell, retention) and catalog.expired_shared(..), in the order returned
 //! ```
 
@@ -27,10 +29,12 @@ pub mod chain;
 pub mod cluster;
 pub mod files;
 pub mod location;
+pub mod merge;
 pub mod name;
 pub mod object;
 pub mod retention;
 pub mod seal;
+pub mod settings;
 pub mod store;
 pub mod summary;
 
@@ -43,5 +47,6 @@ pub use name::{BaseName, LogName, NOTES_PREFIX, Name, NoteName, Writer, cell_pre
 pub use object::{Done, Log, Note, NoteKind, OwnedRange, State};
 pub use retention::{Keep, Retention};
 pub use seal::{Key, Salt};
+pub use settings::ClusterSettings;
 pub use store::{Credentials, Fault, FolderStore, Listed, MemoryStore, S3Store, Store};
 pub use summary::{CellSummary, Summary};

@@ -20,7 +20,7 @@ pub enum Location {
     S3(Bucket),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Bucket {
     pub(crate) name: String,
     /// Has no slash at either end.
@@ -82,6 +82,19 @@ impl Location {
         Ok(Self::S3(Bucket { region: Some(check_region(region)?.to_owned()), ..bucket }))
     }
 
+    /// Parses a store with its endpoint and region.
+    pub fn new(store: &str, endpoint: Option<&str>, region: Option<&str>) -> Result<Self, Error> {
+        store.parse::<Self>()?.with_endpoint(endpoint)?.with_region(region)
+    }
+
+    /// Whether both name the same objects. A bucket's name is unique in all regions.
+    pub fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::S3(one), Self::S3(other)) => one.has_same_name(other) && one.endpoint == other.endpoint,
+            _ => self == other,
+        }
+    }
+
     /// Opens a folder or a bucket, without accessing it yet. For `cells`, use [`crate::CellsStore::new`].
     pub fn open(&self, credentials: &Credentials) -> Result<Arc<dyn Store>, Error> {
         match self {
@@ -102,6 +115,11 @@ impl Bucket {
             Location::S3(bucket) => Ok(bucket),
             _ => Err(Error::NotS3),
         }
+    }
+
+    /// Whether the bucket and the prefix are equal. Two endpoints can be names of one server.
+    pub fn has_same_name(&self, other: &Self) -> bool {
+        (&self.name, &self.prefix) == (&other.name, &other.prefix)
     }
 
     pub(crate) fn region_or<'a>(&'a self, default: Option<&'a str>) -> &'a str {

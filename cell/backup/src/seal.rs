@@ -32,7 +32,7 @@ const HEADER_LEN: usize = 33;
 const ZSTD_LEVEL: i32 = 1;
 
 /// The secret that seals all objects. It has no `Display`, and `Debug` omits it.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Key([u8; 32]);
 
 /// Random bits, drawn again for every call of `seal`.

@@ -1,5 +1,6 @@
-//! The four calls of a store, and their errors.
+//! The calls of a store, and their errors.
 
+mod access_key;
 mod credentials;
 pub(crate) mod folder;
 mod memory;
@@ -9,6 +10,7 @@ mod transport;
 use async_trait::async_trait;
 use bytes::Bytes;
 
+pub use access_key::{AccessKey, InvalidAccessKey, SharedAccessKey};
 pub use credentials::Credentials;
 pub use folder::FolderStore;
 pub use memory::{Fault, MemoryStore};
@@ -31,7 +33,21 @@ pub trait Store: Send + Sync {
     /// The objects whose names start with `prefix`, sorted by name.
     async fn list(&self, prefix: &str) -> Result<Vec<Listed>, Error>;
 
-    /// Succeeds if the object does not exist.
+    /// The first `limit` objects of a folder without subfolders whose names sort after `after`. `folder` ends with a slash.
+    async fn list_after(&self, folder: &str, after: &str, limit: usize) -> Result<Vec<Listed>, Error> {
+        Ok(self.list(folder).await?.into_iter().filter(|listed| listed.name.as_str() > after).take(limit).collect())
+    }
+
+    /// The sorted subfolders of a folder, each with its full name and a trailing slash. One may be empty.
+    async fn folders(&self, folder: &str) -> Result<Vec<String>, Error> {
+        let subfolder =
+            |Listed { name, .. }| Some(format!("{folder}{}/", name.strip_prefix(folder)?.split_once('/')?.0));
+        let mut folders: Vec<_> = self.list(folder).await?.into_iter().filter_map(subfolder).collect();
+        folders.dedup();
+        Ok(folders)
+    }
+
+    /// Deletes every version of the object. Succeeds if it does not exist.
     async fn delete(&self, name: &str) -> Result<(), Error>;
 }
 
@@ -78,6 +94,9 @@ pub enum Cause {
     Invalid(String),
     #[error("the store `cells` needs at least one other cell")]
     NoOtherCell,
+    /// The bucket's Object Lock keeps the object until its retention period ends.
+    #[error("the object is locked: {0}")]
+    Locked(String),
 }
 
 impl Error {

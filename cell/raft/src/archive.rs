@@ -1,6 +1,8 @@
 //! What a backup reads from a replica: applied entries as bytes, and a snapshot, each with the state that follows it.
 
 use std::ops::RangeInclusive;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cell_core::record::CompareDigest;
@@ -8,6 +10,8 @@ use cell_core::stored::OwnedRange;
 use cell_core::{Batch, Command, SnapshotReader, State};
 use cell_types::{Level, Timestamp};
 use openraft::{EntryPayload, RaftLogReader};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use crate::codec::encode_entry;
 use crate::runtime::run_blocking;
@@ -15,7 +19,10 @@ use crate::volume::{core_error, guarded};
 use crate::{Replica, Unavailable};
 
 /// No replica remembers a digest at this index, so this command changes only the log position and the log time.
-const NO_OP: Command = Command::CompareDigest(CompareDigest { index: u64::MAX, digest: 0 });
+pub(crate) const NO_OP: Command = Command::CompareDigest(CompareDigest { index: u64::MAX, digest: 0 });
+
+/// A leader whose peers have stopped commits nothing more.
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The cell after one applied entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -113,6 +120,23 @@ impl Replica {
             Ok(Snapshot { mark: Mark::of(&state), bytes: state.total_bytes(), reader })
         };
         Ok(run_blocking(move || guarded(describe)).await?)
+    }
+
+    /// As the leader, commits an entry without effect, which brings the log time up to the present.
+    pub async fn stamp_log(&self) -> Result<(), Unavailable> {
+        self.propose(NO_OP).await.map(drop)
+    }
+
+    /// Before the last log object of a process: refuses further commands, and waits until those that it has taken are applied.
+    pub async fn close_log(&self) {
+        let Some(running) = self.inner.running() else { return };
+        running.is_closed.store(true, Ordering::Relaxed);
+        // Commands keep their order, so this one is the last.
+        let (tell, applied) = oneshot::channel();
+        running.proposals.submit(NO_OP, move |outcome| drop(tell.send(outcome)));
+        if timeout(CLOSE_TIMEOUT, applied).await.is_err() {
+            tracing::debug!("the last commands were not committed");
+        }
     }
 
     /// Keeps the entries that are not in the backup yet. `None` releases them.

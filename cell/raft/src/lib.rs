@@ -3,6 +3,7 @@
 //! Everything outside comes through the four seams in [`seams`]: messages, storage, runtime, randomness (and the clock).
 
 pub mod archive;
+pub mod check;
 mod codec;
 mod error;
 mod fault;
@@ -33,7 +34,7 @@ pub use network::fuzzing;
 pub use options::Options;
 pub use replica::Replica;
 pub use seams::Seams;
-pub use status::{Holdings, Lifecycle, MemberStatus, Role, Status};
+pub use status::{Holdings, Lifecycle, MemberStatus, Provenance, Role, Status};
 pub use volume::{check_at_next_start, open_database};
 
 #[cfg(test)]

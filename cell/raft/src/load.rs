@@ -15,7 +15,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cell_core::{Chunk, SnapshotHeader, SnapshotWriter, State};
 use cell_types::restore::Loaded;
-use cell_types::{Era, Timestamp, VolumeId};
+use cell_types::{Era, Space, Timestamp, VolumeId};
 use openraft::EntryPayload;
 
 use crate::codec::{corrupt, decode_entry, encode_membership};
@@ -73,6 +73,7 @@ impl Loader {
 
     /// The last chunk turns the file into a state.
     pub fn write_chunk(&mut self, chunk: &Chunk) -> io::Result<()> {
+        self.check_room()?;
         guarded(|| {
             let Content::Base(mut writer) = std::mem::take(&mut self.content) else {
                 return Err(corrupt("the chunk does not continue a snapshot"));
@@ -89,6 +90,7 @@ impl Loader {
 
     /// Applies the encoded entries that are new. Returns false if it has stopped at an entry that is later than `until`.
     pub fn apply(&mut self, entries: &[Bytes], until: Timestamp) -> io::Result<bool> {
+        self.check_room()?;
         let (bytes_max, memory_max) = (self.checkpoint_bytes, self.checkpoint_memory_bytes);
         let state = self.state()?;
         guarded(|| {
@@ -114,6 +116,12 @@ impl Loader {
         Err(corrupt(format!(
             "it states the digest {digest:016x} after entry {index}, but the loaded state has {own:016x} after entry {own_index}"
         )))
+    }
+
+    /// Reads the loaded state.
+    pub fn query<T>(&mut self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> io::Result<T> {
+        let state = self.state()?;
+        guarded(|| query(state).map_err(core_error))
     }
 
     /// For a state that begins another cluster.
@@ -148,6 +156,18 @@ impl Loader {
         remove_if_there(&*self.volume, &self.file())
     }
 
+    /// A replica on the same disk must not come to refuse messages. Only a restore may use a part of the reserve.
+    fn check_room(&self) -> io::Result<()> {
+        let lacks_room = if self.staging.is_some() { Space::is_full } else { Space::is_nearly_full };
+        if self.volume.space().is_some_and(lacks_room) {
+            return Err(io::Error::new(
+                io::ErrorKind::StorageFull,
+                "the disk has no room for a copy of the cell's data",
+            ));
+        }
+        Ok(())
+    }
+
     fn file(&self) -> String {
         self.staging.map_or_else(|| staged::SCRATCH_FILE.to_owned(), |(era, _)| staged::loading_file(era))
     }
@@ -169,20 +189,16 @@ impl Loader {
 }
 
 impl Replica {
-    /// For a verification. Only one may be in use at a time.
-    pub fn scratch_loader(&self) -> Loader {
+    /// For the state that volume `id` continues from in an era.
+    pub fn loader(&self, era: Era, id: VolumeId) -> Loader {
         let options = &self.inner.options;
         Loader {
+            staging: Some((era, id)),
             cache_bytes: options.state_cache_bytes,
             checkpoint_bytes: options.checkpoint_bytes,
             checkpoint_memory_bytes: options.checkpoint_memory_bytes,
             ..Loader::scratch(self.inner.seams.volume.clone())
         }
-    }
-
-    /// For the state that volume `id` continues from in an era.
-    pub fn loader(&self, era: Era, id: VolumeId) -> Loader {
-        Loader { staging: Some((era, id)), ..self.scratch_loader() }
     }
 
     /// What this replica holds after its whole log, committed or not. It changes nothing and needs no quorum.

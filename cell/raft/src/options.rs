@@ -33,6 +33,10 @@ pub struct Options {
     pub recover: Option<VolumeId>,
     /// The claims of this cell are the ranges with which it begins.
     pub recover_claims: Vec<Claim>,
+    /// Distinguishes the cluster from others of the same name, if it is known.
+    pub cluster_uid: Option<u128>,
+    /// Stays the same while a pod's containers restart, which they do on the same PVC.
+    pub pod: Option<String>,
     pub heartbeat: Duration,
     /// A follower that hears nothing for a random time in between asks for votes.
     pub election: (Duration, Duration),
@@ -74,6 +78,8 @@ impl Options {
             peers,
             recover: None,
             recover_claims: Vec::new(),
+            cluster_uid: None,
+            pod: None,
             heartbeat: Duration::from_millis(75),
             election: (Duration::from_millis(225), Duration::from_millis(450)),
             state_cache_bytes: STATE_CACHE_BYTES,

@@ -61,6 +61,11 @@ impl Replica {
         self.inner.status.subscribe()
     }
 
+    /// Takes the UID of the PVC that this process has mounted, which only the operator knows.
+    pub fn report_pvc(&self, uid: String) {
+        self.inner.pvc.send_if_modified(|known| known.replace(uid.clone()) != Some(uid));
+    }
+
     /// Why the cell has lost committed entries, once this replica has proof of it.
     pub fn lost_commit(&self) -> watch::Receiver<Option<String>> {
         self.inner.lost_commit.subscribe()

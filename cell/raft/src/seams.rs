@@ -3,9 +3,8 @@
 //! Production and simulation differ only in what stands behind these traits. Nothing else in a cell's process touches
 //! a socket, a file, a clock or a random source.
 
-use std::fmt;
-use std::io;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use cell_types::{ReplicaName, Space, Timestamp};
@@ -86,6 +85,20 @@ pub trait Volume: Send + Sync + 'static {
     fn allocated_bytes(&self, _name: &str) -> Option<u64> {
         None
     }
+
+    /// What distinguishes these files from copies of them, where that is known.
+    fn file_identity(&self, _names: &[&str]) -> io::Result<Option<FileIdentity>> {
+        Ok(None)
+    }
+}
+
+/// Two texts that are only compared with earlier ones.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct FileIdentity {
+    /// Changes when a file is replaced by another.
+    pub created: String,
+    /// Also changes when a copy is written over the volume's files, and when their owner, mode or security label changes.
+    pub touched: String,
 }
 
 /// The machine's wall clock, which may jump.

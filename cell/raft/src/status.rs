@@ -22,6 +22,18 @@ pub enum Lifecycle {
     Stopped,
 }
 
+/// Whether a volume is the one on which its replica last ran. Only an original takes part in its cell.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Provenance {
+    #[default]
+    Original,
+    /// The pod is new, and the operator has not reported its PVC yet.
+    Unverified,
+    Copy,
+    /// Of another cluster with the same name.
+    Foreign,
+}
+
 /// What a running replica is at the moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Role {
@@ -40,6 +52,7 @@ pub enum Role {
 pub struct Status {
     pub lifecycle: Lifecycle,
     pub role: Role,
+    pub provenance: Provenance,
     /// A voter of the last committed membership that this replica knows; not while it is still taking another one's place.
     pub voter: bool,
     /// The founding of the cell is applied.
@@ -59,6 +72,8 @@ pub struct Status {
     pub boot: Option<BootCount>,
     /// Log indexes; 0 before the first entry.
     pub last_log: u64,
+    /// The term of the entry `last_log`.
+    pub last_log_term: u64,
     pub committed: u64,
     pub applied: u64,
     /// Last entry in the last durable checkpoint.
@@ -121,6 +136,7 @@ impl Status {
         let with_own_numbers = Self {
             has_caught_up: self.has_caught_up,
             last_log: self.last_log,
+            last_log_term: self.last_log_term,
             committed: self.committed,
             applied: self.applied,
             durable: self.durable,

@@ -22,9 +22,9 @@ use cell_admin::{
 use cell_core::stored::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_gateway::token::JwtKeys;
-use cell_raft::{FoundingRecord, NotRaised, Replica, Unavailable};
+use cell_raft::{FoundingRecord, NotRaised, Provenance, Replica, Unavailable};
 use cell_types::compaction::Compaction;
-use cell_types::restore::{LoadSource, Loaded, RestoreStep};
+use cell_types::restore::{CopiedVolume, LoadSource, Loaded, RestoreStep};
 use cell_types::{
     Claim, Era, KeyRange, Level, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId,
 };
@@ -97,8 +97,14 @@ impl ReplicaAdmin {
         own.flat_map(|own| self.board.rivals(&own)).collect()
     }
 
-    fn durability(&self) -> Durability {
+    fn durability(&self, status: &cell_raft::Status) -> Durability {
+        let is_foreign = status.provenance == Provenance::Foreign;
+        let copied = || CopiedVolume { is_foreign, now: self.replica.time(), backup_end: self.backups.stored_end() };
         Durability {
+            log_term: status.last_log_term,
+            copied: (is_foreign || status.provenance == Provenance::Copy).then(copied),
+            store_use: self.backups.store_use(),
+            foreign_files: self.home.why_files_are_foreign(),
             restore: self.restorer.restore_status(),
             load: self.restorer.load_status(),
             backup: self.backups.status(),
@@ -124,6 +130,7 @@ impl Admin for ReplicaAdmin {
         let contested = self.home.meters.has_contested_ranges().then(|| CONTESTED.to_owned());
         let halted = self.standing.why_halted();
         let keys = self.key_files.as_ref().map(KeyFiles::loaded);
+        let durability = self.durability(&status);
         Status {
             identity: self.identity.clone(),
             replica: self.replica_name.clone(),
@@ -168,9 +175,13 @@ impl Admin for ReplicaAdmin {
             capacity: self.capacity.as_ref().map(|monitor| monitor.report()).unwrap_or_default(),
             process: process::id(),
             operator_term: OperatorTerm::default(),
-            durability: self.durability(),
+            durability,
             keys,
         }
+    }
+
+    fn report_pvc(&self, uid: String) {
+        self.replica.report_pvc(uid);
     }
 
     async fn found(&self, found: Found) -> Result<(), Refusal> {
@@ -233,9 +244,13 @@ impl Admin for ReplicaAdmin {
     }
 
     async fn stored_cluster(&self) -> Result<StoredCluster, Refusal> {
-        let cells = self.restorer.check_other_store(None).await.map_err(not_restorable)?.cells;
-        let highest_era = cells.values().map(|loaded| loaded.highest_era).max().unwrap_or_default();
-        Ok(StoredCluster { cells: cells.into_keys().collect(), highest_era })
+        let contents = self.restorer.check_other_store(None).await.map_err(not_restorable)?;
+        let settings = contents
+            .settings
+            .as_ref()
+            .map(|settings| serde_json::to_string(settings).expect("settings are plain data"));
+        let (highest_era, names_used) = (contents.highest_era, contents.names_used);
+        Ok(StoredCluster { cells: contents.cells.into_keys().collect(), highest_era, names_used, settings })
     }
 
     async fn backup_now(&self) -> Result<u64, Refusal> {

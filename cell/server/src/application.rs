@@ -1,14 +1,20 @@
 //! What a replica knows of the application's backend: its rules, and the ways to reach it.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cell_admin::user_token;
-use cell_backup::files::FileStore;
-use cell_types::UserId;
+use cell_backup::ClusterFile;
+use cell_backup::files::{FileStore, Object};
+use cell_backup::location::Bucket;
+use cell_backup::settings::Attachments;
 use cell_types::backend::{EventType, OnFailure, Permissions, SubscriptionName};
+use cell_types::{ClusterId, UserId};
 use futures_util::future::BoxFuture;
+use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::file_url::FileUrls;
 
@@ -33,6 +39,62 @@ pub struct Files {
     pub urls: FileUrls,
     /// Whether downloads are redirected to the store.
     pub redirect: bool,
+    /// `None` if the store is a folder.
+    pub bucket: Option<Bucket>,
+    pub custody: Arc<Custody>,
+}
+
+/// What decides when a replica deletes an attachment, and what it still has to back up.
+#[derive(Default)]
+pub struct Custody {
+    cluster: Option<(ClusterId, watch::Receiver<Option<u128>>)>,
+    /// For how long a backup outside the cluster can bring an attachment back.
+    pub(crate) backup_reach: Option<Duration>,
+    uncopied: Mutex<VecDeque<Uncopied>>,
+    /// Why the cluster may not delete, as of the leader's last check.
+    pub(crate) foreign: Mutex<Option<String>>,
+}
+
+/// An upload that the backup lacks.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Uncopied {
+    pub(crate) object: Object,
+    pub(crate) len: u64,
+    pub(crate) since: Instant,
+}
+
+/// The backup also compares all files with its copies from time to time, which finds the uploads beyond this.
+const UNCOPIED_MAX: usize = 100_000;
+
+impl Files {
+    /// How a backup holds them.
+    pub(crate) fn attachments(&self) -> Attachments {
+        self.bucket.clone().map_or(Attachments::Copied, Attachments::Bucket)
+    }
+
+    pub(crate) fn note_uploaded(&self, object: Object, len: u64) {
+        let mut uncopied = self.custody.uncopied();
+        if self.bucket.is_none() && self.custody.backup_reach.is_some() && uncopied.len() < UNCOPIED_MAX {
+            uncopied.push_back(Uncopied { object, len, since: Instant::now() });
+        }
+    }
+}
+
+impl Custody {
+    pub(crate) fn new(cluster: ClusterId, uid: watch::Receiver<Option<u128>>, backup_reach: Option<Duration>) -> Self {
+        Self { cluster: Some((cluster, uid)), backup_reach, ..Self::default() }
+    }
+
+    /// `None` while the cluster has no uid.
+    pub(crate) fn cluster(&self) -> Option<ClusterFile> {
+        let (cluster, uid) = self.cluster.as_ref()?;
+        Some(ClusterFile { cluster: cluster.clone(), uid: (*uid.borrow())? })
+    }
+
+    /// Oldest first.
+    pub(crate) fn uncopied(&self) -> MutexGuard<'_, VecDeque<Uncopied>> {
+        self.uncopied.lock().expect("no panic under this lock")
+    }
 }
 
 /// The before-send hook.

@@ -124,7 +124,10 @@ impl Assembly {
         vital::spawn(halt_on_lost_commit(replica.clone(), standing.clone()));
         let pieces = Pieces::start(mesh.clone(), board.clone(), slots.clone(), volume.clone());
         let kept_for_backups = stores.backup.is_some().then(|| pieces.clone());
+        let router = Router::new(replica.clone(), board.clone(), mesh.clone());
         let parts = backup::Parts {
+            router: router.clone(),
+            files: application.files.clone(),
             cluster: mesh.belonging().cluster.clone(),
             cell: cell.clone(),
             replica: replica.clone(),
@@ -136,7 +139,6 @@ impl Assembly {
         let restorer =
             Restorer::start(replica.clone(), stores.sources(&parts), pieces.clone(), application.subscriptions.clone());
         let backups = Backups::start(stores.backup, parts);
-        let router = Router::new(replica.clone(), board.clone(), mesh.clone());
         let transfers = application.files.clone().map(|files| {
             let (router, view, entropy) = (router.clone(), Arc::new(replica.clone()), entropy.clone());
             Transfers::new(transfer::Parts { files, router, view, entropy })
@@ -246,8 +248,8 @@ impl Assembly {
 
     /// Ends within 10 s without anybody's noticing. The clients' port is closed already.
     pub async fn stop(&self) {
-        self.backups.flush().await;
-        stop::gracefully(&*self.health, &self.gateway, Some(&self.replica)).await;
+        self.backups.begin_stop().await;
+        stop::gracefully(&*self.health, &self.gateway, Some(&self.replica), self.backups.flush()).await;
     }
 }
 

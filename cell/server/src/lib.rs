@@ -55,6 +55,9 @@ pub mod peers;
 pub mod pieces;
 pub mod pushes;
 pub mod ranges;
+#[cfg(test)]
+#[path = "../../../e2e/faults/fixtures/frames.rs"]
+mod released_frames;
 mod render;
 pub mod restore;
 mod rpc;

@@ -8,6 +8,7 @@ use anyhow::{Context, ensure};
 use cell_backup::{Catalog, ClusterFile, Credentials, Location, Summary};
 use cell_raft::load::Loader;
 use cell_types::CellName;
+use cell_types::restore::StoreUse;
 
 use crate::backup::verify;
 use crate::os::stores::read_key;
@@ -15,10 +16,15 @@ use crate::os::volume::FolderVolume;
 use crate::restore::{Source, SourceKind};
 
 /// Opens a folder or a bucket for reading. S3 credentials come from the environment.
-pub fn open(store: &Location, endpoint: Option<&str>, key_file: &Path) -> anyhow::Result<Source> {
+pub fn open(store: &Location, key_file: &Path) -> anyhow::Result<Source> {
     let key = read_key(key_file)?;
-    let store = store.clone().with_endpoint(endpoint)?.open(&Credentials::from_env())?;
+    let store = store.open(&Credentials::from_env())?;
     Ok(Source { store, key, kind: SourceKind::Other })
+}
+
+/// Whether a new cluster may start with this store.
+pub async fn store_use(source: &Source) -> StoreUse {
+    crate::backup::store_use(&*source.store).await
 }
 
 /// Describes the newest chain of each cell. Fails if the key is wrong.

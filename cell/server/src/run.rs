@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use cell_admin::{CellIdentity, SharedToken, input};
+use cell_backup::ClusterSettings;
+use cell_backup::settings::SETTINGS_FILE;
 use cell_push::{Pusher, Settings, SettingsError};
 use cell_raft::runtime::spawn;
 use cell_raft::seams::Volume;
@@ -17,11 +19,10 @@ use tonic::service::Routes;
 
 use self::common::{Common, Running};
 use crate::admin::ReplicaAdmin;
-use crate::application::Application;
+use crate::application::{Application, Custody, Files};
 use crate::assembly::{Assembly, Limits, Machine, Neighbours};
 use crate::budget::Budget;
 use crate::capacity_monitor::{Allowance, CapacityMonitor};
-use crate::home;
 use crate::mover::MoveRate;
 use crate::ops::{Scrape, logs};
 use crate::options::{CommonOptions, GatewayOptions, Options};
@@ -31,11 +32,11 @@ use crate::os::entropy::SystemEntropy;
 use crate::os::key_files::KeyFiles;
 use crate::os::volume::FolderVolume;
 use crate::os::wire::TcpWire;
-use crate::os::{listen, process, signals, watchdog};
+use crate::os::{listen, process, signals, stores, watchdog};
 use crate::peers::Belonging;
 use crate::pushes::Carrier;
 use crate::users::ReplicaUsers;
-use crate::{traces, vital};
+use crate::{home, traces, vital};
 
 /// An election times out after this many to twice this many heartbeats: one lost heartbeat starts none.
 const HEARTBEATS_PER_ELECTION: u32 = 3;
@@ -133,8 +134,18 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
         token: security.peer_tokens().clone(),
     };
     let issuer = common.token_key.as_ref().map(|key| options.common.tokens.issuer(key));
-    let application =
-        Application { files: common.files.clone(), ..options.application.application(key_files, issuer)? };
+    let beside_token = |name| options.common.peer_token.with_file_name(name);
+    let uid_file = options.backup.backup_uid_file.clone().unwrap_or_else(|| beside_token("backup-uid"));
+    let uids = stores::follow_uid(&uid_file, key_files);
+    let uid = *uids.borrow();
+    let custody = Arc::new(Custody::new(options.common.cluster.clone(), uids, options.backup.reach()));
+    let files = common.files.clone().map(|files| Files { custody, ..files });
+    let settings =
+        ClusterSettings { attachments: files.as_ref().map(Files::attachments), ..ClusterSettings::default() };
+    let settings =
+        stores::follow_settings(settings, &beside_token(SETTINGS_FILE), options.api.api_keys.as_deref(), key_files);
+    let stores = options.backup.stores(key_files, uid, settings)?;
+    let application = Application { files, ..options.application.application(key_files, issuer)? };
     vital::spawn(key_files.clone().watch());
     let volume = Arc::new(FolderVolume::open(&options.data)?);
     crate::os::abort::note_on(&volume);
@@ -145,7 +156,7 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
         clock: Arc::new(SystemClock),
         entropy: Arc::new(SystemEntropy),
         carrier: common.pusher.clone().map(|pusher| pusher as Arc<dyn Carrier>),
-        stores: options.backup.stores()?,
+        stores,
         application,
     };
     let home = home::Limits {
@@ -166,7 +177,7 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
             .map_or(MoveRate::Considerate, |rate| MoveRate::Fixed(rate.saturating_mul(1_000_000))),
     };
     let assembly =
-        Assembly::start(replica_options(&options, budget), limits, belonging, rules, neighbours, machine).await?;
+        Assembly::start(replica_options(&options, budget, uid), limits, belonging, rules, neighbours, machine).await?;
     common.profiles.attach(&assembly.backend);
     let Assembly { replica, gateway, health, home, .. } = assembly.clone();
     vital::spawn(home.replicate_settings(options.keep_direct_days, options.keep_group_days, budget.backlog_rows()));
@@ -238,11 +249,12 @@ fn budget(volume: &FolderVolume) -> Budget {
     Budget::new(memory_bytes, disk_bytes)
 }
 
-fn replica_options(options: &Options, budget: Budget) -> cell_raft::Options {
+fn replica_options(options: &Options, budget: Budget, cluster_uid: Option<u128>) -> cell_raft::Options {
     let identity = (options.common.cluster.clone(), options.cell.clone(), options.incarnation);
     let slots = options.peers.iter().map(|peer| peer.replica.clone()).collect();
     let mut made = cell_raft::Options::new(identity, options.replica.clone(), slots);
     budget.limit_replica(&mut made);
+    (made.cluster_uid, made.pod) = (cluster_uid, crate::os::volume::pod_identity());
     made.recover = options.recover;
     made.recover_claims.clone_from(&options.recover_claims);
     made.heartbeat = Duration::from_millis(options.heartbeat_ms);

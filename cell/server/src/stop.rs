@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cell_gateway::Gateway;
 use cell_raft::Replica;
+use futures_util::FutureExt;
 use tokio::time::{sleep, timeout};
 
 use crate::health::Health;
@@ -39,14 +40,19 @@ pub(crate) async fn drain(health: &dyn Health, gateway: &Gateway, replica: Optio
     send_away(gateway, within, within + LAST_CLIENT_MAX).await;
 }
 
-/// Ends this process within 10 s. The clients' port is closed already.
-pub(crate) async fn gracefully(health: &dyn Health, gateway: &Gateway, replica: Option<&Replica>) {
+/// Ends this process within 10 s. The clients' port is closed already. `flush` runs once no client can add anything.
+pub(crate) async fn gracefully(
+    health: &dyn Health,
+    gateway: &Gateway,
+    replica: Option<&Replica>,
+    flush: impl Future<Output = ()>,
+) {
     health.stops();
     hand_over(replica).await;
     send_away(gateway, GO_AWAY_WITHIN, GO_AWAY_MAX).await;
     gateway.shutdown();
     if let Some(replica) = replica
-        && timeout(FLUSH_MAX, replica.shutdown()).await.is_err()
+        && timeout(FLUSH_MAX, flush.then(|()| replica.shutdown())).await.is_err()
     {
         // Everything acked is in the log; only the next start takes longer.
         tracing::warn!("timed out writing the final checkpoint");

@@ -23,8 +23,10 @@ impl Level {
     pub const FIFTH: Self = Self(5);
     /// Adds attachments, push hubs, compressed blocks, and messages that lose their `mid` after the deduplication window.
     pub const SIXTH: Self = Self(6);
+    /// Adds backups that hold the settings and the attachments. An older program would never delete those objects.
+    pub const SEVENTH: Self = Self(7);
     /// The highest level that this program supports.
-    pub const NEWEST: Self = Self::SIXTH;
+    pub const NEWEST: Self = Self::SEVENTH;
 
     pub const fn new(level: u32) -> Self {
         Self(level)

@@ -74,7 +74,7 @@ pub enum LoadSource {
     Backup {
         at: Option<Timestamp>,
     },
-    /// The store of another cluster: `spec.restore`. The cell gets new signing keys.
+    /// The store of an earlier or another cluster: `spec.restore`. The cell gets new signing keys.
     OtherStore {
         at: Option<Timestamp>,
     },
@@ -113,8 +113,37 @@ pub struct Loaded {
     /// From the store's notes: what may have happened after `until`.
     pub revocations: Vec<Revocation>,
     pub erasures: Vec<UserId>,
-    /// Why those lists are incomplete. Only a load that does not need the store continues without them.
+    /// Why those lists are incomplete. The restore then fails, unless its order does without them.
     pub notes_error: Option<String>,
+    /// For [`LoadSource::Nothing`]: the ranges that the other cells remember as this cell's.
+    pub last_owned: Vec<KeyRange>,
+}
+
+/// The last entry of a replica's log. Of a cell's replicas, the one with the greatest has the most that was committed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogEnd {
+    pub term: u64,
+    pub index: u64,
+}
+
+/// From a replica that does not vote, because its volume is not the one on which it last ran.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CopiedVolume {
+    /// It belongs to another cluster of the same name.
+    pub is_foreign: bool,
+    /// The replica's clock.
+    pub now: Timestamp,
+    /// The last log index in the cell's folder or bucket, zero if there is none, or why that is unknown.
+    pub backup_end: Result<u64, String>,
+}
+
+/// From an empty replica: what the folder or bucket of `spec.backup` holds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StoreUse {
+    Vacant,
+    /// With the name of the cluster.
+    Occupied(String),
+    Unknown(String),
 }
 
 /// From a leader: the state of its cell's backup.
@@ -145,7 +174,7 @@ pub struct BackupStatus {
     pub holders: BTreeSet<ReplicaName>,
 }
 
-/// The outcome of loading the newest chain into a scratch file.
+/// The outcome of reading the newest backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verification {
     /// It answers the requests up to this number.
@@ -167,4 +196,12 @@ pub enum BackupProblem {
 pub struct BackupProgress {
     pub bytes_done: u64,
     pub bytes_total: u64,
+}
+
+impl BackupProgress {
+    /// Counts work that the total did not include.
+    pub fn add(&mut self, bytes: u64) {
+        self.bytes_done += bytes;
+        self.bytes_total += bytes;
+    }
 }

@@ -20,6 +20,11 @@ pub struct RestoreRequest {
     pub at: Option<String>,
     /// Lets ranges of which no copy is left start empty. Default: false.
     pub allow_empty: Option<bool>,
+    /// Lets only these ranges start empty, written as in `status.restore.emptyRanges`. Default: none.
+    #[schemars(length(max = 1000))]
+    pub empty: Option<Vec<String>>,
+    /// Continues even if the erasures and revocations from after the restore point cannot be read. Default: false.
+    pub skip_erasures: Option<bool>,
     /// Only checks the request, and reports the result in `status.request.report`. Default: false.
     pub dry_run: Option<bool>,
 }
@@ -57,7 +62,12 @@ pub struct Error {
 impl RestoreRequest {
     /// The request for an order on the cluster's own store.
     pub fn of(order: &Order) -> Self {
-        let mut request = Self { allow_empty: Some(order.allow_empty), ..Self::default() };
+        let mut request = Self {
+            allow_empty: Some(order.allow_empty),
+            empty: (!order.empty.is_empty()).then(|| order.empty.iter().map(ToString::to_string).collect()),
+            skip_erasures: order.skip_erasures.then_some(true),
+            ..Self::default()
+        };
         for (cell, source) in &order.cells {
             let from = match source {
                 Source::Backup { at } | Source::OtherStore { at } => {
@@ -78,7 +88,13 @@ impl RestoreRequest {
         let invalid = |field, value: &str, expected| Error { field, value: value.to_owned(), expected };
         let time = |text: &str| parse_time(text).ok_or_else(|| invalid("at", text, "an RFC 3339 time after 1970"));
         let at = self.at.as_deref().map(time).transpose()?;
-        let mut order = Order { allow_empty: self.allow_empty == Some(true), ..Order::default() };
+        let range = |text: &String| text.parse().map_err(|_| invalid("empty", text, "a range"));
+        let mut order = Order {
+            allow_empty: self.allow_empty == Some(true),
+            empty: self.empty.iter().flatten().map(range).collect::<Result<_, _>>()?,
+            skip_erasures: self.skip_erasures == Some(true),
+            ..Order::default()
+        };
         for RestoredCell { name, from } in &self.cells {
             let cell = name.parse().map_err(|_| invalid("cells", name, "the name of a cell"))?;
             let source = match from.as_str() {

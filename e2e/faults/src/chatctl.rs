@@ -103,7 +103,7 @@ impl Chatctl {
         self.ask(data, &arguments, limit).await
     }
 
-    pub(crate) fn command(&self, data: &Path, arguments: &[&str]) -> Command {
+    pub fn command(&self, data: &Path, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.0);
         command.args(arguments).arg("--data").arg(data).stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
         command

@@ -34,7 +34,7 @@ mod turn;
 mod up;
 
 pub use chat::{Chat, Verdict};
-pub use chatctl::Release;
+pub use chatctl::{Chatctl, Release};
 pub use cluster::{HEAL_LIMIT, LocalCluster, Options, expect_exit};
 pub use ledger::{Fate, Ledger};
 pub use lone::LoneReplica;

@@ -4,8 +4,8 @@ mod restore;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_admin::{CellIdentity, Found, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status};
-use cell_types::restore::{CellRestore, Load};
+use cell_admin::{CellIdentity, Durability, Found, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status};
+use cell_types::restore::{CellRestore, Load, StoreUse};
 use cell_types::{
     CellName, ClusterId, Epoch, Era, KeyRange, Level, Lifecycle, MoveStatus, NodeId, ReplicaCount, ReplicaName, Role,
     Space, UserId, VolumeId,
@@ -42,6 +42,10 @@ pub struct Cells {
     pub behind: BTreeSet<ReplicaName>,
     /// The ranges of each cell in the store of `spec.restore`.
     pub other_store: BTreeMap<CellName, BTreeMap<KeyRange, Epoch>>,
+    /// The settings in that store, as JSON.
+    pub other_settings: Option<String>,
+    /// What the store of `spec.backup` held before this cluster.
+    pub store_use: StoreUse,
     /// Users whose erasure the stores have a note of.
     pub noted_erasures: Vec<UserId>,
     /// Users whom the operator has erased.
@@ -155,6 +159,8 @@ impl Cells {
             probes_lag: false,
             behind: BTreeSet::new(),
             other_store: BTreeMap::new(),
+            other_settings: None,
+            store_use: StoreUse::Vacant,
             noted_erasures: Vec::new(),
             erased: Vec::new(),
             term: 0,
@@ -293,7 +299,10 @@ impl Cells {
             catching_up: self.unreached.contains(replica),
             messages: Vec::new(),
             connections: 0,
-            durability: cell.durability(api, &self.cluster, replica, &uid),
+            durability: Durability {
+                store_use: (lifecycle == Lifecycle::Empty).then(|| self.store_use.clone()),
+                ..cell.durability(api, &self.cluster, replica, &uid)
+            },
             capacity: cell_types::CapacityReport::default(),
             process: 1,
             operator_term: OperatorTerm::new(self.term),

@@ -6,11 +6,10 @@
 mod call;
 mod founding;
 mod look;
-mod names;
 mod order;
 
 pub use call::Call;
 pub use founding::WrittenFounding;
 pub use look::{Look, is_known};
-pub use names::{number_after, number_of};
+pub use operator_plan::names::{number_after, number_of};
 pub use order::{Checked, check_order};

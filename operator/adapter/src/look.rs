@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Status;
+use cell_types::restore::LogEnd;
 use cell_types::{CellName, Incarnation, ReplicaName, Role, Space, VolumeId};
 use operator_plan::restore::Restore;
 use operator_plan::{Durability, FoundingRecord, Observed, ObservedCell, Process, Recovery, ReplicaStatus, Slot};
 
-use crate::names::number_after;
+use crate::number_after;
 
 /// A volume that is not opened yet.
 const NO_VOLUME: VolumeId = VolumeId::new(0);
@@ -118,7 +119,9 @@ fn note_who_is_far_behind(statuses: &mut BTreeMap<ReplicaName, Status>) {
 }
 
 fn in_plan(status: Status) -> ReplicaStatus {
-    let cell_admin::Durability { restore, load, backup, rolled_back } = status.durability;
+    let cell_admin::Durability { restore, load, backup, rolled_back, log_term, copied, store_use, foreign_files } =
+        status.durability;
+    let log_end = LogEnd { term: log_term, index: status.log_index };
     ReplicaStatus {
         volume: status.volume,
         node: status.node,
@@ -146,7 +149,7 @@ fn in_plan(status: Status) -> ReplicaStatus {
         connections: status.connections,
         capacity: status.capacity,
         messages: status.messages,
-        durability: Durability { restore, load, backup, rolled_back },
+        durability: Durability { restore, load, backup, rolled_back, log_end, copied, store_use, foreign_files },
     }
 }
 

@@ -37,6 +37,9 @@ pub async fn check_order<F: Future<Output = Result<Loaded, String>>>(
         }
         let loaded =
             inspect(loader.clone(), source).await.map_err(|why| Refusal::Source { cell: cell.clone(), why })?;
+        if let Some(why) = record.order.lacks_notes(&loaded) {
+            return Err(Refusal::Source { cell: cell.clone(), why });
+        }
         inspected.insert(cell.clone(), loaded);
     }
     record.raise_above(inspected.values().map(|loaded| loaded.highest_era).max().unwrap_or_default());

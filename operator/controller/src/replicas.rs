@@ -35,6 +35,8 @@ pub struct Address {
     pub token: Token,
     pub tls: Tls,
     pub fence: Fence,
+    /// The UID of its PVC, by which it recognizes a copied volume.
+    pub pvc: Option<String>,
 }
 
 /// Asks replicas.
@@ -68,7 +70,7 @@ impl Replicas for OverNetwork {
     fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>> {
         async move {
             let client = client(at).ok()?;
-            let status = timeout(STATUS_TIMEOUT, client.status()).await.ok()?.ok()?;
+            let status = timeout(STATUS_TIMEOUT, client.status_on(at.pvc.clone())).await.ok()?.ok()?;
             // Another pod may have been given this address meanwhile.
             (status.replica == at.replica && (at.replica.is_gateway() || is_known(&status))).then_some(status)
         }

@@ -195,6 +195,10 @@ pub enum Gate {
     RolledBack,
     /// A restore cannot continue until a new order replaces it.
     RestoreFailed,
+    /// `spec.restore` names a backup that the cluster did not start from.
+    RestoreNotFollowed,
+    /// A new cluster would start empty although its store holds a backup, or may hold one.
+    StoreHoldsBackup,
 }
 
 impl Gate {
@@ -207,6 +211,8 @@ impl Gate {
             Self::NobodyTakes => "NobodyTakes",
             Self::RolledBack => "RolledBack",
             Self::RestoreFailed => "RestoreFailed",
+            Self::RestoreNotFollowed => "RestoreNotFollowed",
+            Self::StoreHoldsBackup => "StoreHoldsBackup",
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Backups as the planner sees them: their settings, the condition `BackedUp`, and what they keep the planner from doing.
 
-use cell_types::restore::BackupProblem;
-use cell_types::{CellName, MovePhase, MoveStatus, Timestamp};
+use cell_types::restore::{BackupProblem, StoreUse};
+use cell_types::{CellName, Level, MovePhase, MoveStatus, Timestamp};
 
 use crate::action::Gate;
 use crate::cell::Cell;
@@ -17,6 +17,7 @@ pub struct Backup {
     /// A URL, or `cells`.
     pub store: String,
     pub endpoint: Option<String>,
+    pub region: Option<String>,
     /// On Kubernetes: the Secret with the key and the credentials.
     pub secret: Option<String>,
     /// Where replicas run on this machine.
@@ -30,6 +31,7 @@ pub struct Backup {
 pub struct RestoreFrom {
     pub store: String,
     pub endpoint: Option<String>,
+    pub region: Option<String>,
     pub secret: Option<String>,
     pub key_file: Option<String>,
     /// None: everything that is stored.
@@ -39,7 +41,7 @@ pub struct RestoreFrom {
 impl Backup {
     /// With the default interval and retention.
     pub fn new(store: String) -> Self {
-        Self { store, endpoint: None, secret: None, key_file: None, interval_s: 1, keep_days: 7 }
+        Self { store, endpoint: None, region: None, secret: None, key_file: None, interval_s: 1, keep_days: 7 }
     }
 
     /// Whether backups are coded pieces on the volumes of other cells.
@@ -55,10 +57,12 @@ impl Desired {
         let variables = [
             ("CHATCELLS_BACKUP_STORE", backup.map(|backup| backup.store.clone())),
             ("CHATCELLS_BACKUP_ENDPOINT", backup.and_then(|backup| backup.endpoint.clone())),
+            ("CHATCELLS_BACKUP_REGION", backup.and_then(|backup| backup.region.clone())),
             ("CHATCELLS_BACKUP_INTERVAL_S", backup.map(|backup| backup.interval_s.to_string())),
             ("CHATCELLS_BACKUP_KEEP_DAYS", backup.map(|backup| backup.keep_days.to_string())),
             ("CHATCELLS_RESTORE_STORE", restore.map(|restore| restore.store.clone())),
             ("CHATCELLS_RESTORE_ENDPOINT", restore.and_then(|restore| restore.endpoint.clone())),
+            ("CHATCELLS_RESTORE_REGION", restore.and_then(|restore| restore.region.clone())),
         ];
         variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }
@@ -107,6 +111,35 @@ fn symptom(backup: &Backup, name: &CellName, seen: &ObservedCell) -> Option<(&'s
     (lag_s > lag_max_s).then(|| ("Lagging", format!("the backup of {name} is {lag_s} s behind")))
 }
 
+/// `AttachmentsOwned`, while another cluster owns their store.
+pub(crate) fn foreign_files(observed: &Observed) -> Option<Condition> {
+    let mut leaders = observed.cells.values().filter_map(ObservedCell::leader);
+    let message = leaders.find_map(|(_, status)| status.durability.foreign_files.clone())?;
+    Some(Condition { kind: ConditionKind::AttachmentsOwned, holds: false, reason: "OtherOwner", message })
+}
+
+/// Keeps the first cell from bootstrapping until its store is known to hold no backup.
+pub(crate) fn guard_store(cell: &Cell<'_>) -> Option<Action> {
+    let store = &cell.desired.backup.as_ref().filter(|backup| !backup.is_in_cells())?.store;
+    // An image of release 0.2.0 does not read the store.
+    cell.answers().find(|(_, status)| status.level_supported >= Level::SEVENTH)?;
+    let uses = cell.answers().filter_map(|(_, status)| status.durability.store_use.as_ref());
+    let object = Object::Cell(cell.name.clone());
+    let (why, clears) = match uses.min_by_key(|of| matches!(of, StoreUse::Unknown(_))) {
+        Some(StoreUse::Vacant) => return None,
+        Some(StoreUse::Occupied(cluster)) => (
+            format!("{store} holds a backup of the cluster `{cluster}`, so this cluster does not start empty"),
+            "To restore it, add `spec.restore` with the same store and key. To start empty, set `spec.backup.store` to an empty prefix",
+        ),
+        Some(StoreUse::Unknown(why)) => (
+            format!("{store} may hold a backup, and cannot be read: {why}"),
+            "Correct `spec.backup` or its credentials, or remove it to start without backups",
+        ),
+        None => return Some(Action { verb: Verb::Wait { object }, why: format!("{store} has not been read yet") }),
+    };
+    Some(Action { verb: Verb::Blocked { gate: Gate::StoreHoldsBackup, object, clears: clears.to_owned() }, why })
+}
+
 /// The range has arrived, and the source has not started to delete its copy.
 pub(crate) fn is_copy_kept(of: &MoveStatus) -> bool {
     of.phase == MovePhase::CleaningUp && of.permille == 0
@@ -138,8 +171,12 @@ pub(crate) fn keep_pieces(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Vec<Acti
 pub(crate) fn rolled_back(cell: &Cell<'_>) -> Option<Action> {
     let name = &cell.name;
     let why = format!("{name} was rolled back and has stopped serving: {}", cell.seen.rolled_back()?);
+    Some(choose_source(name, why))
+}
+
+pub(crate) fn choose_source(name: &CellName, why: String) -> Action {
     let clears = format!(
         "Run `restore {name} --accept-loss` to use the backup, or add `--from REPLICA` to continue from these volumes"
     );
-    Some(Action { verb: Verb::Blocked { gate: Gate::RolledBack, object: Object::Cell(name.clone()), clears }, why })
+    Action { verb: Verb::Blocked { gate: Gate::RolledBack, object: Object::Cell(name.clone()), clears }, why }
 }

@@ -72,6 +72,8 @@ pub struct Desired {
     pub backup: Option<Backup>,
     /// The store that the whole cluster is restored from. It counts only while no cell was ever bootstrapped.
     pub restore: Option<RestoreFrom>,
+    /// `spec.restore` once no replica reads it any more. The cluster must have started from it.
+    pub past_restore: Option<RestoreFrom>,
 }
 
 /// Who sees to what need not be done at once.
@@ -162,6 +164,7 @@ impl Desired {
             backend: Settings::default(),
             backup: None,
             restore: None,
+            past_restore: None,
         })
     }
 

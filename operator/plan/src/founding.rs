@@ -71,6 +71,9 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
         let why = format!("{} cannot bootstrap before the first cell, which initially owns all ranges", cell.name);
         return vec![Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why }];
     }
+    if first && let Some(guard) = crate::backup::guard_store(cell) {
+        return vec![guard];
+    }
     let record = FoundingRecord {
         cluster: cell.desired.cluster.clone(),
         cell: cell.name.clone(),

@@ -53,6 +53,8 @@ pub enum ConditionKind {
     BackedUp,
     /// The replicas apply the settings for the application's backend. Absent unless the spec has such settings.
     BackendActive,
+    /// Present, and false, while another cluster owns the attachment store. It does not affect `Ready`.
+    AttachmentsOwned,
 }
 
 impl Health {
@@ -86,6 +88,7 @@ fn assess_but_for(desired: &Desired, observed: &Observed, is_excused: fn(&Cell<'
         backup::condition(desired, observed),
     ];
     conditions.extend(backend::condition(desired, observed));
+    conditions.extend(backup::foreign_files(observed));
     Health { conditions }
 }
 

@@ -23,6 +23,7 @@ mod ledger;
 mod level;
 mod merge;
 mod moves;
+pub mod names;
 pub mod observed;
 mod ownership;
 mod pieces;
@@ -68,7 +69,11 @@ fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<
     if let Some(actions) = restore::plan(&cells, desired, observed, levels) {
         return actions;
     }
-    let mut actions: Vec<Action> = cells.all.iter().flat_map(|cell| look_after(&cells, cell, levels)).collect();
+    if let Some(order) = restore::copied::new_era(&cells, observed) {
+        return vec![order];
+    }
+    let mut actions = Vec::from_iter(restore::not_followed(desired, observed));
+    actions.extend(cells.all.iter().flat_map(|cell| look_after(&cells, cell, levels)));
     actions.extend(cells.all.iter().filter_map(deleting::rebuild));
     actions.extend(level::activate(&cells, desired, observed, levels));
     let mut ledger = Ledger::of(&cells);
@@ -142,7 +147,9 @@ fn look_after(cells: &Cells<'_>, cell: &Cell<'_>, levels: Levels) -> Vec<Action>
         };
     }
     let (start, stop, wait) = (replicas::start(cell), replicas::stop(cell), replicas::wait(cell));
-    let voters = backup::rolled_back(cell).map_or_else(|| voters::change(cell), |blocked| vec![blocked]);
+    let voters = backup::rolled_back(cell)
+        .or_else(|| restore::copied::hold(cells, cell))
+        .map_or_else(|| voters::change(cell), |blocked| vec![blocked]);
     let renounce = recovery::renounce(cell);
     [renounce, start, founding::found(cell, levels), voters, replace::replace(cell), stop, wait].concat()
 }

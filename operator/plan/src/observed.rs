@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_types::restore::{BackupStatus, CellRestore, Load};
+use cell_types::restore::{BackupStatus, CellRestore, CopiedVolume, Load, LogEnd, StoreUse};
 use cell_types::{
     ArrivedMove, CapacityReport, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Level, Lifecycle, MovePhase,
     MoveStatus, NodeId, RangeLoad, ReplicaCount, ReplicaName, Role, Space, VolumeId,
@@ -99,6 +99,11 @@ impl ObservedCell {
             status.is_some_and(|status| status.lifecycle == Lifecycle::Running && counts(status))
         };
         2 * voters.iter().filter(runs).count() > voters.len()
+    }
+
+    /// Every slot that has a volume has said what is on it.
+    pub(crate) fn is_all_heard(&self) -> bool {
+        self.slots.values().all(|slot| slot.status.is_some() || !slot.volume_exists || slot.volume_unreadable)
     }
 
     /// Why the cell counts as restored from old volumes.
@@ -295,6 +300,13 @@ pub struct Durability {
     pub backup: Option<BackupStatus>,
     /// Why its cell counts as restored from old volumes.
     pub rolled_back: Option<String>,
+    pub log_end: LogEnd,
+    /// From a replica that does not vote, because its volume is a copy or belongs to another cluster.
+    pub copied: Option<CopiedVolume>,
+    /// From an empty replica, once it has read the folder or bucket of the backup.
+    pub store_use: Option<StoreUse>,
+    /// From the leader: why the cluster may not delete attachments from their store.
+    pub foreign_files: Option<String>,
 }
 
 impl ReplicaStatus {

@@ -34,7 +34,7 @@ pub struct Recovery {
 pub struct Order {
     /// The replica to go on from; not needed where only one is left.
     pub from: Option<ReplicaName>,
-    /// Naming any range allows ranges without a copy to begin empty.
+    /// The ranges that may begin empty if no copy of them is left.
     #[serde(default, with = "range_text::list")]
     pub empty: Vec<KeyRange>,
     /// Other cells without any data, which are restored from nothing.

@@ -165,7 +165,9 @@ fn no_step_is_taken_while_the_cluster_is_unhealthy_or_changing() {
         (Hold::Upgrading, |seen| follower(seen).outdated = true),
         (Hold::Upgrading, |seen| follower(seen).status.as_mut().unwrap().level_supported = Level::FIRST),
         (Hold::Upgrading, |seen| seen.is_finalize_deferred = true),
-        (Hold::Restoring, |seen| seen.restore = Some(Restore::of_cluster([name(0)].into(), None, Era::ZERO, 1))),
+        (Hold::Restoring, |seen| {
+            seen.restore = Some(Restore::of_cluster([name(0)].into(), "s3://old", None, Era::ZERO, 1))
+        }),
         (Hold::Changing, |seen| status(seen, "c0").moves = vec![under_way("0-10", "c1", MovePhase::Copying, 1)]),
     ];
     for (load, cells) in [(2.0, 3), (0.1, 1)] {
@@ -240,6 +242,8 @@ fn new_bounds_apply_at_once_even_while_degraded() {
 fn a_restored_cluster_keeps_the_cells_of_its_backup() {
     let mut cluster = Autoscaled::new(1, 0.1);
     cluster.decide(|_| ());
-    cluster.decide(|seen| seen.restore = Some(Restore::of_cluster((0..5).map(name).collect(), None, Era::ZERO, 1)));
+    cluster.decide(|seen| {
+        seen.restore = Some(Restore::of_cluster((0..5).map(name).collect(), "s3://old", None, Era::ZERO, 1))
+    });
     assert_eq!(cluster.state.unwrap().cells, 5);
 }

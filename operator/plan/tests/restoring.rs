@@ -3,8 +3,8 @@
 
 mod support;
 
-use cell_types::restore::{LoadState, Loaded, Revocation};
-use cell_types::{Era, Level, MovePhase, Timestamp, UserId};
+use cell_types::restore::{CopiedVolume, LoadState, Loaded, Revocation, StoreUse};
+use cell_types::{Era, Level, Lifecycle, MovePhase, Timestamp, UserId};
 use operator_plan::asked::WantedMove;
 use operator_plan::restore::{self, Order, Phase, Refusal, Report, Restore, Source};
 use operator_plan::{ConditionKind, RestoreFrom, Verb, assess, recovery, view};
@@ -157,9 +157,15 @@ fn revocations_are_repeated_in_restored_ranges_before_serving_and_erasures_befor
 }
 
 #[test]
-fn a_restore_that_could_not_read_the_notes_ends_with_a_warning() {
-    let cluster = c1_lost(Loaded { notes_error: Some("the store is down".to_owned()), ..copies(&[(C, 1)]) });
-    let message = view::restore(&restored(cluster, &["c1"]).seen).unwrap().message;
+fn a_restore_that_cannot_read_the_notes_fails_until_an_order_does_without_them() {
+    let mut cluster = c1_lost(Loaded { notes_error: Some("the store is down".to_owned()), ..copies(&[(C, 1)]) });
+    cluster.order(&from_backup(&["c1"])).unwrap();
+    cluster.run_until(Phase::Failed);
+    assert!(cluster.record().message.as_ref().unwrap().contains("--skip-erasures"));
+
+    cluster.order(&Order { skip_erasures: true, ..from_backup(&["c1"]) }).unwrap();
+    cluster.run_until(Phase::Done);
+    let message = view::restore(&cluster.seen).unwrap().message;
     assert!(message.starts_with("restored c1; warning: ") && message.contains("the store is down"), "{message}");
 }
 
@@ -261,13 +267,15 @@ fn recover_means_the_surviving_replica_and_leaves_a_serving_cell_out() {
 fn a_whole_cluster_is_restored_without_a_bootstrap_and_scales_afterwards() {
     let mut cluster = Restoring::new(&[]);
     let store = "s3://bucket/older".to_owned();
-    cluster.desired.restore = Some(RestoreFrom { store, endpoint: None, secret: None, key_file: None, at: None });
+    cluster.desired.restore =
+        Some(RestoreFrom { store, endpoint: None, region: None, secret: None, key_file: None, at: None });
     assert_eq!(cluster.step().to_string(), "start c0-0");
     assert_eq!(cluster.plan().iter().map(|action| action.verb.kind()).collect::<Vec<_>>(), ["Wait"]);
     assert_eq!(restore::replica_to_list_store(&cluster.desired, &cluster.seen), Some(&"c0-0".parse().unwrap()));
 
     let highest = Era::new(1_900_000_000);
-    cluster.seen.restore = Some(Restore::of_cluster([cell("c1"), cell("c3")].into(), None, highest, NOW_S));
+    cluster.seen.restore =
+        Some(Restore::of_cluster([cell("c1"), cell("c3")].into(), "s3://bucket/older", None, highest, NOW_S));
     cluster.seen.cells.extend(["c1", "c3"].map(|name| (cell(name), Default::default())));
     cluster.sources.insert(cell("c1"), LoadState::Loaded(copies(&[(A, 1), (D, 1)])));
     cluster.sources.insert(cell("c3"), LoadState::Loaded(copies(&[(BC, 2)])));
@@ -276,4 +284,89 @@ fn a_whole_cluster_is_restored_without_a_bootstrap_and_scales_afterwards() {
     assert!(cluster.status("c3").ranges[0].1 > highest.epoch());
     assert_eq!(operator_plan::cells(&cluster.desired, &cluster.seen), [cell("c1")]);
     assert!(cluster.plan().iter().any(|action| action.why.contains("c3 is being removed")), "{:#?}", cluster.plan());
+}
+
+#[test]
+fn consent_to_one_empty_range_does_not_cover_another() {
+    let mut cluster = c1_lost(copies(&[]));
+    cluster.lose("c2", Loaded { last_owned: vec![range(D)], ..Loaded::default() });
+    let mut order = from_backup(&["c1"]);
+    order.cells.insert(cell("c2"), Source::Nothing);
+    cluster.order(&Order { empty: vec![range(A)], ..order.clone() }).unwrap();
+    cluster.run_until(Phase::Failed);
+    assert!(cluster.record().message.as_ref().unwrap().starts_with(&format!("no copy is left of {C};")));
+    cluster.order(&Order { empty: vec![range(C)], ..order }).unwrap();
+    cluster.run_until(Phase::Done);
+}
+
+#[test]
+fn a_serving_cell_is_fenced_before_its_state_is_loaded() {
+    let mut cluster = three_cells();
+    cluster.sources.insert(cell("c1"), LoadState::Loaded(copies(&[(C, 1)])));
+    let cells = [(cell("c1"), Source::Replica("c1-0".parse().unwrap()))].into();
+    cluster.order(&Order { cells, even_if_serving: true, ..Order::default() }).unwrap();
+    let verbs = cluster.run_until(Phase::Loading);
+    assert!(verbs.iter().any(|verb| verb.to_string() == "commit the fence in c1"), "{verbs:#?}");
+}
+
+fn make_copy(cluster: &mut Restoring, name: &str, is_foreign: bool, backup_end: Result<u64, String>) {
+    let status = cluster.status(name);
+    (status.role, status.lifecycle, status.serving) = (cell_types::Role::Follower, Lifecycle::Joining, false);
+    status.durability.log_end.index = 50;
+    status.durability.copied = Some(CopiedVolume { is_foreign, now: Timestamp::from_millis(NOW_S * 1000), backup_end });
+}
+
+#[test]
+fn cells_on_copied_volumes_begin_a_new_era_together() {
+    let mut cluster = three_cells();
+    for (name, owned) in [("c1", C), ("c2", D)] {
+        make_copy(&mut cluster, name, false, Ok(50));
+        cluster.sources.insert(cell(name), LoadState::Loaded(copies(&[(owned, 1)])));
+    }
+    cluster.step();
+    assert_eq!(cluster.record().order.cells[&cell("c2")], Source::Replica("c2-0".parse().unwrap()));
+    cluster.run_until(Phase::Done);
+    assert_eq!(cluster.owners()[2..], [format!("c1 {C} new"), format!("c2 {D} new")]);
+}
+
+#[test]
+fn a_foreign_volume_or_a_copy_that_may_be_older_than_the_backup_is_never_chosen() {
+    for (is_foreign, backup_end, reason) in
+        [(true, Ok(0), "QuorumLost"), (false, Ok(51), "RolledBack"), (false, Err("down".into()), "NotBlocked")]
+    {
+        let mut cluster = three_cells();
+        make_copy(&mut cluster, "c1", is_foreign, backup_end);
+        assert_eq!(
+            (condition(&cluster, ConditionKind::Blocked).1, condition(&cluster, ConditionKind::Ready).0),
+            (reason, false)
+        );
+        assert!(cluster.plan().iter().all(|action| !matches!(action.verb, Verb::RecordRestore(_))), "{reason}");
+    }
+}
+
+#[test]
+fn a_new_cluster_is_bootstrapped_only_once_its_store_is_known_to_be_empty() {
+    let mut cluster = Restoring::new(&[]);
+    cluster.desired.backup = Some(operator_plan::Backup::new("s3://bucket".to_owned()));
+    cluster.step();
+    let (occupied, unknown) = (StoreUse::Occupied("chat".into()), StoreUse::Unknown("denied".into()));
+    for (store_use, kind) in [
+        (None, "Wait"),
+        (Some(occupied), "Blocked"),
+        (Some(unknown), "Blocked"),
+        (Some(StoreUse::Vacant), "RecordFounders"),
+    ] {
+        cluster.status("c0").durability.store_use = store_use;
+        assert_eq!(cluster.plan().iter().map(|action| action.verb.kind()).collect::<Vec<_>>(), [kind]);
+    }
+}
+
+#[test]
+fn a_restore_in_the_spec_of_a_cluster_with_other_data_blocks() {
+    let mut cluster = restored(c1_lost(copies(&[(C, 1)])), &["c1"]);
+    let store = "s3://bucket/older".to_owned();
+    cluster.desired.past_restore =
+        Some(RestoreFrom { store, endpoint: None, region: None, secret: None, key_file: None, at: None });
+    assert_eq!(condition(&cluster, ConditionKind::Blocked), (true, "RestoreNotFollowed"));
+    assert_eq!(condition(&cluster, ConditionKind::Ready), (false, "RestoreNotFollowed"));
 }

@@ -20,11 +20,18 @@ pub enum FilesCommand {
   chatctl files check --delete
   kubectl chat -n chat files check")]
     Check(CheckArgs),
+    /// Make this cluster the owner of the attachment store
+    ///
+    /// Only the owner deletes attachments. Run it in a restored cluster once the original is gone for good: the original then stops deleting.
+    #[command(after_help = "Examples:
+  chatctl files adopt
+  kubectl chat -n chat files adopt")]
+    Adopt,
 }
 
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// Delete the orphaned objects; never use it on a store that another cluster also uses
+    /// Delete the orphaned objects; refused unless this cluster owns the store
     #[arg(long)]
     delete: bool,
 }
@@ -33,7 +40,19 @@ pub struct CheckArgs {
 ///
 /// # Errors
 /// If a cell or the store cannot be reached, and if an attachment's object is missing.
-pub async fn run(FilesCommand::Check(args): FilesCommand, cells: impl Cells) -> anyhow::Result<()> {
+pub async fn run(command: FilesCommand, cells: impl Cells) -> anyhow::Result<()> {
+    match command {
+        FilesCommand::Check(args) => check(args, cells).await,
+        FilesCommand::Adopt => {
+            let adopt = async |home: &cell_admin::Client| home.check_file_store(None, Orphans::Adopt).await;
+            Homes::new(cells).ask(PlacementKey::new(0), adopt).await?;
+            say("this cluster now owns the attachment store")?;
+            Ok(())
+        }
+    }
+}
+
+async fn check(args: CheckArgs, cells: impl Cells) -> anyhow::Result<()> {
     let (action, label) = if args.delete { (Orphans::Delete, "deleted") } else { (Orphans::Report, "orphan") };
     let (mut homes, mut cursor, mut totals) = (Homes::new(cells), None, Totals::default());
     loop {
@@ -74,7 +93,7 @@ impl Totals {
         let orphans = format!("{} ({})", counted(self.orphans, "orphan"), bytes(self.orphan_bytes));
         say(match action {
             _ if self.orphans == 0 => "found no orphans".to_owned(),
-            Orphans::Report => format!("found {orphans}; add --delete to remove them"),
+            Orphans::Report | Orphans::Adopt => format!("found {orphans}; add --delete to remove them"),
             Orphans::Delete => format!("deleted {orphans}"),
         })?;
         if self.missing > 0 {

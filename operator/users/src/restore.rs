@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use cell_types::restore::LoadSource;
-use cell_types::{CellName, ReplicaName, Timestamp};
+use cell_types::{CellName, KeyRange, ReplicaName, Timestamp};
 use clap::Args;
 use operator_adapter::{Checked, check_order};
 use operator_plan::restore::{Order, Refusal, Source};
@@ -20,9 +20,15 @@ pub struct RestoreFlags {
     /// Restore the backup up to this time (RFC 3339, such as 2027-01-04T12:00:00Z) [default: everything that is stored]
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub at: Option<Timestamp>,
-    /// Let a range of which no copy is left start empty, instead of failing
+    /// Let this range start empty if no copy of it is left; may repeat
+    #[arg(long, value_name = "RANGE")]
+    pub empty: Vec<KeyRange>,
+    /// Let every range of which no copy is left start empty, instead of failing
     #[arg(long)]
     pub allow_empty: bool,
+    /// Continue even if the erasures and revocations from after the restore point cannot be read; you must repeat them yourself
+    #[arg(long)]
+    pub skip_erasures: bool,
     /// Print each cell's restore point and any range without a copy, and change nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -74,7 +80,13 @@ impl RestoreFlags {
         if self.at.is_some() && !sources.values().any(|source| matches!(source, Source::Backup { .. })) {
             return Err(Usage::TimeWithoutBackup);
         }
-        Ok(Order { cells: sources, allow_empty: self.allow_empty, ..Order::default() })
+        Ok(self.order_of(sources))
+    }
+
+    /// The order for these sources, with what the flags allow.
+    pub fn order_of(&self, cells: BTreeMap<CellName, Source>) -> Order {
+        let Self { allow_empty, skip_erasures, .. } = *self;
+        Order { cells, allow_empty, empty: self.empty.clone(), skip_erasures, even_if_serving: false }
     }
 }
 

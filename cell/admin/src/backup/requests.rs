@@ -78,6 +78,7 @@ impl From<Loaded> for wire::Loaded {
             highest_era: loaded.highest_era.get(),
             revocations: loaded.revocations.iter().map(Into::into).collect(),
             erasures: texts(&loaded.erasures),
+            last_owned: loaded.last_owned.into_iter().map(Into::into).collect(),
             notes_error: loaded.notes_error,
         }
     }
@@ -93,6 +94,7 @@ impl TryFrom<wire::Loaded> for Loaded {
             highest_era: Era::new(loaded.highest_era),
             revocations: revocations(loaded.revocations)?,
             erasures: parse_all("erasures", &loaded.erasures)?,
+            last_owned: parse_ranges(loaded.last_owned)?,
             notes_error: loaded.notes_error,
         })
     }
@@ -100,7 +102,12 @@ impl TryFrom<wire::Loaded> for Loaded {
 
 impl From<StoredCluster> for wire::StoredClusterResponse {
     fn from(stored: StoredCluster) -> Self {
-        Self { cells: texts(&stored.cells), highest_era: stored.highest_era.get() }
+        Self {
+            cells: texts(&stored.cells),
+            highest_era: stored.highest_era.get(),
+            names_used: texts(&stored.names_used),
+            settings: stored.settings,
+        }
     }
 }
 
@@ -108,7 +115,12 @@ impl TryFrom<wire::StoredClusterResponse> for StoredCluster {
     type Error = Error;
 
     fn try_from(stored: wire::StoredClusterResponse) -> Result<Self, Error> {
-        Ok(Self { cells: parse_all("cells", &stored.cells)?, highest_era: Era::new(stored.highest_era) })
+        Ok(Self {
+            cells: parse_all("cells", &stored.cells)?,
+            highest_era: Era::new(stored.highest_era),
+            names_used: parse_all("names_used", &stored.names_used)?,
+            settings: stored.settings,
+        })
     }
 }
 

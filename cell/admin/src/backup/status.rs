@@ -1,14 +1,16 @@
 //! The status fields for backup and restore: wire values to typed ones and back.
 
 use cell_types::restore::{
-    BackupProblem, BackupProgress, BackupStatus, CellRestore, Load, LoadState, RestoreStage, Verification,
+    BackupProblem, BackupProgress, BackupStatus, CellRestore, CopiedVolume, Load, LoadState, RestoreStage, StoreUse,
+    Verification,
 };
 use cell_types::{Era, Timestamp};
 
 use super::Durability;
 use super::requests::{copies, parse_all, texts, wire_copies};
 use crate::field::Error;
-use crate::wire::{self, load_progress::State};
+use crate::wire::load_progress::State;
+use crate::wire::{self};
 
 impl From<Durability> for wire::Durability {
     fn from(durability: Durability) -> Self {
@@ -16,6 +18,19 @@ impl From<Durability> for wire::Durability {
             restore: durability.restore.map(Into::into),
             load: durability.load.map(Into::into),
             backup: durability.backup.map(Into::into),
+            log_term: durability.log_term,
+            copied: durability.copied.map(|CopiedVolume { is_foreign, now, backup_end }| wire::CopiedVolume {
+                foreign: is_foreign,
+                now: now.as_millis(),
+                backup_end: backup_end.clone().unwrap_or_default(),
+                backup_error: backup_end.err(),
+            }),
+            store_use: durability.store_use.map(|store_use| match store_use {
+                StoreUse::Vacant => wire::durability::StoreUse::Vacant(wire::Empty {}),
+                StoreUse::Occupied(cluster) => wire::durability::StoreUse::Occupied(cluster),
+                StoreUse::Unknown(why) => wire::durability::StoreUse::Unknown(why),
+            }),
+            foreign_files: durability.foreign_files,
             rolled_back: durability.rolled_back,
         }
     }
@@ -29,6 +44,18 @@ impl TryFrom<wire::Durability> for Durability {
             restore: durability.restore.map(TryInto::try_into).transpose()?,
             load: durability.load.map(TryInto::try_into).transpose()?,
             backup: durability.backup.map(TryInto::try_into).transpose()?,
+            log_term: durability.log_term,
+            copied: durability.copied.map(|copied| CopiedVolume {
+                is_foreign: copied.foreign,
+                now: Timestamp::from_millis(copied.now),
+                backup_end: copied.backup_error.map_or(Ok(copied.backup_end), Err),
+            }),
+            store_use: durability.store_use.map(|store_use| match store_use {
+                wire::durability::StoreUse::Vacant(_) => StoreUse::Vacant,
+                wire::durability::StoreUse::Occupied(cluster) => StoreUse::Occupied(cluster),
+                wire::durability::StoreUse::Unknown(why) => StoreUse::Unknown(why),
+            }),
+            foreign_files: durability.foreign_files,
             rolled_back: durability.rolled_back,
         })
     }

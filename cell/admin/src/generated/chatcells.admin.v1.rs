@@ -92,6 +92,9 @@ pub struct Claim {
 pub struct StatusRequest {
     #[prost(message, optional, tag = "1")]
     pub fence: ::core::option::Option<Fence>,
+    /// The UID of the replica's PVC, by which it recognizes a copied volume.
+    #[prost(string, optional, tag = "2")]
+    pub pvc: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StatusResponse {
@@ -556,6 +559,46 @@ pub struct Durability {
     /// Why the cell counts as restored from old volumes.
     #[prost(string, optional, tag = "4")]
     pub rolled_back: ::core::option::Option<::prost::alloc::string::String>,
+    /// The term of the entry `log_index`.
+    #[prost(uint64, tag = "5")]
+    pub log_term: u64,
+    #[prost(message, optional, tag = "6")]
+    pub copied: ::core::option::Option<CopiedVolume>,
+    /// From the leader: why the cluster may not delete attachments.
+    #[prost(string, optional, tag = "10")]
+    pub foreign_files: ::core::option::Option<::prost::alloc::string::String>,
+    /// From an empty replica whose backup store is a folder or a bucket.
+    #[prost(oneof = "durability::StoreUse", tags = "7, 8, 9")]
+    pub store_use: ::core::option::Option<durability::StoreUse>,
+}
+/// Nested message and enum types in `Durability`.
+pub mod durability {
+    /// From an empty replica whose backup store is a folder or a bucket.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum StoreUse {
+        #[prost(message, tag = "7")]
+        Vacant(super::Empty),
+        /// The name of the cluster whose backup it holds.
+        #[prost(string, tag = "8")]
+        Occupied(::prost::alloc::string::String),
+        /// Why it could not be read.
+        #[prost(string, tag = "9")]
+        Unknown(::prost::alloc::string::String),
+    }
+}
+/// A volume that is not the one on which the replica last ran.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CopiedVolume {
+    #[prost(bool, tag = "1")]
+    pub foreign: bool,
+    #[prost(uint64, tag = "2")]
+    pub now: u64,
+    /// The last log index in the cell's backup, or 0.
+    #[prost(uint64, tag = "3")]
+    pub backup_end: u64,
+    /// Why that is unknown.
+    #[prost(string, optional, tag = "4")]
+    pub backup_error: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CellRestore {
@@ -612,6 +655,9 @@ pub struct Loaded {
     /// Why the revocations and erasures are incomplete.
     #[prost(string, optional, tag = "6")]
     pub notes_error: ::core::option::Option<::prost::alloc::string::String>,
+    /// For a cell that starts from nothing: the ranges that the other cells remember as its own.
+    #[prost(message, repeated, tag = "7")]
+    pub last_owned: ::prost::alloc::vec::Vec<Range>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Revocation {
@@ -805,6 +851,12 @@ pub struct StoredClusterResponse {
     pub cells: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(uint32, tag = "2")]
     pub highest_era: u32,
+    /// Every cell that has objects in the store, including decommissioned ones.
+    #[prost(string, repeated, tag = "3")]
+    pub names_used: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The stored settings as JSON. A backup of release 0.2.0 has none.
+    #[prost(string, optional, tag = "4")]
+    pub settings: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckFileStoreRequest {
@@ -815,6 +867,9 @@ pub struct CheckFileStoreRequest {
     pub cursor: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(bool, tag = "3")]
     pub delete: bool,
+    /// Makes this cluster the owner of the store first.
+    #[prost(bool, tag = "4")]
+    pub adopt: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CheckFileStoreResponse {
@@ -1157,7 +1212,7 @@ pub mod admin_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Asks; changes nothing. Answered by a replica in any state.
+        /// Answered by a replica in any state.
         pub async fn status(
             &mut self,
             request: impl tonic::IntoRequest<super::StatusRequest>,
@@ -1577,7 +1632,7 @@ pub mod admin_server {
     /// Generated trait containing gRPC methods that should be implemented for use with AdminServer.
     #[async_trait]
     pub trait Admin: std::marker::Send + std::marker::Sync + 'static {
-        /// Asks; changes nothing. Answered by a replica in any state.
+        /// Answered by a replica in any state.
         async fn status(
             &self,
             request: tonic::Request<super::StatusRequest>,

@@ -16,7 +16,7 @@ use futures_util::stream::{self, BoxStream};
 
 use super::{Chunks, FileKey, FileStore, ListedFile, Object, Presigned};
 use crate::store::folder::{blocking, unless_missing};
-use crate::store::{Call, Error};
+use crate::store::{Call, Error, FolderStore, Store};
 
 /// Large enough that the switch to a blocking thread costs less than the copy.
 const READ_LEN: u64 = 256 << 10;
@@ -25,12 +25,13 @@ const READ_LEN: u64 = 256 << 10;
 const WRITE_CHUNKS_MAX: usize = 8;
 
 #[derive(Debug, Clone)]
-pub struct FolderFiles(Arc<Path>);
+pub struct FolderFiles(Arc<Path>, FolderStore);
 
 impl FolderFiles {
     /// The first upload creates the folder.
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self(root.into().into())
+        let root = root.into();
+        Self(root.as_path().into(), FolderStore::new(root))
     }
 
     /// Runs `work` with the path of `name`.
@@ -47,6 +48,9 @@ impl FolderFiles {
 
 #[async_trait]
 impl FileStore for FolderFiles {
+    fn records(&self) -> &dyn Store {
+        &self.1
+    }
     async fn put(&self, object: Object, len: u64, chunks: BoxStream<'static, Bytes>) -> Result<(), Error> {
         let mut file = self.call(Call::Put, object.to_string(), create).await?;
         let mut batches = chunks.ready_chunks(WRITE_CHUNKS_MAX);

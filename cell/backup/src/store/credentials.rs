@@ -1,9 +1,11 @@
 //! S3 credentials from the standard AWS environment variables. The instance metadata service is never a source.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 
+use super::access_key::{Provider, SharedAccessKey};
 use crate::location::Error;
 
 /// One way to authenticate: it applies if both required variables are set.
@@ -44,7 +46,7 @@ const SOURCES: [Source; 3] = [
 
 /// The `AWS_*` variables. They are checked when an S3 store is opened, and never printed.
 #[derive(Clone, Default)]
-pub struct Credentials(BTreeMap<String, String>);
+pub struct Credentials(BTreeMap<String, String>, Option<SharedAccessKey>);
 
 impl Credentials {
     pub fn from_env() -> Self {
@@ -66,12 +68,26 @@ impl Credentials {
         self
     }
 
+    /// Prefers a key that can be replaced. A store then opens without credentials, and its calls fail until there are some.
+    #[must_use]
+    pub fn following(self, key: SharedAccessKey) -> Self {
+        Self(self.0, Some(key))
+    }
+
     pub(crate) fn region(&self) -> Option<&str> {
         self.0.get("AWS_REGION").or_else(|| self.0.get("AWS_DEFAULT_REGION")).map(String::as_str)
     }
 
     /// Configures exactly one source. Without any, `object_store` would ask the instance metadata service.
-    pub(crate) fn configure(&self, mut builder: AmazonS3Builder) -> Result<AmazonS3Builder, Error> {
+    pub(crate) fn configure(&self, builder: AmazonS3Builder) -> Result<AmazonS3Builder, Error> {
+        let Some(key) = self.1.clone() else { return self.configure_variables(builder) };
+        let fallback = self.configure_variables(builder.clone()).and_then(|builder| {
+            Ok(builder.build().map_err(|error| Error::Client(error.to_string()))?.credentials().clone())
+        });
+        Ok(builder.with_credentials(Arc::new(Provider { key, fallback })))
+    }
+
+    fn configure_variables(&self, mut builder: AmazonS3Builder) -> Result<AmazonS3Builder, Error> {
         let is_set = |(name, _): &Variable| self.0.contains_key(*name);
         let source = SOURCES.iter().find(|source| source.required.iter().any(is_set)).ok_or(Error::NoCredentials)?;
         if let Some((missing, _)) = source.required.iter().find(|variable| !is_set(variable)) {

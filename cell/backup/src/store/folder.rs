@@ -80,6 +80,10 @@ impl Store for FolderStore {
         self.call(Call::List, prefix, Folder::list).await
     }
 
+    async fn folders(&self, folder: &str) -> Result<Vec<String>, Error> {
+        self.call(Call::List, folder, Folder::folders).await
+    }
+
     async fn delete(&self, name: &str) -> Result<(), Error> {
         self.call(Call::Delete, name, Folder::delete).await
     }
@@ -148,6 +152,18 @@ impl Folder {
                     None => {}
                 }
             }
+        }
+        found.sort();
+        Ok(found)
+    }
+
+    fn folders(&self, folder: &str) -> io::Result<Vec<String>> {
+        fs::metadata(&self.root)?;
+        let mut found = Vec::new();
+        for entry in unless_missing(fs::read_dir(self.root.join(folder)))?.into_iter().flatten() {
+            let entry = entry?;
+            let name = format!("{folder}{}", entry.file_name().to_string_lossy());
+            found.extend((is_valid_name(&name) && entry.path().is_dir()).then(|| name + "/"));
         }
         found.sort();
         Ok(found)

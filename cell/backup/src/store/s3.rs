@@ -1,16 +1,21 @@
-//! A store in an S3 bucket, through `object_store`.
+//! The S3 client for backups and attachments, through `object_store`.
 
+mod changes;
+
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use cell_outbound::Client;
-use futures_util::StreamExt;
+use futures_util::future::ready;
 use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, TryStreamExt};
 use http::StatusCode;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig, RetryError};
+use tokio::sync::OnceCell;
 
 use super::transport::Transport;
 use super::{Call, Cause, Credentials, Error, Listed, Store, check_put, folder_of, is_valid_name};
@@ -31,6 +36,14 @@ const DETAIL_LEN_MAX: usize = 300;
 
 pub struct S3Store {
     pub(crate) client: AmazonS3,
+    /// The same with checksums on the parts of an upload, which not every server accepts.
+    pub(crate) checksummed: AmazonS3,
+    pub(crate) http: Client,
+    /// Whether the bucket refuses an upload without a checksum, as one with Object Lock does.
+    pub(crate) needs_checksums: OnceCell<bool>,
+    /// Set by the first response that shows it.
+    is_versioned: AtomicBool,
+    region: String,
     bucket: String,
     /// Empty, or ends with a slash.
     prefix: String,
@@ -39,32 +52,31 @@ pub struct S3Store {
 impl S3Store {
     /// Checks that there are credentials, but sends no request yet.
     pub fn new(bucket: &Bucket, credentials: &Credentials) -> Result<Self, location::Error> {
-        Self::with(bucket, credentials.region(), Client::new("the backup store"), |builder| {
-            credentials.configure(builder)
-        })
-    }
-
-    /// `authenticate` must configure a source of credentials. Otherwise `object_store` asks the instance metadata service.
-    pub(crate) fn with(
-        bucket: &Bucket,
-        default_region: Option<&str>,
-        http: Client,
-        authenticate: impl FnOnce(AmazonS3Builder) -> Result<AmazonS3Builder, location::Error>,
-    ) -> Result<Self, location::Error> {
-        let region = bucket.region_or(default_region);
+        let (region, http) = (bucket.region_or(credentials.region()), Client::new("the S3 server"));
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(&bucket.name)
             .with_region(location::check_region(region)?)
             .with_retry(RETRY)
-            // Not every S3-compatible server has `DeleteObjects`.
-            .with_disable_bulk_delete(true);
+            .with_http_connector(Transport(http.clone()));
         if let Some(endpoint) = &bucket.endpoint {
             builder = builder.with_endpoint(endpoint).with_allow_http(true);
         }
-        let builder = authenticate(builder)?.with_http_connector(Transport(http));
-        let client = builder.build().map_err(|error| location::Error::Client(error.to_string()))?;
+        let build =
+            |builder: AmazonS3Builder| builder.build().map_err(|error| location::Error::Client(error.to_string()));
+        let client = build(credentials.configure(builder.clone())?)?;
+        let checksummed =
+            build(builder.with_credentials(client.credentials().clone()).with_checksum_algorithm(Checksum::SHA256))?;
         let prefix = if bucket.prefix.is_empty() { String::new() } else { format!("{}/", bucket.prefix) };
-        Ok(Self { client, bucket: bucket.name.clone(), prefix })
+        Ok(Self {
+            client,
+            checksummed,
+            http,
+            needs_checksums: OnceCell::new(),
+            is_versioned: AtomicBool::new(false),
+            region: region.to_owned(),
+            bucket: bucket.name.clone(),
+            prefix,
+        })
     }
 
     pub(crate) fn path(&self, name: &str) -> Path {
@@ -76,13 +88,38 @@ impl S3Store {
         path.as_ref().strip_prefix(&self.prefix)
     }
 
-    /// All objects whose names sort after `name`. It requests pages as they are read.
-    pub(crate) fn list_after(&self, name: Option<&str>) -> BoxStream<'static, object_store::Result<ObjectMeta>> {
-        let root = self.path("");
-        match name {
-            Some(name) => self.client.list_with_offset(Some(&root), &self.path(name)),
-            None => self.client.list(Some(&root)),
+    /// The objects below `folder` whose names sort after `name`. It requests pages as they are read.
+    pub(crate) fn stream_after(
+        &self,
+        folder: &str,
+        name: Option<&str>,
+    ) -> BoxStream<'static, object_store::Result<ObjectMeta>> {
+        let folder = self.path(folder);
+        let Some(offset) = name.map(|name| self.path(name)) else { return self.client.list(Some(&folder)) };
+        // SeaweedFS repeats the offset itself in a versioned bucket.
+        self.client
+            .list_with_offset(Some(&folder), &offset)
+            .try_filter(move |found| ready(found.location != offset))
+            .boxed()
+    }
+
+    async fn collect(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<Listed>, Error> {
+        Call::List.check(prefix)?;
+        let (mut objects, mut found) = (self.stream_after(folder_of(prefix), after).enumerate(), Vec::new());
+        while found.len() < limit
+            && let Some((position, object)) = objects.next().await
+        {
+            if position >= LISTING_LEN_MAX {
+                let detail = format!("there are more than {LISTING_LEN_MAX} objects");
+                return Err(Call::List.failed(prefix, Cause::Invalid(detail)));
+            }
+            let object = object.map_err(|error| self.error(Call::List, prefix, &error))?;
+            let name = self.name_of(&object.location);
+            let name = name.filter(|name| name.starts_with(prefix) && is_valid_name(name));
+            found.extend(name.map(|name| Listed { name: name.to_owned(), len: object.size }));
         }
+        found.sort();
+        Ok(found)
     }
 
     pub(crate) fn error(&self, call: Call, name: &str, error: &object_store::Error) -> Error {
@@ -102,6 +139,16 @@ impl S3Store {
         let detail = printable(format!("HTTP {} {code} {message}", status.as_u16()).trim_end());
         match status {
             _ if code == "NoSuchBucket" => Cause::Invalid(format!("the bucket {} does not exist", self.bucket)),
+            _ if status.is_redirection() || code == "AuthorizationHeaderMalformed" => Cause::Invalid(format!(
+                "the server refused the request: {detail}; set the region of the bucket {}, which is now {}",
+                self.bucket, self.region
+            )),
+            // Amazon S3 and MinIO have no error code of their own for it.
+            _ if ["object lock", "worm protected"].iter().any(|words| message.to_lowercase().contains(words))
+                && !message.contains("MD5") =>
+            {
+                Cause::Locked(detail)
+            }
             // S3 itself has no quotas. Compatible servers report theirs with status 400, 403 or 507.
             _ if code.ends_with("QuotaExceeded") => Cause::Full(detail),
             StatusCode::INSUFFICIENT_STORAGE => Cause::Full(detail),
@@ -118,8 +165,7 @@ impl S3Store {
 impl Store for S3Store {
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
         check_put(name, &bytes)?;
-        let result = self.client.put(&self.path(name), bytes.into()).await;
-        result.map(drop).map_err(|error| self.error(Call::Put, name, &error))
+        self.put_with_checksum(name, bytes).await
     }
 
     async fn get(&self, name: &str) -> Result<Bytes, Error> {
@@ -129,29 +175,26 @@ impl Store for S3Store {
     }
 
     async fn list(&self, prefix: &str) -> Result<Vec<Listed>, Error> {
-        Call::List.check(prefix)?;
-        let mut objects = self.client.list(Some(&self.path(folder_of(prefix)))).enumerate();
-        let mut found = Vec::new();
-        while let Some((position, object)) = objects.next().await {
-            if position >= LISTING_LEN_MAX {
-                let detail = format!("there are more than {LISTING_LEN_MAX} objects");
-                return Err(Call::List.failed(prefix, Cause::Invalid(detail)));
-            }
-            let object = object.map_err(|error| self.error(Call::List, prefix, &error))?;
-            let name = self.name_of(&object.location);
-            let name = name.filter(|name| name.starts_with(prefix) && is_valid_name(name));
-            found.extend(name.map(|name| Listed { name: name.to_owned(), len: object.size }));
-        }
-        found.sort();
-        Ok(found)
+        self.collect(prefix, None, usize::MAX).await
+    }
+
+    async fn list_after(&self, folder: &str, after: &str, limit: usize) -> Result<Vec<Listed>, Error> {
+        self.collect(folder, Some(after).filter(|after| *after > folder), limit).await
+    }
+
+    async fn folders(&self, folder: &str) -> Result<Vec<String>, Error> {
+        Call::List.check(folder)?;
+        let listed = self.client.list_with_delimiter(Some(&self.path(folder_of(folder)))).await;
+        let paths = listed.map_err(|error| self.error(Call::List, folder, &error))?.common_prefixes;
+        let names = paths.iter().filter_map(|path| self.name_of(path)).filter(|name| is_valid_name(name));
+        let mut folders: Vec<_> = names.map(|name| format!("{name}/")).collect();
+        folders.sort();
+        Ok(folders)
     }
 
     async fn delete(&self, name: &str) -> Result<(), Error> {
         Call::Delete.check(name)?;
-        match self.client.delete(&self.path(name)).await.map_err(|error| self.error(Call::Delete, name, &error)) {
-            Err(error) if error.is_not_found() => Ok(()),
-            result => result,
-        }
+        self.delete_all_versions(name).await
     }
 }
 

@@ -3,9 +3,12 @@
 mod cells;
 mod chain;
 mod code;
+mod merge;
 mod objects;
 mod retention;
 mod s3;
 mod seaweed;
 mod stores;
 mod support;
+mod versioned;
+mod whole_cluster;

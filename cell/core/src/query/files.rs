@@ -79,23 +79,43 @@ impl State {
     /// Files from a position on, which need not be that of a file, and at most to the end of its range.
     pub fn files_from(
         &self,
-        (from, mut first): (ConversationId, FileId),
+        from: (ConversationId, FileId),
         now: Timestamp,
     ) -> Result<Result<AttachmentPage, Rejection>, Error> {
-        let range = match self.served_range(from.home()) {
-            Ok(range) => range,
-            Err(rejection) => return Ok(Err(rejection)),
-        };
+        match self.served_range(from.0.home()) {
+            Ok(range) => self.files_until_end_of(range, from, now).map(Ok),
+            Err(rejection) => Ok(Err(rejection)),
+        }
+    }
+
+    /// The same for one of [`Self::copies`], served or not. The first page has no `from`, and the last one no `next`.
+    pub fn files_in(
+        &self,
+        range: KeyRange,
+        from: Option<(ConversationId, FileId)>,
+        now: Timestamp,
+    ) -> Result<AttachmentPage, Error> {
+        let from = from.unwrap_or((Entity::before(range.start()).conversation_at_most(), FileId::FIRST));
+        let page = self.files_until_end_of(range, from, now)?;
+        Ok(AttachmentPage { next: page.next.filter(|(id, _)| range.contains(id.home())), ..page })
+    }
+
+    fn files_until_end_of(
+        &self,
+        range: KeyRange,
+        (from, mut first): (ConversationId, FileId),
+        now: Timestamp,
+    ) -> Result<AttachmentPage, Error> {
         let (mut files, mut looked_at, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
         while let Some(entity) = next {
             if looked_at >= LOOKED_AT_MAX {
-                return Ok(Ok(AttachmentPage { files, next: Some((entity.conversation_at_most(), FileId::FIRST)) }));
+                return Ok(AttachmentPage { files, next: Some((entity.conversation_at_most(), FileId::FIRST)) });
             }
             if let Some(id) = entity.as_conversation() {
                 for row in self.tables.files.range(FileKey(id, first), FileKey(id, FileId::LAST))? {
                     let (key, file) = row?;
                     if looked_at >= LOOKED_AT_MAX {
-                        return Ok(Ok(AttachmentPage { files, next: Some((id, key.1)) }));
+                        return Ok(AttachmentPage { files, next: Some((id, key.1)) });
                     }
                     looked_at += 1;
                     if self.tables.file_exists(id, &file, now.max(self.log_time()))? {
@@ -108,7 +128,7 @@ impl State {
         }
         let behind = u64::try_from(range.end()).ok().map(PlacementKey::new);
         let next = behind.map(|key| (Entity::before(key).conversation_at_most(), FileId::FIRST));
-        Ok(Ok(AttachmentPage { files, next }))
+        Ok(AttachmentPage { files, next })
     }
 
     /// Files whose bytes this cell has to delete from the store, in order and after the given one.

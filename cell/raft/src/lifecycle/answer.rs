@@ -10,9 +10,11 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 
 use super::{Base, Inner, Running, boot, digests, ticks};
+use crate::archive::NO_OP;
 use crate::error::Unavailable;
 use crate::machine::{Snapshot, snapshot_meta};
 use crate::network::{BootAnswer, Handler, JoinAnswer, Refusal, Request, Response};
+use crate::status::Provenance;
 use crate::types::{TypeConfig, Vote};
 use crate::volume::KnownBoot;
 
@@ -70,6 +72,7 @@ impl Handler for Inner {
             Request::Digest => Ok(Response::Digest(self.running().and_then(|running| digests::own(&running)))),
             Request::Space => Ok(Response::Space(self.space())),
             Request::Readiness => Ok(Response::Readiness(self.readiness())),
+            Request::Commit => commit(self).await,
             request => to_raft(self, to, request).await,
         };
         answered.unwrap_or_else(Response::Refused)
@@ -111,7 +114,8 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
         | Request::Tick(_)
         | Request::Digest
         | Request::Space
-        | Request::Readiness => Err(failed("not a Raft request")),
+        | Request::Readiness
+        | Request::Commit => Err(failed("not a Raft request")),
     }
 }
 
@@ -124,10 +128,18 @@ async fn install(running: &Running, vote: Vote, snapshot: u64) -> Result<Respons
     Ok(Response::SnapshotInstalled(installed))
 }
 
-/// Only a replica with a node id has a memory that counts.
+async fn commit(inner: &Inner) -> Result<Response, Refusal> {
+    // Each question would add an entry that cannot be committed.
+    if inner.status.borrow().is_cut_off {
+        return Err(failed("this replica has no quorum"));
+    }
+    inner.propose(NO_OP).await.map(|_| Response::Committed).map_err(failed)
+}
+
+/// Only an original volume with a node id has a memory that counts.
 async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64) -> Result<Response, Refusal> {
     let base = inner.base().ok_or(Refusal::NotRunning)?;
-    if !has_node(&base).map_err(failed)? {
+    if !has_node(&base).map_err(failed)? || inner.status.borrow().provenance != Provenance::Original {
         return Err(Refusal::NotRunning);
     }
     // What the cell has committed counts, too: a replica that joined later than that start was never told of it. A

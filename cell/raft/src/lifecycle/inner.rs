@@ -35,6 +35,8 @@ pub(crate) struct Inner {
     pub(crate) status: watch::Sender<Status>,
     /// See [`crate::Replica::lost_commit`].
     pub(crate) lost_commit: watch::Sender<Option<String>>,
+    /// See [`crate::Replica::report_pvc`].
+    pub(crate) pvc: watch::Sender<Option<String>>,
     /// Set while the volume is open.
     base: Mutex<Option<Arc<Base>>>,
     /// Likewise, also while the start is not confirmed.
@@ -67,6 +69,7 @@ impl Inner {
             sink,
             status: watch::Sender::new(Status::default()),
             lost_commit: watch::Sender::new(None),
+            pvc: watch::Sender::new(None),
             base: Mutex::new(None),
             machine: Mutex::new(None),
             running: Mutex::new(None),

@@ -1,6 +1,8 @@
 //! The leader's two duties for feature levels: it keeps commands above the cell's level out of the log, and raises the level
 //! only when every member supports it.
 
+use std::sync::atomic::Ordering;
+
 use cell_core::record::Activate;
 use cell_core::{Command, Rejection, Reply, State};
 use cell_types::{Level, NodeId};
@@ -12,7 +14,9 @@ impl Running {
     /// Every command enters the log through here.
     pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         let needed = command.level();
-        if needed == Level::FIRST || needed <= self.machine.read(State::level) {
+        if self.is_closed.load(Ordering::Relaxed) {
+            tell(Err(Unavailable::NotLeader { leader: None }));
+        } else if needed == Level::FIRST || needed <= self.machine.read(State::level) {
             self.proposals.submit(command, tell);
         } else if self.is_leader() {
             tell(Ok(Reply::Rejected(Rejection::NeedsLevel(needed))));

@@ -13,6 +13,7 @@ mod lease;
 mod level;
 mod membership;
 mod peers;
+mod provenance;
 mod report;
 mod room;
 mod running;
@@ -166,14 +167,19 @@ async fn run_once(
     };
     let machine = Machine::new(state, inner.sink.clone(), faults.clone(), inner.seams.volume.clone(), limits);
     let _lent = inner.lend_machine(&machine);
+    let mut tasks = Tasks::new(faults.clone());
+    let admitted = async {
+        let accepted = provenance::settle(inner, &base, &machine).await?;
+        tasks.spawn(accepted.follow(inner.clone(), base.clone(), faults.clone()));
+        get_node(inner, &base, &machine, orders).await
+    };
     let node = tokio::select! {
         _ = stop.wait_for(|stop| *stop) => return End::Stopped,
-        node = get_node(inner, &base, &machine, orders) => match node {
+        node = admitted => match node {
             Ok(node) => node,
             Err(end) => return end,
         },
     };
-    let mut tasks = Tasks::new(faults.clone());
     let running = match Running::start(inner, &base, node, machine, faults, &mut tasks).await {
         Ok(running) => running,
         Err(fault) => return ended(inner, fault).await,
@@ -291,7 +297,18 @@ async fn be_given_a_node(
     let (options, entropy) = (&inner.options, &*inner.seams.entropy);
     let given = joining::wait_for_node(options, entropy, &inner.links, base, orders, say).await;
     match given.map_err(|error| End::Failed(format!("failed to access the volume: {error}")))? {
-        Given::Node(node) => Ok(node),
+        Given::Node(node) => {
+            // The cell has committed this volume, so it has a quorum without the quarantined files.
+            let volume = inner.seams.volume.clone();
+            match run_blocking(move || volume::make_room(&*volume)).await {
+                Ok(0) => {}
+                Ok(files) => {
+                    tracing::warn!(files, "removed the quarantined files, because the cell's state needs their space")
+                }
+                Err(error) => tracing::warn!(%error, "failed to remove quarantined files"),
+            }
+            Ok(node)
+        }
         Given::Retired => Err(End::unfit("the cell retired this volume while it was joining".to_owned())),
     }
 }

@@ -14,7 +14,7 @@ use super::peers::Heard;
 use super::{Base, Inner, Running};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::runtime::run_blocking;
-use crate::status::{Lifecycle, MemberStatus, Role, Status};
+use crate::status::{Lifecycle, MemberStatus, Provenance, Role, Status};
 use crate::types::{Metrics, TypeConfig};
 use crate::volume;
 
@@ -119,6 +119,8 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         volume: Some(base.store.identity.volume),
         boot: Some(base.boot()),
         last_log: metrics.last_log_index.unwrap_or(0),
+        last_log_term: running.raft.data_metrics().borrow_watched().last_log.map_or(0, |id| id.leader_id.term),
+        provenance: Provenance::Original,
         committed: index(metrics.cluster_committed),
         applied: index(metrics.last_applied),
         durable: index(running.machine.durable()),

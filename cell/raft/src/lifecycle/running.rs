@@ -40,6 +40,8 @@ pub(crate) struct Running {
     /// By the last round of the scrub.
     pub(super) is_damaged: AtomicBool,
     pub(super) compactor: Compactor,
+    /// The process is about to stop, and takes no more commands.
+    pub(crate) is_closed: AtomicBool,
     /// Listened to by openraft's clients.
     is_over: watch::Sender<bool>,
 }
@@ -102,6 +104,7 @@ impl Running {
             faults,
             is_damaged,
             compactor: Compactor::default(),
+            is_closed: AtomicBool::new(false),
             is_over,
         });
         let (stamping, seams) = (running.clone(), inner.seams.clone());

@@ -74,6 +74,8 @@ fn our_own_messages_have_their_bytes() {
     check(&Request::Tick(tick.clone()), &with_volume(&[8, 1, 2], &[4, 5, 6, 1]));
     check(&Request::Digest, &[9]);
     check(&Request::Readiness, &[11]);
+    check(&Request::Commit, &[12]);
+    check(&Response::Committed, &[11]);
 
     check(&Response::SnapshotAt { after: Some(vec![9]), is_complete: true }, &[2, 1, 1, 9, 1]);
     check(&Response::Join(JoinAnswer::Registered(node)), &[4, 0, 2]);
@@ -109,4 +111,23 @@ fn frames_have_their_bytes() {
     ] {
         assert_eq!(*frame.encode(), [kind, 5, 0, 0, 0, 0, 0, 0, 0, to, 0, 0, 0, 0, 0, 0, 0, 9]);
     }
+}
+
+#[path = "../../../../e2e/faults/fixtures/frames.rs"]
+mod released;
+
+#[test]
+fn the_frames_of_the_last_release_are_understood() {
+    let is_understood = |bytes: &[u8]| {
+        let frame = Frame::decode(Bytes::copy_from_slice(bytes)).unwrap();
+        let is_same = match &frame {
+            Frame::Request { body, .. } => released::is::<Request>(body),
+            Frame::Response { body, .. } => released::is::<Response>(body),
+            Frame::Append { body, .. } => encode_append(&super::frame::decode_append(body.clone()).unwrap()) == body,
+            Frame::Appended { body, .. } => released::is::<Appended>(body),
+        };
+        is_same && frame.encode() == bytes
+    };
+    released::assert_all("raft > data", is_understood);
+    released::assert_all("raft < data", is_understood);
 }

@@ -46,6 +46,8 @@ pub(crate) enum Request {
     Space,
     /// May the asker compact its state file, as far as this replica knows? Asked from feature level 6 on.
     Readiness,
+    /// Asks the leader to commit an entry without effect. Programs below feature level 7 refuse that.
+    Commit,
 }
 
 /// What a replica says of itself each second.
@@ -84,6 +86,7 @@ pub(crate) enum Response {
     Digest(Option<CompareDigest>),
     Space(Option<cell_types::Space>),
     Readiness(Readiness),
+    Committed,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -202,7 +202,7 @@ fn a_gap_or_another_digest_fails_the_load() {
     run(|| async {
         let mut world = World::founded(1).await;
         let backup = Backup::take(&mut world).await;
-        let mut loader = world.replica(0).scratch_loader();
+        let mut loader = Loader::scratch(std::sync::Arc::new(world.slots[0].volume.clone()));
         backup.load_base(&mut loader);
         let error = loader.apply(&backup.entries[backup.entries.len() - 1..], Timestamp::MAX).unwrap_err();
         assert!(error.to_string().contains("are missing"), "{error}");

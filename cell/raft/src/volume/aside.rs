@@ -2,6 +2,8 @@
 
 use std::io;
 
+use cell_types::Space;
+
 use super::{CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, INCOMING_FILE, LOG_FILE, STATE_FILE};
 use crate::seams::Volume;
 
@@ -36,6 +38,18 @@ pub(crate) fn remove_set_aside(volume: &dyn Volume) -> io::Result<usize> {
         volume.remove(name)?;
     }
     Ok(names.len())
+}
+
+/// Removes the quarantined files early if a state of their size would not fit beside them. Returns how many it has removed.
+pub(crate) fn make_room(volume: &dyn Volume) -> io::Result<usize> {
+    let Some(space) = volume.space() else { return Ok(0) };
+    let names = volume.list()?.into_iter().filter(|name| name.starts_with(PREFIX));
+    let bytes: u64 = names.filter_map(|name| volume.allocated_bytes(&name)).sum();
+    if (Space { used_bytes: space.used_bytes + bytes, ..space }).is_nearly_full() {
+        remove_set_aside(volume)
+    } else {
+        Ok(0)
+    }
 }
 
 /// Leaves a durable note for the next start.

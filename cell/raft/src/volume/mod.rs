@@ -4,6 +4,7 @@
 //! the core's. A database that is present is complete: it is made under a temporary name and renamed.
 
 mod aside;
+mod binding;
 mod database;
 mod entries;
 mod format_1;
@@ -12,7 +13,8 @@ mod recover;
 pub(crate) mod staged;
 mod store;
 
-pub(crate) use aside::{mark, remove_if_there, remove_set_aside, set_aside};
+pub(crate) use aside::{make_room, mark, remove_if_there, remove_set_aside, set_aside};
+pub(crate) use binding::Binding;
 pub use database::open_database;
 pub(crate) use database::{CHECK_ON_OPEN_LEN_MAX, guarded, storage_error};
 pub(crate) use open::{Opened, core_error, open};

@@ -7,8 +7,10 @@ use super::aside::{marked, remove_if_there};
 use super::database::open_checking_up_to;
 use super::recover::{is_named, take_own_log, take_staged};
 use super::store::Identity;
-use super::{CHECK_MARKER, CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, Error, FORMAT, LOG_FILE, STATE_FILE, Store};
-use super::{COMPACTING_FILE, SUSPECT_MARKER, guarded, open_database, staged};
+use super::{
+    CHECK_MARKER, COMPACTING_FILE, CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, Error, FORMAT, LOG_FILE, STATE_FILE,
+    SUSPECT_MARKER, Store, guarded, open_database, staged,
+};
 use crate::codec::corrupt;
 use crate::options::Options;
 use crate::seams::{Entropy, Volume};
@@ -131,8 +133,7 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
 /// compares terms first: it overlooks a log whose last entries are of a later term and were never committed.
 fn drop_overtaken_log(state: &State, store: &Store) -> std::io::Result<()> {
     let Some(durable) = state.durable().0.map(log_id) else { return Ok(()) };
-    let last = store.entries(store.last_log()..u64::MAX)?.pop();
-    if last.is_some_and(|last| last.log_id.index < durable.index && last.log_id > durable) {
+    if store.last_log_id()?.is_some_and(|last| last.index < durable.index && last > durable) {
         store.purge(&durable)?;
     }
     Ok(())

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::entries::{EXTENTS, Entries};
-use super::{FORMAT, format_1, storage_error};
+use super::{Binding, FORMAT, format_1, storage_error};
 use crate::codec::{decode_row, encode_row};
 use crate::founding::FoundingRecord;
 use crate::options::Options;
@@ -183,6 +183,15 @@ impl Store {
         self.put("scrub", &after)
     }
 
+    /// The default for a volume that no program with bindings has opened.
+    pub(crate) fn binding(&self) -> io::Result<Binding> {
+        Ok(self.get("binding")?.unwrap_or_default())
+    }
+
+    pub(crate) fn set_binding(&self, binding: &Binding) -> io::Result<()> {
+        self.put("binding", binding)
+    }
+
     pub(crate) fn node(&self) -> io::Result<Option<NodeId>> {
         self.get("node")
     }
@@ -210,6 +219,11 @@ impl Store {
     /// The last entry of the log, or the last one that was purged; 0 before the first.
     pub(crate) fn last_log(&self) -> u64 {
         self.entries.end().saturating_sub(1)
+    }
+
+    /// `None` if the log keeps no entry.
+    pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
+        Ok(self.entries(self.last_log()..u64::MAX)?.pop().map(|entry| entry.log_id))
     }
 
     pub(super) fn begin_era(self, start: &EraStart) -> io::Result<()> {
@@ -245,7 +259,7 @@ impl EraStart {
     pub(super) fn write(&self, database: &Database) -> io::Result<()> {
         change(database, |transaction| {
             transaction.open_table(BOOTS)?.retain(|_, _| false)?;
-            for name in [EXTENTS, "founding", "unconfirmed"] {
+            for name in [EXTENTS, "founding", "unconfirmed", "binding"] {
                 transaction.open_table(META)?.remove(name)?;
             }
             let rows = [

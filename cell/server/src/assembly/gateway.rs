@@ -91,7 +91,7 @@ impl GatewayAssembly {
 
     /// Asks the clients to reconnect elsewhere, within 4 s. The client port is closed already.
     pub async fn stop(&self) {
-        stop::gracefully(self, &self.gateway, None).await;
+        stop::gracefully(self, &self.gateway, None, async {}).await;
     }
 }
 

@@ -1,7 +1,8 @@
 //! Why a step of the backup failed, and the reason that the status gives for it.
 
+use cell_backup::files::CopyError;
 use cell_backup::store::Cause;
-use cell_backup::{cluster, seal, store};
+use cell_backup::{cluster, seal, settings, store};
 use cell_raft::archive;
 use cell_types::restore::BackupProblem;
 
@@ -18,6 +19,12 @@ pub(crate) enum Error {
     /// The store knows a part of the cell's history that the cell does not.
     #[error("{0}")]
     RolledBack(String),
+    #[error("{0}")]
+    Key(String),
+    #[error("the backup key was replaced")]
+    KeyReplaced,
+    #[error("the stored log does not reach this replica's log")]
+    Unchained,
 }
 
 impl Error {
@@ -32,13 +39,18 @@ impl Error {
             Self::Cluster(cluster::Error::NoBackup) => BackupProblem::StoreUnreachable,
             Self::Cluster(cluster::Error::StoreInUse(_) | cluster::Error::TooNew(_))
             | Self::Seal(seal::Error::WrongKey { .. } | seal::Error::TooNew { .. })
+            | Self::Key(_)
+            | Self::KeyReplaced
             | Self::RolledBack(_) => BackupProblem::StoreInUse,
             Self::Cluster(cluster::Error::Damaged(_)) | Self::Seal(_) | Self::Replica(archive::Error::Read(_)) => {
                 BackupProblem::Damaged
             }
-            Self::Replica(_) => return None,
+            Self::Replica(_) | Self::Unchained => return None,
         };
-        Some((problem, self.to_string()))
+        let is_wrong_key = matches!(self, Self::Seal(seal::Error::WrongKey { .. }));
+        let advice =
+            if is_wrong_key { "; put the store's key back, or use the new key with an empty prefix" } else { "" };
+        Some((problem, format!("{self}{advice}")))
     }
 
     /// Whether an object is missing or damaged, so that reading it again cannot help.
@@ -47,6 +59,24 @@ impl Error {
             Self::Store(error) => matches!(error.cause, Cause::NotFound | Cause::Damaged(_)),
             Self::Seal(error) => matches!(error, seal::Error::Damaged { .. }),
             _ => false,
+        }
+    }
+}
+
+impl From<settings::Error> for Error {
+    fn from(error: settings::Error) -> Self {
+        match error {
+            settings::Error::Store(error) => error.into(),
+            settings::Error::Seal(error) => error.into(),
+        }
+    }
+}
+
+impl From<CopyError> for Error {
+    fn from(error: CopyError) -> Self {
+        match error {
+            CopyError::Backup(error) | CopyError::Files(error) => error.into(),
+            CopyError::Seal(error) => error.into(),
         }
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::error::Error;
 use super::ledger::{Ledger, Task};
 use super::session::Session;
-use super::{Backups, Parts, Settings, base, log, resume, survey, verify};
+use super::{Backups, Parts, Settings, base, copies, log, resume, settings, survey, verify};
 
 /// How often a task checks whether it has work.
 pub(super) const TICK: Duration = Duration::from_millis(200);
@@ -35,8 +35,7 @@ pub(super) struct Leader {
     pub(super) parts: Parts,
     pub(super) settings: Settings,
     pub(super) elected_at: Instant,
-    /// The process is about to stop, so entries are sent without waiting for the interval.
-    pub(super) is_flushing: AtomicBool,
+
     ledger: Mutex<Ledger>,
     session: watch::Sender<Option<Arc<Session>>>,
 }
@@ -67,7 +66,7 @@ impl Leader {
             parts,
             settings,
             elected_at: Instant::now(),
-            is_flushing: AtomicBool::new(false),
+
             ledger: Mutex::default(),
             session: watch::Sender::new(None),
         }
@@ -82,10 +81,6 @@ impl Leader {
         let mut sessions = self.session.subscribe();
         let open = sessions.wait_for(Option::is_some).await.ok().and_then(|session| session.clone());
         open.expect("the leader owns the sender")
-    }
-
-    pub(super) fn is_open(&self) -> bool {
-        self.session.borrow().is_some()
     }
 
     /// Shows a task's failure in the status, or clears it. Logs only changes.
@@ -139,11 +134,11 @@ impl Leader {
             }
         };
         let writer = Writer { cell: self.parts.cell.clone(), era: era.get().into(), term, node };
-        let session = Arc::new(Session::new(self, writer));
+
         self.keep_log_after(0);
         loop {
             self.ledger().unsent_since.get_or_insert_with(Instant::now);
-            let Err(error) = self.work(&session, has_claimed).await;
+            let Err(error) = self.work(&writer, has_claimed).await;
             self.close();
             self.report(Task::Session, Some(&error));
             if let Error::RolledBack(why) = error {
@@ -153,20 +148,36 @@ impl Leader {
         }
     }
 
-    async fn work(&self, session: &Arc<Session>, has_claimed: &AtomicBool) -> Result<Infallible, Error> {
+    async fn work(&self, writer: &Writer, has_claimed: &AtomicBool) -> Result<Infallible, Error> {
+        let session = &Arc::new(Session::new(&self.parts, &self.settings, writer.clone())?);
         session.claim(has_claimed.load(Ordering::Relaxed)).await?;
         has_claimed.store(true, Ordering::Relaxed);
+        settings::check_key(session).await?;
         resume::resume(self, session).await?;
-        [Task::Session, Task::Log, Task::Base, Task::Survey].into_iter().for_each(|task| self.report(task, None));
+        settings::store_if_changed(self, session).await?;
+        [Task::Session, Task::Log, Task::Base, Task::Survey, Task::Settings, Task::Copies]
+            .into_iter()
+            .for_each(|task| self.report(task, None));
         self.session.send_replace(Some(session.clone()));
         tokio::select! {
-            biased;
-            ended = Box::pin(log::run(self, session)) => ended,
-            ended = Box::pin(survey::run(self, session)) => ended,
-            never = Box::pin(base::run(self, session)) => match never {},
-            never = Box::pin(verify::run(self, session)) => match never {},
-            never = self.publish_ranges() => match never {},
+                    biased;
+                    ended = Box::pin(log::run(self, session)) => ended,
+                    ended = Box::pin(survey::run(self, session)) => ended,
+                    ended = self.watch_key(session) => ended,
+        never = Box::pin(settings::run(self, session)) => match never {},
+        never = Box::pin(copies::run(self, session)) => match never {},
+        never = Box::pin(base::run(self, session)) => match never {},
+                    never = Box::pin(verify::run(self, session)) => match never {},
+                    never = self.publish_ranges() => match never {},
+                }
+    }
+
+    /// The next session finds out whether the store takes the new key.
+    async fn watch_key(&self, session: &Session) -> Result<Infallible, Error> {
+        while self.settings.key.borrow().as_ref() == Ok(&session.source.key) {
+            sleep(TICK).await;
         }
+        Err(Error::KeyReplaced)
     }
 
     /// The source of a move keeps its copy until the range is among these.
@@ -181,7 +192,7 @@ impl Leader {
 
 /// A restored cell waits until it has repeated the revocations. A base without them would be later than their notes, so
 /// the next restore would not repeat them.
-fn era_if_ready(state: &State) -> Option<Era> {
+pub(super) fn era_if_ready(state: &State) -> Option<Era> {
     let era = Era::of_incarnation(state.identity()?.incarnation);
     let is_starting =
         state.restore().is_some_and(|restore| restore.era == era && restore.stage == RestoreStage::Fenced);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_backup::{Code, Holder, State};
+use cell_backup::{ClusterSettings, Code, Holder, State};
 use cell_core::stored::OwnedRange;
 use cell_types::restore::{BackupProblem, BackupProgress, BackupStatus, Verification};
 use cell_types::{Level, ReplicaName, Timestamp};
@@ -34,6 +34,8 @@ pub(super) enum Task {
     Log,
     Base,
     Survey,
+    Settings,
+    Copies,
 }
 
 /// What is wrong with the newest chain. A new base fixes each.
@@ -92,6 +94,10 @@ pub(super) struct Ledger {
     /// No entry that is missing from the stored log is older.
     pub(super) unsent_since: Option<Instant>,
     pub(super) bytes: u64,
+    /// What this leader has stored, or found stored.
+    pub(super) settings: Option<ClusterSettings>,
+    /// Set while the attachments are compared with their copies.
+    pub(super) comparing_since: Option<Instant>,
     pub(super) restorable_from: Option<Timestamp>,
     pub(super) code: Option<Code>,
     pub(super) placement: Option<Placement>,

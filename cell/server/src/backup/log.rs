@@ -5,12 +5,13 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
-use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_backup::{Log, State};
-use cell_raft::archive::Mark;
+use cell_raft::Replica;
+use cell_raft::archive::{Entries, Mark};
+use cell_types::Timestamp;
 use tokio::time::{Instant, sleep};
 
 use super::error::Error;
@@ -68,16 +69,15 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Result<Infallible
     }
 }
 
-/// Returns once everything that is applied now is stored, or at once if the store is failing.
-pub(super) async fn flush(leader: &Leader) {
-    let Ok(Mark { index, .. }) = leader.parts.replica.mark() else { return };
-    leader.is_flushing.store(true, Ordering::Relaxed);
-    while leader.is_open() && leader.ledger().log().index < index {
-        if leader.ledger().problem().is_some() {
-            return;
-        }
-        sleep(TICK / 10).await;
-    }
+/// From `first` to `last`. `None` if the log no longer has them, or they do not fit into one object.
+pub(super) async fn entries(replica: &Replica, first: u64, last: &Mark) -> Result<Option<Entries>, Error> {
+    let fits = !replica.entries_exceed(first..=last.index, OBJECT_BYTES_MAX);
+    Ok(if fits { replica.entries(first..=last.index).await? } else { None })
+}
+
+/// `before` is the log time of the preceding entry.
+pub(super) fn first_time(entries: &Entries, before: Timestamp, last: &Mark) -> Timestamp {
+    entries.first_stamp.map_or(before, |stamp| stamp.max(before)).min(last.time)
 }
 
 impl LogWriter<'_> {
@@ -108,7 +108,7 @@ impl LogWriter<'_> {
         let mut sent_at = None;
         loop {
             let has_waited = |period| sent_at.is_none_or(|at: Instant| at.elapsed() >= period);
-            let is_due = has_waited(self.leader.settings.interval) || self.leader.is_flushing.load(Ordering::Relaxed);
+            let is_due = has_waited(self.leader.settings.interval);
             if let Some(batch) = self.next_batch(is_due)? {
                 sent_at = Some(Instant::now());
                 self.send(batch).await?;
@@ -134,12 +134,8 @@ impl LogWriter<'_> {
     }
 
     async fn send(&self, Batch { first, last, .. }: Batch) -> Result<(), Error> {
-        let replica = &self.leader.parts.replica;
-        let fits = !replica.entries_exceed(first..=last.index, OBJECT_BYTES_MAX);
-        let entries = if fits { replica.entries(first..=last.index).await? } else { None };
-        let Some(entries) = entries else { return self.skip() };
-        let before = self.leader.ledger().log().time;
-        let first_time = entries.first_stamp.map_or(before, |stamp| stamp.max(before)).min(last.time);
+        let Some(entries) = entries(&self.leader.parts.replica, first, &last).await? else { return self.skip() };
+        let first_time = first_time(&entries, self.leader.ledger().log().time, &last);
         self.put(first, Log { state: state_after(&last), first_time, entries: entries.bytes }).await?;
         self.unsent().batches.pop_front();
         self.leader.keep_log_after(last.index);

@@ -3,48 +3,66 @@
 //! ```text
 //! leader   one term: opens sessions until the term ends
 //! resume   claims the store, and compares its newest object with the cell's history
-//! session  the open store, on which four tasks then run side by side:
+//! session  the open store, on which these tasks then run side by side:
 //!   log      a log object every interval, or a heartbeat
 //!   base     a snapshot whenever the ledger or an administrator needs one
-//!   survey   lists the store: checks the chain and its pieces, and applies retention
-//!   verify   loads the newest chain into a scratch file
+//!   survey   lists the store: checks the chain and its pieces, applies retention, and merges old log objects
+//!   verify   reads the newest chain, the settings and the attachments
+//!   settings the spec and the API key hashes, whenever they change
+//!   copies   the attachments of a folder
 //! ledger   what the tasks know about the store; the status is read from it
+//! flush    what is still unsent when the process stops
+//! lookout  what the store holds, for a replica that is empty or a copy
 //! ```
 
 mod base;
+mod copies;
 mod error;
+mod flush;
 mod leader;
 mod ledger;
 mod log;
+mod lookout;
 mod resume;
 mod session;
+mod settings;
 mod survey;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verify;
 
+pub(crate) use self::lookout::store_use;
+
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cell_backup::{CellsStore, ClusterFile, Key, Note, Store};
+use cell_backup::{CellsStore, ClusterFile, ClusterSettings, Key, Note, Store};
 use cell_raft::Replica;
 use cell_raft::seams::Entropy;
-use cell_types::restore::{BackupProblem, BackupStatus};
+use cell_types::restore::{BackupProblem, BackupStatus, StoreUse};
 use cell_types::{CellName, ClusterId, Level};
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use self::leader::Leader;
+use crate::application::Files;
 use crate::gossip::Board;
 use crate::peers::Standing;
 use crate::pieces::Pieces;
 use crate::restore::{OpenSource, Source, SourceKind, Sources};
+use crate::rpc::Router;
 use crate::vital;
 
 /// `users erase` revokes again every second, and each revocation covers only the next five.
 const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The backup's share of the ten seconds in which a process stops.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// The backup's shares of the ten seconds in which a process stops.
+const STAMP_TIMEOUT: Duration = Duration::from_millis(200);
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(2_500);
+
+/// The key that its file holds now, or why that is unusable.
+pub type CurrentKey = watch::Receiver<Result<Arc<Key>, String>>;
 
 /// The stores of a process. By default, backups are off.
 #[derive(Clone, Default)]
@@ -52,12 +70,16 @@ pub struct Stores {
     pub backup: Option<Settings>,
     /// The store of another cluster, from which this one is restored.
     pub restore: Option<OpenSource>,
+    /// Both are the same store.
+    pub takes_over: bool,
 }
 
 #[derive(Clone)]
 pub struct Settings {
     pub store: Place,
-    pub key: Arc<Key>,
+    pub key: CurrentKey,
+    /// What a folder or a bucket holds besides the cells.
+    pub cluster: watch::Receiver<ClusterSettings>,
     /// Between two log objects.
     pub interval: Duration,
     pub keep_days: u32,
@@ -96,6 +118,8 @@ pub(crate) struct Parts {
     pub(crate) pieces: Arc<Pieces>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) standing: Arc<Standing>,
+    pub(crate) router: Arc<Router>,
+    pub(crate) files: Option<Files>,
 }
 
 /// The backup of this replica's cell. It works only while the replica leads.
@@ -103,12 +127,25 @@ pub struct Backups {
     parts: Parts,
     settings: Option<Settings>,
     leader: Mutex<Option<Arc<Leader>>>,
+    /// Set at each election, and cleared when the process begins to stop as a follower.
+    has_led: AtomicBool,
+    sighting: Mutex<lookout::Sighting>,
 }
 
 impl Backups {
     pub(crate) fn start(settings: Option<Settings>, parts: Parts) -> Arc<Self> {
-        let backups = Arc::new(Self { parts, settings: settings.clone(), leader: Mutex::default() });
+        let backups = Arc::new(Self {
+            parts,
+            settings: settings.clone(),
+            leader: Mutex::default(),
+            has_led: AtomicBool::new(false),
+            sighting: Mutex::default(),
+        });
         if let Some(settings) = settings {
+            if let Place::External { store, uid } = settings.store.clone() {
+                let cluster = ClusterFile { cluster: backups.parts.cluster.clone(), uid };
+                vital::spawn(lookout::run(backups.clone(), store, cluster));
+            }
             vital::spawn(leader::follow_terms(backups.clone(), settings));
         }
         backups
@@ -118,7 +155,22 @@ impl Backups {
     pub fn status(&self) -> Option<BackupStatus> {
         let leader = self.leader()?;
         let holders = survey::needed_holders(&leader);
-        Some(BackupStatus { holders, ..leader.ledger().status(Instant::now()) })
+        let status = leader.ledger().status(Instant::now());
+        let copies_lag = copies::oldest_uncopied(&leader).map_or(0, |since| since.elapsed().as_millis() as u64);
+        Some(BackupStatus { holders, lag_ms: status.lag_ms.max(copies_lag), ..status })
+    }
+
+    /// What the folder or bucket holds, if this replica is empty and has read it.
+    pub fn store_use(&self) -> Option<StoreUse> {
+        self.sighting().store_use.clone()
+    }
+
+    /// For a copied volume: the last log index in the folder or bucket, or zero without one.
+    pub fn stored_end(&self) -> Result<u64, String> {
+        let is_external =
+            self.settings.as_ref().is_some_and(|settings| matches!(settings.store, Place::External { .. }));
+        let unread = || if is_external { Err("it has not been read yet".to_owned()) } else { Ok(0) };
+        self.sighting().stored_end.clone().unwrap_or_else(unread)
     }
 
     /// Starts a new base. It is stored when the status has a `base_index` above the returned number.
@@ -154,13 +206,30 @@ impl Backups {
         }
     }
 
-    /// Before the process stops: tries to store the entries of the last interval.
-    pub(crate) async fn flush(&self) {
-        if let Some(leader) = self.leader()
-            && timeout(FLUSH_TIMEOUT, log::flush(&leader)).await.is_err()
-        {
-            tracing::info!("stopping before the last log entries are in the backup store");
+    /// Lets the backup of an idle cell reach the moment of the stop.
+    pub(crate) async fn begin_stop(&self) {
+        let leads = self.leader().is_some();
+        self.has_led.store(leads, Ordering::Relaxed);
+        if leads && !matches!(timeout(STAMP_TIMEOUT, self.parts.replica.stamp_log()).await, Ok(Ok(()))) {
+            tracing::debug!("failed to commit an entry at the start of the shutdown");
         }
+    }
+
+    /// Stores everything that this replica has acknowledged. Its successor may be stopping too.
+    pub(crate) async fn flush(&self) {
+        let Some(settings) = self.settings.as_ref().filter(|_| self.has_led.load(Ordering::Relaxed)) else { return };
+        self.parts.replica.close_log().await;
+        let flushed = timeout(FLUSH_TIMEOUT, Box::pin(flush::run(&self.parts, settings)));
+        let error = match tokio::join!(flushed, self.parts.replica.checkpoint()).0 {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the store did not respond in time".to_owned(),
+        };
+        tracing::warn!(%error, "stopping before the last changes are in the backup store");
+    }
+
+    fn sighting(&self) -> std::sync::MutexGuard<'_, lookout::Sighting> {
+        self.sighting.lock().expect("no panic under this lock")
     }
 
     fn requestable(&self) -> Result<Arc<Leader>, Refused> {
@@ -185,6 +254,7 @@ impl Backups {
     }
 
     fn set_leader(&self, leader: Option<Arc<Leader>>) {
+        self.has_led.fetch_or(leader.is_some(), Ordering::Relaxed);
         *self.leader.lock().expect("no panic under this lock") = leader;
     }
 }
@@ -192,22 +262,24 @@ impl Backups {
 impl Stores {
     /// The stores as a restore reads them.
     pub(crate) fn sources(&self, parts: &Parts) -> Sources {
-        let own = self.backup.as_ref().map(|settings| settings.source(parts));
+        let (own, of_process) = (self.backup.clone(), parts.clone());
+        let backup = Arc::new(move || own.as_ref().map(|settings| settings.source(&of_process)).transpose());
         let other = self.restore.clone().unwrap_or_else(|| Arc::new(|| Ok(None)));
-        Sources { backup: Arc::new(move || Ok(own.clone())), other }
+        Sources { backup, other, takes_over: self.takes_over, files: parts.files.clone() }
     }
 }
 
 impl Settings {
-    fn source(&self, parts: &Parts) -> Source {
-        let key = self.key.clone();
-        match &self.store {
+    /// With the present key.
+    fn source(&self, parts: &Parts) -> Result<Source, String> {
+        let key = self.key.borrow().clone()?;
+        Ok(match &self.store {
             Place::External { store, uid } => {
                 let kind = SourceKind::Own(ClusterFile { cluster: parts.cluster.clone(), uid: *uid });
                 Source { store: store.clone(), key, kind }
             }
             Place::Cells => Source { store: Arc::new(parts.cells_store()), key, kind: SourceKind::Cells },
-        }
+        })
     }
 }
 

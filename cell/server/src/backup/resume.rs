@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cell_backup::catalog::Tip;
 use cell_backup::{Catalog, Chain, Done, Log, State, Target, Writer};
-use cell_raft::archive;
+use cell_raft::{Replica, archive};
 use tokio::time::{Instant, sleep};
 
 use super::error::Error;
@@ -35,7 +35,7 @@ pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Err
     {
         sleep(TICK).await;
     }
-    let catalog = session.catalog().await?.catalog;
+    let catalog = session.newest().await?;
     replica.read_index().await.map_err(archive::Error::from)?;
     check_position(&catalog, writer, replica.mark()?.index)?;
 
@@ -88,7 +88,7 @@ async fn continuable(leader: &Leader, session: &Session, catalog: &Catalog) -> R
     let Some(tip) = catalog.tip(cell, *era) else { return Ok(None) };
     let chain = catalog.chain(cell, Target::Newest).ok().filter(|chain| chain.base.writer.era == *era);
     let (index, state) = (tip.index(), read_tip(&session.source, tip.clone()).await?);
-    match is_own_history(leader, session, tip, state.digest, chain.as_ref()).await? {
+    match is_own_history(&leader.parts.replica, session, tip, state.digest, chain.as_ref()).await? {
         Some(true) => {}
         Some(false) => return Err(rolled_back(format!("cell {cell} differs from its backup at entry {index}"))),
         // The cell's log is longer, so a new base follows everything that is stored, and no chain mixes two histories.
@@ -102,14 +102,14 @@ async fn continuable(leader: &Leader, session: &Session, catalog: &Catalog) -> R
 
 /// Compares digests. A replica remembers only the latest ones, and none after a restart; then the entries of the last log
 /// object are compared, which contain their terms and stamps. `None` if the log no longer has those either.
-async fn is_own_history(
-    leader: &Leader,
+pub(super) async fn is_own_history(
+    replica: &Replica,
     session: &Session,
     tip: Tip,
     digest: u128,
     chain: Option<&Chain>,
 ) -> Result<Option<bool>, Error> {
-    let (replica, index) = (&leader.parts.replica, tip.index());
+    let index = tip.index();
     if let Some(own) = replica.read(|state| state.digest_after(index)).flatten() {
         return Ok(Some(u128::from(own) == digest));
     }

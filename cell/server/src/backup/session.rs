@@ -5,16 +5,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use cell_backup::catalog::Tip;
-use cell_backup::{Catalog, CellsStore, Done, Key, Log, Note, OwnedRange, Salt, State, Writer};
-use cell_backup::{cell_prefix, cluster, seal};
+use cell_backup::files::Copies;
+use cell_backup::{
+    Catalog, CellsStore, Done, Key, Log, Note, OwnedRange, Salt, State, Writer, catalog, cell_prefix, cluster, seal,
+};
 use cell_raft::Replica;
 use cell_raft::archive::Mark;
 use cell_raft::runtime::run_blocking;
 use cell_raft::seams::Entropy;
 
-use super::Place;
 use super::error::Error;
-use super::leader::Leader;
+use super::{Parts, Place, Settings};
 use crate::restore::{Source, SourceKind};
 
 /// With the store `cells`, every object is a file on up to nine volumes, and every check lists them all. So a log object
@@ -34,24 +35,23 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(leader: &Leader, writer: Writer) -> Self {
-        let Leader { parts, settings, .. } = leader;
-        Self {
+    pub(super) fn new(parts: &Parts, settings: &Settings, writer: Writer) -> Result<Self, Error> {
+        Ok(Self {
             writer,
-            source: settings.source(parts),
+            source: settings.source(parts).map_err(Error::Key)?,
             cells: matches!(settings.store, Place::Cells).then(|| parts.cells_store()),
             reading: tokio::sync::Mutex::default(),
             replica: parts.replica.clone(),
             entropy: parts.entropy.clone(),
             notes: AtomicU64::new(0),
-        }
+        })
     }
 
     /// Takes the store if no cluster has it. A folder that `has_existed` is not created again: its mount may be missing.
     pub(super) async fn claim(&self, has_existed: bool) -> Result<(), Error> {
         let SourceKind::Own(file) = &self.source.kind else { return Ok(()) };
         match file.check(&*self.source.store).await {
-            Err(cluster::Error::NoBackup) if has_existed => drop(self.catalog().await?),
+            Err(cluster::Error::NoBackup) if has_existed => drop(self.newest().await?),
             Err(cluster::Error::NoBackup) => {}
             checked => return Ok(checked?),
         }
@@ -68,11 +68,41 @@ impl Session {
         list(&self.source, &cell_prefix(&self.writer.cell)).await
     }
 
+    /// Lists this cell's newest base and what follows it. The store `cells` holds little else.
+    pub(super) async fn newest(&self) -> Result<Catalog, Error> {
+        if self.cells.is_none() {
+            let (cell, listed) =
+                (&self.writer.cell, catalog::list_newest(&*self.source.store, &self.writer.cell).await?);
+            let catalog = run_blocking(move || Catalog::new(&listed)).await;
+            // An object that begins much earlier may close the gap.
+            if !matches!(catalog.chain(cell, cell_backup::Target::Newest), Err(cell_backup::chain::Error::Gap { .. })) {
+                return Ok(catalog);
+            }
+        }
+        Ok(self.catalog().await?.catalog)
+    }
+
+    pub(super) fn copies(&self) -> Copies {
+        Copies { store: self.source.store.clone(), key: self.source.key.clone() }
+    }
+
+    pub(super) fn salt(&self) -> Salt {
+        Salt(self.entropy.u128())
+    }
+
+    /// One attempt.
+    pub(super) async fn put_log(&self, first: u64, log: Log) -> Result<(), Error> {
+        let name = log.name(&self.writer, first);
+        let path = name.to_string();
+        let sealed = self.seal(move |key, salt| Ok(log.seal(key, &name, salt)?)).await?;
+        Ok(self.source.store.put(&path, sealed).await?)
+    }
+
     pub(super) async fn seal<T: Send + 'static>(
         &self,
         seal: impl FnOnce(&Key, Salt) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let (key, salt) = (self.source.key.clone(), Salt(self.entropy.u128()));
+        let (key, salt) = (self.source.key.clone(), self.salt());
         run_blocking(move || seal(&key, salt)).await
     }
 

@@ -1,5 +1,6 @@
 //! Lists the store from time to time: checks that the newest chain and its pieces are still there, and applies retention.
 
+mod merging;
 mod pieces;
 mod retention;
 
@@ -81,6 +82,8 @@ impl Survey<'_> {
         if Instant::now() >= self.shared_due_at {
             // Not repeated at once after a failure, because it lists the whole store.
             self.shared_due_at = Instant::now() + PERIOD_MAX;
+            // So that deleted settings are written again.
+            leader.ledger().settings = None;
             retention::expire_shared(leader, session).await?;
         }
         Ok(())
@@ -104,7 +107,8 @@ impl Survey<'_> {
         if let Some(flaw) = flaw {
             add_flaw(leader, base, flaw);
         }
-        retention::expire(leader, session, &listing.catalog).await?;
+        let expired = retention::expire(leader, session, &listing.catalog).await?;
+        merging::merge(leader, session, &listing.catalog, &expired).await?;
         Ok(listing.objects)
     }
 }

@@ -74,7 +74,8 @@ impl Cell {
         let folder = tempfile::tempdir().unwrap();
         let settings = Settings {
             store: Place::External { store: Arc::new(store.clone()), uid },
-            key: Arc::new(Key::from_bytes([7; 32])),
+            key: tokio::sync::watch::channel(Ok(Arc::new(Key::from_bytes([7; 32])))).1,
+            cluster: tokio::sync::watch::channel(Default::default()).1,
             interval: Duration::from_secs(1),
             keep_days: 7,
             replace_after: Duration::from_secs(10),
@@ -85,7 +86,7 @@ impl Cell {
             clock: Arc::new(PausedClock(Instant::now())),
             entropy: Arc::new(SystemEntropy),
             carrier: None,
-            stores: Stores { backup: Some(settings), restore: None },
+            stores: Stores { backup: Some(settings), ..Stores::default() },
             application: Default::default(),
         };
         let assembly = assemble(machine.clone()).await;

@@ -1,22 +1,28 @@
-//! Verification: loads the newest chain into a scratch file, compares its digests, and names every bad object or piece.
+//! Verification: reads the newest chain, the settings and the attachments, and names every bad object or piece.
+//!
+//! A leader writes nothing for it, because a second copy of the cell may not fit on its volume. Without a cluster, the chain is also
+//! replayed into a scratch file.
+
+mod attachments;
 
 use std::convert::Infallible;
 use std::time::Duration;
 
 use cell_backup::cells::{Depth, Problem};
-use cell_backup::{Chain, LogName, NOTES_PREFIX, Target, cell_prefix, chain};
+use cell_backup::{Chain, ClusterSettings, LogName, NOTES_PREFIX, Target, cell_prefix, chain};
 use cell_raft::load::Loader;
-use cell_types::CellName;
 use cell_types::restore::{BackupProgress, Verification};
+use cell_types::{CellName, Level};
 use tokio::time::{Instant, sleep};
 
+use self::attachments::Kept;
 use super::error::Error;
 use super::leader::{Leader, TICK};
 use super::ledger::Flaw;
 use super::session::{Session, read};
 pub(crate) use super::session::{list, read_tip};
 use super::survey::add_flaw;
-use crate::restore::{self, Source, verify_chain};
+use crate::restore::{self, File, Source, Uploads, load_chain, read_chain};
 
 const PERIOD: Duration = Duration::from_secs(24 * 3_600);
 
@@ -51,7 +57,7 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
         if base.is_none() || (number == answered && Instant::now() < due_at) {
             continue;
         }
-        let Findings { problems, flaw, .. } = verify_own(leader, session).await;
+        let Findings { problems, flaw, .. } = verify_own(leader, session, number != answered).await;
         leader.ledger().verify_progress = None;
         due_at = Instant::now() + if problems.is_empty() { PERIOD } else { AFTER_FAILURE };
         if let Some(flaw) = flaw {
@@ -67,12 +73,18 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
     }
 }
 
-async fn verify_own(leader: &Leader, session: &Session) -> Findings {
+async fn verify_own(leader: &Leader, session: &Session, is_requested: bool) -> Findings {
     let _reading = session.reading.lock().await;
     let progress =
         |bytes_done, bytes_total| leader.ledger().verify_progress = Some(BackupProgress { bytes_done, bytes_total });
-    let loader = leader.parts.replica.scratch_loader();
-    let mut findings = verify(&session.source, &leader.parts.cell, loader, &progress).await;
+    let mut findings = verify_chain(&session.source, &leader.parts.cell, None, &progress).await;
+    if session.cells.is_none() {
+        let is_expected = leader.ledger().settings.is_some();
+        if findings.check_settings(&session.source, is_expected).await.is_none() {
+            leader.ledger().settings = None;
+        }
+        attachments::verify_own(leader, session, is_requested, &mut findings).await;
+    }
     let Some((cells, chain)) = session.cells.as_ref().zip(findings.chain.take()) else { return findings };
     match cells.check(&chain.names(), Depth::Contents).await {
         Ok(report) => {
@@ -86,12 +98,29 @@ async fn verify_own(leader: &Leader, session: &Session) -> Findings {
     findings
 }
 
-/// Verifies the newest chain of a cell, and the notes that the cell has written since its base.
+/// Without a cluster: replays the newest chain of a cell, and checks the settings and the attachments of that state.
 pub(crate) async fn verify(source: &Source, cell: &CellName, loader: Loader, progress: Progress<'_>) -> Findings {
+    let file = File::new(loader);
+    let mut findings = verify_chain(source, cell, Some(&file), progress).await;
+    if let Some(chain) = findings.chain.as_ref().filter(|_| findings.problems.is_empty()) {
+        let base = read_tip(source, cell_backup::catalog::Tip::Base(chain.base.clone())).await;
+        let settings = findings.check_settings(source, base.is_ok_and(|state| state.level >= Level::SEVENTH)).await;
+        match settings.and_then(|settings| settings.attachments).map(|stored| Kept::open(source, &stored)) {
+            Some(Ok(kept)) => attachments::verify_loaded(&kept, Uploads::of_file(&file), &mut findings).await,
+            Some(Err(error)) => findings.add(format!("failed to open the bucket of the attachments: {error}"), None),
+            None => {}
+        }
+    }
+    file.discard().await;
+    findings
+}
+
+/// Verifies the newest chain of a cell, and the notes that the cell has written since its base.
+async fn verify_chain(source: &Source, cell: &CellName, file: Option<&File>, progress: Progress<'_>) -> Findings {
     let mut findings = Findings::default();
     match newest_chain(source, cell).await {
         Ok(Ok(chain)) => {
-            findings.check(source, &chain, loader, progress).await;
+            findings.check(source, &chain, file, progress).await;
             findings.chain = Some(chain);
         }
         Ok(Err(error)) => findings.add(error.to_string(), Some(Flaw::Broken)),
@@ -110,10 +139,25 @@ async fn newest_chain(source: &Source, cell: &CellName) -> Result<Result<Chain, 
 }
 
 impl Findings {
-    async fn check(&mut self, source: &Source, chain: &Chain, loader: Loader, progress: Progress<'_>) {
-        // Loading stops at the first bad object, and reads neither heartbeats nor notes.
-        let mut unread: Vec<_> = chain.heartbeats.iter().map(LogName::to_string).collect();
-        if let Err(error) = verify_chain(source, chain, loader, progress).await {
+    async fn check_settings(&mut self, source: &Source, is_expected: bool) -> Option<ClusterSettings> {
+        let settings = ClusterSettings::read(&*source.store, &source.key).await;
+        match &settings {
+            Ok(None) if is_expected => self.add("the store has no object in settings/".to_owned(), None),
+            Err(error) => self.add(error.to_string(), None),
+            Ok(_) => {}
+        }
+        settings.ok().flatten()
+    }
+
+    async fn check(&mut self, source: &Source, chain: &Chain, file: Option<&File>, progress: Progress<'_>) {
+        // Reading stops at the first bad object, and covers neither heartbeats nor notes. Only the last heartbeat is kept.
+        let mut unread: Vec<_> =
+            chain.heartbeats.last().filter(|_| file.is_none()).map(LogName::to_string).into_iter().collect();
+        let outcome = match file {
+            Some(file) => load_chain(source, chain, file, progress).await,
+            None => read_chain(source, chain, progress).await,
+        };
+        if let Err(error) = outcome {
             let is_access = matches!(&error, restore::Error::Store(error) if !Error::from(error.clone()).is_damage());
             let Some(bad) = error.object().filter(|_| !is_access) else {
                 return self.add(error.to_string(), None);

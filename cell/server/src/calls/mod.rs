@@ -174,4 +174,17 @@ mod tests {
         assert_eq!(postcard::from_bytes(&newer), Ok((answer(), owners)));
         assert_eq!(postcard::from_bytes(&newer), Ok(answer()));
     }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::assert_all;
+        assert_all("commands > data", |frame| {
+            let (call, level, number) = Call::decode(frame).unwrap();
+            let encoded = call.encode(level);
+            number.map_or(encoded.clone(), |number| Call::numbered(&encoded, number)) == frame
+        });
+        assert_all("commands < data", |frame| {
+            Answer::decode(frame).is_ok_and(|(answer, postscript)| answer.encode(&postscript) == frame)
+        });
+    }
 }

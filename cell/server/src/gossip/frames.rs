@@ -120,4 +120,21 @@ mod tests {
         assert_eq!(bytes(&Differences { buckets: Buckets(9), versions }), b"\x09\x01\x02c1\x02\x03");
         assert_eq!(bytes(&Repair { cards: Vec::new(), wanted: vec![cell] }), b"\0\x01\x02c1");
     }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::{after, assert_all, is};
+        // Marks and a trailer may follow a message.
+        fn holds<T: Serialize + DeserializeOwned, Trailer: Serialize + DeserializeOwned>(frame: &[u8]) -> bool {
+            after::<T>(frame).is_some_and(|rest| {
+                rest.is_empty()
+                    || is::<Vec<(CellName, Mark)>>(rest)
+                    || is::<(Vec<(CellName, Mark)>, Option<Trailer>)>(rest)
+            })
+        }
+        assert_all("gossip > data", |frame| {
+            holds::<Question, Opening>(frame) || holds::<Differences, ()>(frame) || holds::<Vec<Card>, ()>(frame)
+        });
+        assert_all("gossip < data", |frame| holds::<News, Summary>(frame) || holds::<Repair, ()>(frame));
+    }
 }

@@ -126,3 +126,8 @@ fn grants_have_their_golden_bytes() {
     assert_eq!(denials.map(|denial| bytes(Err(denial))), [&[1, 0, 4][..], &[1, 1], &[1, 2], &[1, 3]]);
     assert_eq!(postcard::to_stdvec(&Purpose::Grant).unwrap(), [6]);
 }
+
+#[test]
+fn the_frames_of_the_last_release_are_understood() {
+    crate::released_frames::assert_all("grant < data", crate::released_frames::is::<Answer>);
+}

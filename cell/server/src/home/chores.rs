@@ -76,7 +76,8 @@ impl Home {
         vital::spawn(self.clone().let_go());
         vital::spawn(self.clone().tell_presence());
         if let Some(files) = &self.application.files {
-            vital::spawn(self.clone().delete_files(files.store.clone()));
+            vital::spawn(self.clone().delete_files(files.clone()));
+            vital::spawn(self.clone().tend_file_store(files.clone()));
         }
     }
 

@@ -2,12 +2,14 @@
 
 mod check;
 mod deletion;
+mod owner;
+pub(crate) mod trash;
 
 use std::sync::Arc;
 
 use cell_api::op::{FileOp, Json};
 use cell_api::{Failure, Outcome, model};
-use cell_backup::files::FileKey;
+use cell_backup::files::{FileKey, Object};
 use cell_core::record::{FileCommand, Recipient, Requester, ReserveFile};
 use cell_core::{Rejection, Reply, State};
 use cell_gateway::home::HomeError;
@@ -133,7 +135,14 @@ impl Home {
             FileOp::Inspect(file) => self.inspect(id, file, now).await,
             FileOp::Complete(file, content) => {
                 self.commit(FileCommand::Complete { conversation: id, file, content }.into()).await?;
-                self.inspect(id, file, now).await
+                let info: FileInfo = self.read_confirmed(|state| state.file(id, file, now)).await?;
+                if let Some(content) = &info.content {
+                    files.note_uploaded(
+                        Object { key: FileKey { conversation: id, file }, upload: content.upload },
+                        info.size,
+                    );
+                }
+                Ok(Json::of(&info))
             }
             FileOp::InspectAll(ids) => {
                 Ok(Json::of(&self.read_confirmed(|state| inspect_all(state, id, &ids, now)).await?))

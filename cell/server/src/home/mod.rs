@@ -10,6 +10,7 @@ mod effects;
 mod execute;
 mod fair_queue;
 mod files;
+pub(crate) use self::files::trash;
 mod hook;
 mod inline;
 mod keyring;

@@ -4,13 +4,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use cell_backup::files::{FileStore, FolderFiles, S3Files};
+use cell_backup::S3Store;
+use cell_backup::files::{FileStore, FolderFiles};
 use cell_backup::location::Bucket;
 use clap::{Args, value_parser};
 
 use crate::application::Files;
 use crate::file_url::FileUrls;
-use crate::os::files::follow_access_key;
+use crate::os::stores::follow_credentials;
+
 use crate::os::key_files::KeyFiles;
 use crate::peers::PeerTokens;
 
@@ -36,8 +38,8 @@ pub struct FileOptions {
     /// Region of the bucket. Default: AWS_REGION, or us-east-1.
     #[arg(long, env = "CHATCELLS_FILES_REGION", value_name = "REGION")]
     pub files_region: Option<String>,
-    /// JSON file with accessKeyId and secretAccessKey for the bucket. It is reloaded every second. Default: the AWS_*
-    /// variables.
+    /// JSON file with accessKeyId and secretAccessKey for the bucket. It is reloaded every second. Default: files named
+    /// after the AWS_* variables beside it, or those variables.
     #[arg(long, env = "CHATCELLS_FILES_CREDENTIALS", value_name = "FILE")]
     pub files_credentials: Option<PathBuf>,
     /// Answer downloads with a redirect to the bucket.
@@ -48,22 +50,30 @@ pub struct FileOptions {
 impl FileOptions {
     /// `None` if attachments are off. Accesses no store.
     pub(crate) fn open(&self, key_files: &KeyFiles, tokens: PeerTokens) -> anyhow::Result<Option<Files>> {
-        let store: Arc<dyn FileStore> = match (self.bucket()?, &self.files_dir) {
+        let bucket = self.bucket()?;
+        let store: Arc<dyn FileStore> = match (&bucket, &self.files_dir) {
             (Some(bucket), _) => {
-                let key = self.files_credentials.as_deref().map(|file| follow_access_key(file, key_files));
-                Arc::new(S3Files::new(&bucket, key).context("failed to open the bucket for attachments")?)
+                let credentials = follow_credentials(self.files_credentials.as_deref(), key_files)?;
+                Arc::new(S3Store::new(bucket, &credentials).context("failed to open the bucket for attachments")?)
             }
             (None, Some(folder)) => Arc::new(FolderFiles::new(folder)),
             (None, None) => return Ok(None),
         };
         let urls = FileUrls::new(move || tokens.values());
-        Ok(Some(Files { size_max: self.files_size_max, store, urls, redirect: self.files_redirect }))
+        Ok(Some(Files {
+            size_max: self.files_size_max,
+            store,
+            urls,
+            redirect: self.files_redirect,
+            bucket,
+            custody: Default::default(),
+        }))
     }
 
     /// The origin to which downloads are redirected, if they are.
     pub(crate) fn redirect_origin(&self) -> anyhow::Result<Option<String>> {
         let bucket = self.bucket()?.filter(|_| self.files_redirect);
-        Ok(bucket.map(|bucket| S3Files::origin(&bucket)))
+        Ok(bucket.map(|bucket| bucket.origin()))
     }
 
     fn bucket(&self) -> anyhow::Result<Option<Bucket>> {

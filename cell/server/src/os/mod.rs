@@ -10,7 +10,6 @@ pub mod drain;
 pub(crate) mod endpoint;
 pub mod entropy;
 mod file;
-pub(crate) mod files;
 mod gathered;
 pub mod key_files;
 pub mod key_set;

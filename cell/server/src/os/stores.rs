@@ -1,86 +1,116 @@
-//! Opens backup stores with the keys and credentials on this machine.
+//! Follows the files that backups and attachments need on this machine: keys, credentials, the cluster's uid and its settings.
 
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::Context;
-use async_trait::async_trait;
-use bytes::Bytes;
 use cell_admin::input;
-use cell_backup::store::{Call, Cause, Error};
-use cell_backup::{Credentials, Key, Listed, Location, Store};
-use cell_raft::runtime::run_blocking;
+use cell_backup::store::{AccessKey, SharedAccessKey};
+use cell_backup::{ClusterSettings, Credentials, Key};
+use tokio::sync::watch;
 
+use super::key_files::KeyFiles;
 use super::process::read_secret;
+use crate::backup::CurrentKey;
 
-/// The files that are read from a folder of credentials.
-const VARIABLES: [&str; 5] =
-    ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION"];
+/// A folder of credentials can name the region in these files.
+const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 pub(crate) fn read_key(file: &Path) -> anyhow::Result<Arc<Key>> {
     let key = read_secret(file)?.parse().with_context(|| format!("invalid backup key in {}", file.display()))?;
     Ok(Arc::new(key))
 }
 
-/// A folder or a bucket that is opened on first use, and again after access was denied. Missing credentials therefore stop
-/// only the backup, and a replaced Secret takes effect without a restart.
-pub(crate) struct LazyStore {
-    location: Location,
-    credentials_folder: Option<PathBuf>,
-    open: Mutex<Option<Arc<dyn Store>>>,
+/// Fails if the key is unusable now. Later it passes the failure on, so that no backup continues under a key that is gone.
+pub(crate) fn follow_key(file: &Path, key_files: &KeyFiles) -> anyhow::Result<CurrentKey> {
+    let (sender, key) = watch::channel(Ok(read_key(file)?));
+    // A pipe can be read only once.
+    if file.is_file() {
+        let path = file.to_owned();
+        key_files.follow_optional("the backup key", file, &[], move |_, _, _| {
+            sender.send_modify(|key| *key = read_key(&path).map_err(|error| format!("{error:#}")));
+            Ok(())
+        });
+    }
+    Ok(key)
 }
 
-impl LazyStore {
-    pub(crate) fn new(location: Location, credentials_folder: Option<PathBuf>) -> Self {
-        Self { location, credentials_folder, open: Mutex::default() }
-    }
-
-    async fn store(&self, call: Call, name: &str) -> Result<Arc<dyn Store>, Error> {
-        if let Some(store) = self.open.lock().expect("no panic under this lock").clone() {
-            return Ok(store);
-        }
-        let (location, folder) = (self.location.clone(), self.credentials_folder.clone());
-        let opened = run_blocking(move || anyhow::Ok(location.open(&credentials(folder.as_deref())?)?)).await;
-        let store = opened.map_err(|error| call.failed(name, Cause::Invalid(format!("{error:#}"))))?;
-        Ok(self.open.lock().expect("no panic under this lock").insert(store).clone())
-    }
-
-    fn close_if_denied(&self, error: &Error) {
-        if matches!(error.cause, Cause::Denied(_) | Cause::Invalid(_)) {
-            *self.open.lock().expect("no panic under this lock") = None;
-        }
-    }
-}
-
-#[async_trait]
-impl Store for LazyStore {
-    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
-        self.store(Call::Put, name).await?.put(name, bytes).await.inspect_err(|error| self.close_if_denied(error))
-    }
-
-    async fn get(&self, name: &str) -> Result<Bytes, Error> {
-        self.store(Call::Get, name).await?.get(name).await.inspect_err(|error| self.close_if_denied(error))
-    }
-
-    async fn list(&self, prefix: &str) -> Result<Vec<Listed>, Error> {
-        self.store(Call::List, prefix).await?.list(prefix).await.inspect_err(|error| self.close_if_denied(error))
-    }
-
-    async fn delete(&self, name: &str) -> Result<(), Error> {
-        self.store(Call::Delete, name).await?.delete(name).await.inspect_err(|error| self.close_if_denied(error))
-    }
-}
-
-/// A file takes precedence over the environment variable of its name.
-fn credentials(folder: Option<&Path>) -> anyhow::Result<Credentials> {
-    let mut credentials = Credentials::from_env();
-    for (name, file) in folder.into_iter().flat_map(|folder| VARIABLES.map(|name| (name, folder.join(name)))) {
-        match input::read_text(&file, input::SECRET_LEN_MAX) {
-            Ok(value) => credentials = credentials.with([(name, value)]),
+/// The access key in `file` or in the `AWS_*` files beside it, and otherwise the environment. Missing or broken credentials stop
+/// only the calls to their store, so the process starts without them.
+pub(crate) fn follow_credentials(file: Option<&Path>, key_files: &KeyFiles) -> anyhow::Result<Credentials> {
+    let key = SharedAccessKey::default();
+    let mut credentials = Credentials::from_env().following(key.clone());
+    let Some(file) = file else { return Ok(credentials) };
+    for name in REGION_VARIABLES {
+        match input::read_text(&file.with_file_name(name), input::SECRET_LEN_MAX) {
+            Ok(region) => credentials = credentials.with([(name, region)]),
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(error).with_context(|| format!("failed to read {}", file.display())),
+            Err(error) => {
+                return Err(error).with_context(|| format!("failed to read {name} beside {}", file.display()));
+            }
         }
     }
+    let json = name_of(file);
+    let names = [&[json.as_str()], &AccessKey::ENTRIES[..]].concat();
+    let entry = json.clone();
+    key_files.follow_optional(&format!("the S3 credentials {json}"), file, &names, move |files, _, _| {
+        key.replace(AccessKey::from_entries(&entry, |name| files.get(name).map(Vec::as_slice))?);
+        Ok(())
+    });
     Ok(credentials)
+}
+
+/// `None` while the file does not exist. The operator adds it to the Secret of a cluster that is running.
+pub(crate) fn follow_uid(file: &Path, key_files: &KeyFiles) -> watch::Receiver<Option<u128>> {
+    let (sender, uid) = watch::channel(None);
+    follow(file, "the cluster's uid", key_files, move |content| {
+        let Some(content) = content else { return Ok(()) };
+        let uid = u128::from_str_radix(String::from_utf8_lossy(content).trim(), 16);
+        sender.send_replace(Some(uid.context("expected 32 hexadecimal digits")?));
+        Ok(())
+    });
+    uid
+}
+
+/// Keeps `spec`, `secrets` and `api_keys` up to date.
+pub(crate) fn follow_settings(
+    initial: ClusterSettings,
+    file: &Path,
+    api_keys: Option<&Path>,
+    key_files: &KeyFiles,
+) -> watch::Receiver<ClusterSettings> {
+    let (sender, settings) = watch::channel(initial);
+    if let Some(api_keys) = api_keys {
+        let sender = sender.clone();
+        follow(api_keys, "the API keys for the backup", key_files, move |content| {
+            // The API port reports a broken file.
+            if let Ok(keys) = content.map(serde_json::from_slice).transpose() {
+                sender.send_modify(|settings| settings.api_keys = keys.unwrap_or_default());
+            }
+            Ok(())
+        });
+    }
+    follow(file, "the settings for the backup", key_files, move |content| {
+        let ClusterSettings { spec, secrets, .. } =
+            content.map(serde_json::from_slice).transpose()?.unwrap_or_default();
+        sender.send_modify(|settings| (settings.spec, settings.secrets) = (spec, secrets));
+        Ok(())
+    });
+    settings
+}
+
+fn follow(
+    file: &Path,
+    what: &str,
+    key_files: &KeyFiles,
+    load: impl Fn(Option<&[u8]>) -> anyhow::Result<()> + Send + 'static,
+) {
+    let name = name_of(file);
+    key_files
+        .follow_optional(what, file, &[&name.clone()], move |files, _, _| load(files.get(&name).map(Vec::as_slice)));
+}
+
+fn name_of(file: &Path) -> String {
+    file.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }

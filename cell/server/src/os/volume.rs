@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use cell_raft::seams::Volume;
+use cell_raft::seams::{FileIdentity, Volume};
 use cell_types::Space;
 use redb::StorageBackend;
 
@@ -116,6 +116,28 @@ impl Volume for FolderVolume {
         // The unit of `st_blocks`, whatever the file system's block size.
         Some(fs::metadata(self.folder.join(name)).ok()?.blocks() * 512)
     }
+
+    fn file_identity(&self, names: &[&str]) -> io::Result<Option<FileIdentity>> {
+        let created: io::Result<Vec<_>> =
+            names.iter().map(|name| Ok(identity(&fs::metadata(self.folder.join(name))?))).collect();
+        // Nothing of ours writes to this file.
+        let lock = self.lock.metadata()?;
+        Ok(Some(FileIdentity {
+            created: created?.join(" "),
+            touched: format!("{}.{}", lock.ctime(), lock.ctime_nsec()),
+        }))
+    }
+}
+
+/// The kubelet creates `/etc/hosts` once for each pod. `None` without a time of creation, because inode numbers are reused.
+pub fn pod_identity() -> Option<String> {
+    fs::metadata("/etc/hosts").ok().filter(|hosts| hosts.created().is_ok()).map(|hosts| identity(&hosts))
+}
+
+/// Without the device number, which can change with every mount.
+fn identity(file: &fs::Metadata) -> String {
+    let created = file.created().ok().and_then(|created| created.duration_since(std::time::UNIX_EPOCH).ok());
+    format!("{}@{}", file.ino(), created.unwrap_or_default().as_nanos())
 }
 
 /// Of the file system that a folder is in, or would be made in.

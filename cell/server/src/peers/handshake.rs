@@ -396,4 +396,13 @@ mod tests {
             Err(Error::TimedOut)
         ));
     }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::{assert_all, is};
+        for purpose in ["raft", "sessions", "commands", "gossip", "backup", "api", "grant"] {
+            assert_all(&format!("{purpose} > handshake"), is::<(Greeting, Levels, Option<Postscript>)>);
+            assert_all(&format!("{purpose} < handshake"), is::<(Result<(), Refusal>, Levels, Option<Postscript>)>);
+        }
+    }
 }

@@ -52,6 +52,11 @@ impl Pieces {
         self.stored.note(ranges);
     }
 
+    /// By gossip, which knows them even if the cell has lost its volumes.
+    pub(crate) fn ranges_of_own_cell(&self) -> Vec<cell_types::KeyRange> {
+        self.board.ranges_of(&self.mesh.belonging().cell)
+    }
+
     /// The ranges that a cell's backup has held for ten seconds; none if its leader does not respond.
     pub(crate) async fn stored_by(&self, cell: &CellName) -> Vec<OwnedRange> {
         let Some((leader, _)) = self.board.replica(cell, 0) else { return Vec::new() };

@@ -157,4 +157,11 @@ mod tests {
         let responses = [Response::Done, listed, Response::Stored(Vec::new()), Response::Failed(Cause::NotFound)];
         assert_eq!(postcard::to_stdvec(&responses).unwrap(), b"\0\x01\0\x01\x01a\x02\0\x03\0");
     }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::{assert_all, is};
+        assert_all("backup > data", |frame| frame.starts_with(b"CCPC") || is::<(Request, usize)>(frame));
+        assert_all("backup < data", |frame| frame.starts_with(b"CCPC") || is::<(Response, usize)>(frame));
+    }
 }

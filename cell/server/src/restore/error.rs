@@ -21,6 +21,8 @@ pub enum Error {
     Seal(#[from] seal::Error),
     #[error(transparent)]
     Chain(#[from] chain::Error),
+    #[error(transparent)]
+    Attachment(#[from] cell_backup::files::CopyError),
     #[error("the store contains no complete backup of any cell")]
     NoCells,
     #[error(
@@ -69,5 +71,21 @@ impl Error {
             | Self::Object { name, .. } => Some(name),
             _ => None,
         }
+    }
+}
+
+impl From<cell_backup::settings::Error> for Error {
+    fn from(error: cell_backup::settings::Error) -> Self {
+        match error {
+            cell_backup::settings::Error::Store(error) => error.into(),
+            cell_backup::settings::Error::Seal(error) => error.into(),
+        }
+    }
+}
+
+impl Error {
+    /// A full disk is not the object's fault.
+    pub(super) fn of_object(name: String, error: io::Error) -> Self {
+        if error.kind() == io::ErrorKind::StorageFull { Self::Volume(error) } else { Self::Object { name, error } }
     }
 }

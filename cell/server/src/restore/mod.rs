@@ -6,6 +6,7 @@
 //! step         enters the log; resync: the leader then drives the walks through the cell's rows
 //! ```
 
+mod attachments;
 mod error;
 mod notes;
 mod plan;
@@ -16,8 +17,10 @@ mod source;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use attachments::Uploads;
 pub use error::Error;
 pub use plan::{StoreContents, check_store};
-pub use replay::verify_chain;
+pub(crate) use replay::{File, load_chain, read_chain};
+
 pub use service::Restorer;
 pub use source::{OpenSource, Source, SourceKind, Sources};

@@ -1,18 +1,15 @@
 //! Selects the chain that restores a cell, and refuses what can be known to fail without loading it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_backup::catalog::Tip;
-use cell_backup::{Catalog, Chain, ClusterFile, Done, Log, State, Target, cell_prefix, chain};
+use cell_backup::{Catalog, Chain, ClusterFile, ClusterSettings, Done, Log, State, Target, cell_prefix, chain};
 use cell_types::restore::Loaded;
 use cell_types::{CellName, ClusterId, Era, KeyRange, Level, Timestamp};
 
 use super::source::Reader;
 use super::{Error, Source};
-
-/// An idle cell stores a heartbeat every minute. A backup that ends no longer than this before a time has missed nothing.
-const IDLE_MAX: Duration = Duration::from_secs(75);
 
 /// What a store holds of a whole cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +19,11 @@ pub struct StoreContents {
     pub cells: BTreeMap<CellName, Loaded>,
     /// No cell owned these at its restore point. The source of a move may still hold a copy, which only a load finds.
     pub ranges_without_copy: Vec<KeyRange>,
+    /// Every cell that has objects, including decommissioned ones.
+    pub names_used: BTreeSet<CellName>,
+    /// Of any object or range.
+    pub highest_era: Era,
+    pub settings: Option<ClusterSettings>,
 }
 
 pub(super) struct Plan {
@@ -34,11 +36,22 @@ pub(super) struct Plan {
 pub async fn check_store(source: &Source, at: Option<Timestamp>) -> Result<StoreContents, Error> {
     let reader = Reader { source: source.clone(), patience: Duration::ZERO };
     let ClusterFile { cluster, .. } = ClusterFile::read(&*source.store).await?;
-    let plans = plan_cluster(&reader, at, Level::NEWEST).await?;
+    let catalog = reader.catalog("").await?;
+    let plans = plan_cluster(&reader, &catalog, at, Level::NEWEST).await?;
+    let names_used: BTreeSet<_> = catalog.cells().cloned().collect();
+    let eras = plans.values().map(|plan| plan.expected.highest_era);
+    let highest_era = eras.chain(names_used.iter().map(|cell| stored_era(&catalog, cell))).max().unwrap_or_default();
     let ranges_without_copy = not_owned(&plans);
     let mut cells: BTreeMap<_, _> = plans.into_iter().map(|(cell, plan)| (cell, plan.expected)).collect();
     cells.retain(|_, loaded| !loaded.copies.is_empty() || !ranges_without_copy.is_empty());
-    Ok(StoreContents { cluster, cells, ranges_without_copy })
+    Ok(StoreContents {
+        cluster,
+        cells,
+        ranges_without_copy,
+        names_used,
+        highest_era,
+        settings: reader.settings().await?,
+    })
 }
 
 /// For a cell that returns to a running cluster.
@@ -74,7 +87,9 @@ pub(super) async fn plan_member(
     let catalog = reader.catalog(&cell_prefix(cell)).await?;
     match catalog.chain(cell, target(at)) {
         // Only the other cells' backups can show whether that is harmless.
-        Err(error) if is_outside(&error) => Ok(plan_cluster(reader, at, supported).await?.remove(cell)),
+        Err(error) if is_outside(&error) => {
+            Ok(plan_cluster(reader, &reader.catalog("").await?, at, supported).await?.remove(cell))
+        }
         chain => check_chain(reader, &catalog, chain?, supported).await.map(Some),
     }
 }
@@ -82,25 +97,22 @@ pub(super) async fn plan_member(
 /// A cell whose backup does not include the time is left out if the others own every key.
 async fn plan_cluster(
     reader: &Reader,
+    catalog: &Catalog,
     at: Option<Timestamp>,
     supported: Level,
 ) -> Result<BTreeMap<CellName, Plan>, Error> {
-    let catalog = reader.catalog("").await?;
     let chains: Vec<_> = catalog.cells().map(|cell| (cell.clone(), catalog.chain(cell, target(at)))).collect();
-    let is_time_stored = chains.iter().any(|(_, chain)| chain.is_ok());
+
     let (mut plans, mut outside) = (BTreeMap::new(), None);
     for (cell, chain) in chains {
         let chain = match chain {
-            Err(chain::Error::TooLate { at, until, .. }) if is_time_stored && at.since(until) <= IDLE_MAX => {
-                catalog.chain(&cell, Target::At(until))?
-            }
             Err(error) if is_outside(&error) => {
                 outside.get_or_insert(error);
                 continue;
             }
             chain => chain?,
         };
-        plans.insert(cell, check_chain(reader, &catalog, chain, supported).await?);
+        plans.insert(cell, check_chain(reader, catalog, chain, supported).await?);
     }
     match outside {
         Some(error) if !not_owned(&plans).is_empty() => Err(error.into()),
@@ -119,8 +131,7 @@ async fn check_chain(reader: &Reader, catalog: &Catalog, chain: Chain, supported
     let tip = last.map_or_else(|| Tip::Base(chain.base.clone()), |log| Tip::Log(log.clone()));
     let state = read_state(reader, tip, supported).await?;
     let copies: Vec<_> = state.ranges.iter().map(|owned| (owned.range, owned.epoch)).collect();
-    let stored = catalog.highest_era(&chain.base.writer.cell).unwrap_or_default();
-    let stored = Era::new(u32::try_from(stored).unwrap_or(u32::MAX));
+    let stored = stored_era(catalog, &chain.base.writer.cell);
     let highest_era = copies.iter().map(|(_, epoch)| Era::of_epoch(*epoch)).fold(stored, Era::max);
     let expected = Loaded { until: Some(chain.stored_until), copies, highest_era, ..Loaded::default() };
     Ok(Plan { chain, expected })
@@ -144,6 +155,10 @@ async fn read_state(reader: &Reader, object: Tip, supported: Level) -> Result<St
         State { level, .. } if level > supported => Err(Error::NewerLevel { name, level, supported }),
         state => Ok(state),
     }
+}
+
+fn stored_era(catalog: &Catalog, cell: &CellName) -> Era {
+    Era::new(u32::try_from(catalog.highest_era(cell).unwrap_or_default()).unwrap_or(u32::MAX))
 }
 
 fn target(at: Option<Timestamp>) -> Target {

@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cell_backup::{Chain, Key, Log};
+use cell_backup::{Chain, Key, Log, LogName, cell_prefix};
 use cell_core::Chunk;
+use cell_raft::check::{BaseCheck, check_entries};
 use cell_raft::load::Loader;
 use cell_raft::runtime::run_blocking;
 use futures_util::StreamExt;
@@ -27,29 +28,48 @@ const VERIFY_PATIENCE: Duration = Duration::from_secs(10);
 /// Takes the bytes that are loaded, and those of the whole chain.
 pub(super) type Progress<'a> = &'a (dyn Fn(u64, u64) + Send + Sync);
 
-/// Loads the chain into a scratch file, and removes the file. It stops at the first object that is missing or wrong.
-pub async fn verify_chain(source: &Source, chain: &Chain, loader: Loader, progress: Progress<'_>) -> Result<(), Error> {
-    let (reader, file) = (Reader { source: source.clone(), patience: VERIFY_PATIENCE }, File::new(loader));
-    let replayed = replay(&reader, chain, &file, progress).await;
-    file.discard().await;
-    replayed
+/// Loads the chain into a scratch file. It stops at the first object that is missing or wrong.
+pub(crate) async fn load_chain(
+    source: &Source,
+    chain: &Chain,
+    file: &File,
+    progress: Progress<'_>,
+) -> Result<(), Error> {
+    replay(&Reader { source: source.clone(), patience: VERIFY_PATIENCE }, chain, file, progress).await
+}
+
+/// The same without a file: every object is decrypted and decoded, and must continue its predecessor.
+pub(crate) async fn read_chain(source: &Source, chain: &Chain, progress: Progress<'_>) -> Result<(), Error> {
+    let reader = Reader { source: source.clone(), patience: VERIFY_PATIENCE };
+    let mut count = counter(chain, progress);
+    let (done, header) = (read_done(&reader, chain).await?, read_header(&reader, chain).await?);
+    let mut base = BaseCheck::begin(&header).map_err(|error| Error::of_object(chain.base.chunk(1), error))?;
+    let mut chunks = read_chunks(&reader, chain, done.chunks);
+    while let Some((name, chunk)) = chunks.next().await {
+        let (chunk, len) = chunk?;
+        base.add(chunk).map_err(|error| Error::of_object(name, error))?;
+        count(len);
+    }
+    base.finish(chain.base.index, done.state.digest).map_err(|error| Error::of_object(chain.base.done(), error))?;
+    let mut logs = reader.read_ahead(chain.logs.clone(), LOGS_AHEAD, |key, name, sealed| {
+        let entries = Log::open(key, name, &sealed)?.entries;
+        check_entries(name.first, &entries)
+            .map(|()| sealed.len())
+            .map_err(|error| Error::of_object(name.to_string(), error))
+    });
+    while let Some((_, len)) = logs.next().await {
+        count(len?);
+    }
+    Ok(())
 }
 
 /// Stops after the last entry whose log time is not later than `chain.stored_until`.
 pub(super) async fn replay(reader: &Reader, chain: &Chain, file: &File, progress: Progress<'_>) -> Result<(), Error> {
-    let (total, mut loaded) = (chain.base_bytes + chain.log_bytes, 0);
-    let mut count = |bytes: usize| {
-        loaded += bytes as u64;
-        progress(loaded.min(total), total);
-    };
-    let (done, first) = (read_done(reader, chain).await?, chain.base.chunk(1));
-    let name = first.clone();
-    let header = reader.read(&first, move |key, sealed| key.open(&name, &sealed)).await?;
-    file.load(first, move |loader| loader.begin_base(&header)).await?;
+    let mut count = counter(chain, progress);
+    let (done, header) = (read_done(reader, chain).await?, read_header(reader, chain).await?);
+    file.load(chain.base.chunk(1), move |loader| loader.begin_base(&header)).await?;
 
-    let names = (2..=done.chunks).map(|number| chain.base.chunk(number)).collect();
-    let mut chunks =
-        reader.read_ahead(names, CHUNKS_AHEAD, |key, name: &String, sealed| open_chunk(key, name, &sealed));
+    let mut chunks = read_chunks(reader, chain, done.chunks);
     while let Some((name, chunk)) = chunks.next().await {
         let (chunk, len) = chunk?;
         file.load(name, move |loader| loader.write_chunk(&chunk)).await?;
@@ -58,8 +78,15 @@ pub(super) async fn replay(reader: &Reader, chain: &Chain, file: &File, progress
     let index = chain.base.index;
     file.load(chain.base.done(), move |loader| loader.check(index, done.state.digest)).await?;
 
-    let mut logs = reader.read_ahead(chain.logs.clone(), LOGS_AHEAD, |_, _, sealed| Ok(sealed));
+    let read_logs = |names| reader.read_ahead(names, LOGS_AHEAD, |_, _, sealed| Ok(sealed));
+    let mut logs = read_logs(chain.logs.clone());
     while let Some((name, sealed)) = logs.next().await {
+        if matches!(&sealed, Err(Error::Store(error)) if error.is_not_found())
+            && let Some(rest) = merged_since(reader, chain, &name).await?
+        {
+            logs = read_logs(rest);
+            continue;
+        }
         let (sealed, key, until) = (sealed?, reader.source.key.clone(), chain.stored_until);
         let (text, len) = (name.to_string(), sealed.len());
         let apply = move |loader: &mut Loader| {
@@ -69,13 +96,45 @@ pub(super) async fn replay(reader: &Reader, chain: &Chain, file: &File, progress
                 // The digest is that of the object's last entry.
                 if is_whole { loader.check(name.last, log.state.digest) } else { Ok(()) }
             });
-            checked.map_err(|error| Error::Object { name: text, error })
+            checked.map_err(|error| Error::of_object(text, error))
         };
         file.with(apply).await?;
         count(len);
     }
-    progress(total, total);
+    count(usize::MAX);
     Ok(())
+}
+
+/// The rest of the chain, if a leader has merged the missing object into another since the listing.
+async fn merged_since(reader: &Reader, chain: &Chain, missing: &LogName) -> Result<Option<Vec<LogName>>, Error> {
+    let catalog = reader.catalog(&cell_prefix(&missing.writer.cell)).await?;
+    let rest = catalog.logs_from(&chain.base, chain.stored_until).into_iter().filter(|log| log.last >= missing.first);
+    let rest: Vec<_> = rest.collect();
+    let is_whole = rest.last().is_some_and(|last| last.last >= chain.last_index) && !rest.contains(missing);
+    Ok(is_whole.then_some(rest))
+}
+
+/// Takes the length of each object that was read.
+fn counter(chain: &Chain, progress: Progress<'_>) -> impl FnMut(usize) {
+    let (total, mut loaded) = (chain.base_bytes + chain.log_bytes, 0_u64);
+    move |bytes| {
+        loaded = loaded.saturating_add(bytes as u64);
+        progress(loaded.min(total), total);
+    }
+}
+
+async fn read_header(reader: &Reader, chain: &Chain) -> Result<Bytes, Error> {
+    let name = chain.base.chunk(1);
+    reader.read(&name.clone(), move |key, sealed| key.open(&name, &sealed)).await
+}
+
+fn read_chunks(
+    reader: &Reader,
+    chain: &Chain,
+    chunks: u32,
+) -> impl futures_util::Stream<Item = (String, Result<(Chunk, usize), Error>)> + Unpin {
+    let names = (2..=chunks).map(|number| chain.base.chunk(number)).collect();
+    reader.read_ahead(names, CHUNKS_AHEAD, |key, name: &String, sealed| open_chunk(key, name, &sealed))
 }
 
 /// Also returns the length of the object.
@@ -86,10 +145,10 @@ fn open_chunk(key: &Key, name: &str, sealed: &Bytes) -> Result<(Chunk, usize), E
 }
 
 /// A loader whose work runs on a blocking thread.
-pub(super) struct File(Arc<Mutex<Loader>>);
+pub(crate) struct File(Arc<Mutex<Loader>>);
 
 impl File {
-    pub(super) fn new(loader: Loader) -> Self {
+    pub(crate) fn new(loader: Loader) -> Self {
         Self(Arc::new(Mutex::new(loader)))
     }
 
@@ -99,7 +158,7 @@ impl File {
     }
 
     /// Removes the file, unless it was staged. The next start removes it, too.
-    pub(super) async fn discard(self) {
+    pub(crate) async fn discard(self) {
         if let Err(error) = self.with(Loader::discard).await {
             tracing::warn!(%error, "failed to remove a temporary state file");
         }
@@ -110,6 +169,6 @@ impl File {
         name: String,
         work: impl FnOnce(&mut Loader) -> io::Result<()> + Send + 'static,
     ) -> Result<(), Error> {
-        self.with(work).await.map_err(|error| Error::Object { name, error })
+        self.with(work).await.map_err(|error| Error::of_object(name, error))
     }
 }

@@ -3,6 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use cell_backup::ClusterFile;
+use cell_backup::settings::Attachments;
 use cell_backup::store::Call;
 use cell_core::{Command, Reply, State};
 use cell_raft::load::Loader;
@@ -16,7 +18,7 @@ use super::notes::add_notes;
 use super::plan::{Plan, plan_member, plan_single};
 use super::replay::{File, replay};
 use super::source::{Reader, retry};
-use super::{Error, OpenSource, SourceKind, Sources, StoreContents, check_store, resync};
+use super::{Error, OpenSource, Source, SourceKind, Sources, StoreContents, attachments, check_store, resync};
 use crate::application::Subscription;
 use crate::calls::records_all;
 use crate::pieces::Pieces;
@@ -25,7 +27,7 @@ use crate::vital;
 /// A load fails when the store has been unreachable for so long.
 const LOAD_PATIENCE: Duration = Duration::from_secs(60);
 
-/// A load that needs the store only for its notes continues without them after so long.
+/// A load that needs the store only for its notes reports after so long that it lacks them.
 const NOTES_PATIENCE: Duration = Duration::from_secs(10);
 
 pub struct Restorer {
@@ -55,12 +57,17 @@ impl Restorer {
         Arc::new(Self { replica, sources, pieces, subscriptions, current: Mutex::new(None) })
     }
 
-    /// What a load would find, without the notes. It changes nothing.
+    /// What a load would find, without the contents of the notes. It changes nothing.
     pub async fn inspect(&self, source: LoadSource) -> Result<Loaded, Error> {
-        match source {
-            LoadSource::Replica => self.replica.try_own_log().await.map_err(Error::OwnLog),
-            _ => Ok(self.plan(source, Duration::ZERO).await?.map(|(_, plan)| plan.expected).unwrap_or_default()),
-        }
+        let loaded = match source {
+            LoadSource::Replica => self.replica.try_own_log().await.map_err(Error::OwnLog)?,
+            LoadSource::Nothing => Loaded::default(),
+            _ => {
+                return Ok(self.plan(source, Duration::ZERO).await?.map(|(_, plan)| plan.expected).unwrap_or_default());
+            }
+        };
+        let loaded = self.complete(source, loaded, Duration::ZERO).await;
+        Ok(Loaded { revocations: Vec::new(), erasures: Vec::new(), ..loaded })
     }
 
     /// The cells in the store of `spec.restore`.
@@ -127,24 +134,31 @@ impl Restorer {
     }
 
     async fn stage(&self, era: Era, volume: VolumeId, source: LoadSource, file: &File) -> Result<Loaded, Error> {
-        let Some((reader, Plan { chain, expected })) = self.plan(source, LOAD_PATIENCE).await? else {
-            let mut loaded = match source {
+        let plan = self.plan(source, LOAD_PATIENCE).await?;
+        let Some((reader, Plan { chain, expected })) = plan else {
+            let loaded = match source {
                 LoadSource::Replica => self.replica.stage_own_log(era, volume).await.map_err(Error::OwnLog)?,
                 _ => file.with(Loader::stage).await.map_err(Error::Volume)?,
             };
-            // These sources are the way out when the store is lost, so they must not depend on it.
-            if matches!(source, LoadSource::Replica | LoadSource::Nothing)
-                && let Err(error) = self.add_own_notes(&mut loaded).await
-            {
-                tracing::error!(%error, "erasures and revocations from after the restore point cannot be repeated");
-                loaded.notes_error = Some(error.to_string());
+            let is_own = matches!(source, LoadSource::Replica | LoadSource::Nothing);
+            return Ok(if is_own { self.complete(source, loaded, NOTES_PATIENCE).await } else { loaded });
+        };
+        let stored = match reader.settings().await {
+            // They only say where the attachments are, and a cell must not stay lost for that.
+            Err(Error::Seal(error)) if matches!(source, LoadSource::Backup { .. }) => {
+                tracing::warn!(%error, "restoring without the stored settings");
+                self.sources.files.as_ref().map(|files| files.attachments())
             }
-            return Ok(loaded);
+            settings => settings?.and_then(|settings| settings.attachments),
         };
         let progress = |bytes_done, bytes_total| self.report(era, LoadState::Running { bytes_done, bytes_total });
         replay(&reader, &chain, file, &progress).await?;
         if matches!(source, LoadSource::OtherStore { .. }) {
             file.with(Loader::forget_signing_keys).await.map_err(Error::Volume)?;
+            retry(LOAD_PATIENCE, || self.inherit_stores(&reader, stored.as_ref())).await?;
+        }
+        if let (Some(files), Some(Attachments::Copied)) = (&self.sources.files, &stored) {
+            attachments::bring_back(&reader, file, files).await?;
         }
         let staged = file.with(Loader::stage).await.map_err(Error::Volume)?;
         let mut loaded =
@@ -173,8 +187,30 @@ impl Restorer {
         }
     }
 
-    async fn add_own_notes(&self, loaded: &mut Loaded) -> Result<(), Error> {
-        let Some(reader) = self.open(&self.sources.backup, NOTES_PATIENCE).await? else { return Ok(()) };
+    /// Only once the state is loaded, so that a wrong key or a damaged backup leaves the stores to their owner.
+    async fn inherit_stores(&self, source: &Reader, attachments: Option<&Attachments>) -> Result<(), Error> {
+        if let Some(files) = &self.sources.files {
+            let predecessor = ClusterFile::read(&*source.source.store).await?;
+            attachments::settle_owner(files, &predecessor, attachments, self.sources.takes_over).await?;
+        }
+        let own = self.open(&self.sources.backup, Duration::ZERO).await?.filter(|_| self.sources.takes_over);
+        if let Some(Source { store, kind: SourceKind::Own(cluster), .. }) = own.map(|reader| reader.source) {
+            cluster.take_over(&*store).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds to a state that does not come from a store what the store and the other cells know.
+    async fn complete(&self, source: LoadSource, mut loaded: Loaded, patience: Duration) -> Loaded {
+        loaded.notes_error = self.add_own_notes(&mut loaded, patience).await.err().map(|error| error.to_string());
+        if source == LoadSource::Nothing {
+            loaded.last_owned = self.pieces.ranges_of_own_cell();
+        }
+        loaded
+    }
+
+    async fn add_own_notes(&self, loaded: &mut Loaded, patience: Duration) -> Result<(), Error> {
+        let Some(reader) = self.open(&self.sources.backup, patience).await? else { return Ok(()) };
         reader.check_cluster().await?;
         add_notes(&reader, loaded).await
     }

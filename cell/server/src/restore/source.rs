@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cell_backup::{Catalog, ClusterFile, Key, Store, store};
+use cell_backup::{Catalog, ClusterFile, ClusterSettings, Key, Store, store};
 use cell_raft::runtime::{run_blocking, spawn};
 use futures_util::{Stream, StreamExt, stream};
 use tokio::time::{Instant, sleep};
 
 use super::Error;
+use crate::application::Files;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -38,11 +39,14 @@ pub type OpenSource = Arc<dyn Fn() -> Result<Option<Source>, String> + Send + Sy
 pub struct Sources {
     pub backup: OpenSource,
     pub other: OpenSource,
+    /// Both are the same store, which a restore takes from the cluster that it replaces.
+    pub takes_over: bool,
+    pub files: Option<Files>,
 }
 
 impl Default for Sources {
     fn default() -> Self {
-        Self { backup: Arc::new(|| Ok(None)), other: Arc::new(|| Ok(None)) }
+        Self { backup: Arc::new(|| Ok(None)), other: Arc::new(|| Ok(None)), takes_over: false, files: None }
     }
 }
 
@@ -66,6 +70,14 @@ impl Reader {
     pub(super) async fn catalog(&self, prefix: &str) -> Result<Catalog, Error> {
         let listing = retry(self.patience, || self.source.store.list(prefix)).await?;
         Ok(run_blocking(move || Catalog::new(&listing)).await)
+    }
+
+    /// `None` for the store `cells`, and for a backup of release 0.2.0.
+    pub(super) async fn settings(&self) -> Result<Option<ClusterSettings>, Error> {
+        if matches!(self.source.kind, SourceKind::Cells) {
+            return Ok(None);
+        }
+        retry(self.patience, || ClusterSettings::read(&*self.source.store, &self.source.key)).await
     }
 
     /// Fetches an object, and calls `open` with it on a blocking thread.

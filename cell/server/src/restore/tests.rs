@@ -20,9 +20,9 @@ use futures_util::future::BoxFuture;
 
 use super::notes::add_notes;
 use super::plan::{plan_member, plan_single};
-use super::replay::{File, replay};
+use super::replay::{File, load_chain, read_chain, replay};
 use super::source::Reader;
-use super::{Error, Source, SourceKind, check_store, verify_chain};
+use super::{Error, Source, SourceKind, check_store};
 use crate::os::clock::SystemClock;
 use crate::os::entropy::SystemEntropy;
 use crate::os::volume::FolderVolume;
@@ -206,8 +206,14 @@ async fn a_verification_compares_the_digest_after_each_object_and_leaves_no_file
     let backup = Backup::new().await;
     let (reader, files) = (backup.reader(), backup.volume.list().unwrap().len());
     let chain = plan_single(&reader, &writer("c0").cell, None, Level::NEWEST).await.unwrap().chain;
-    let verify = async || verify_chain(&reader.source, &chain, backup.replica.scratch_loader(), &|_, _| {}).await;
+    let verify = async || {
+        let file = File::new(Loader::scratch(backup.volume.clone()));
+        let outcome = load_chain(&reader.source, &chain, &file, &|_, _| {}).await;
+        file.discard().await;
+        outcome
+    };
     verify().await.unwrap();
+    read_chain(&reader.source, &chain, &|_, _| {}).await.unwrap();
 
     let (name, mut log) = backup.logs[0].clone();
     log.state.digest ^= 1;

@@ -59,4 +59,11 @@ mod tests {
         assert_eq!(*encode(&response(Ok(Json::EMPTY))), [7, 0, 2, b'{', b'}', 0, 0]);
         assert_eq!(*encode(&response(Err(Failure::elsewhere("x")))), [7, 1, 0, 10, 1, b'x', 0, 0, 1, 0, 0]);
     }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::{assert_all, is};
+        assert_all("api > data", is::<Call>);
+        assert_all("api < data", is::<Response>);
+    }
 }

@@ -158,4 +158,14 @@ mod tests {
         drop(receiver);
         writer.await.unwrap();
     }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::{after, assert_all, is};
+        fn holds<T: Serialize + DeserializeOwned>(frame: &[u8]) -> bool {
+            frame.is_empty() || is::<T>(frame) || after::<T>(frame).is_some_and(holds::<T>)
+        }
+        assert_all("sessions > data", holds::<cell_gateway::home::ToHome>);
+        assert_all("sessions < data", holds::<crate::uplink::down::Down>);
+    }
 }

@@ -1,6 +1,7 @@
 //! A disk without space under one replica: of a follower, then of the leader. The cell goes on with the rest. And disks
 //! without room for logs, or for a range.
 
+use e2e_faults::{BackupStore, Ledger};
 use std::time::Duration;
 
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, SmallDisk, may_administer};
@@ -80,5 +81,27 @@ async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room() -> a
     cluster.scale(2).await?;
     let status = cluster.wait_whole(HEAL_LIMIT).await?;
     assert!(status.cells.iter().all(|cell| !cell.ranges.is_empty()), "{status}");
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_is_verified_without_room_for_a_second_copy() -> anyhow::Result<()> {
+    if !may_administer("a small disk") {
+        return Ok(());
+    }
+    let (data, store) = (tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?, BackupStore::in_folder()?);
+    let disk = SmallDisk::mount(&data.path().join("c0-0"), DISK_MIB)?;
+    let (url, key_file) = (format!("file://{}", store.folder().display()), store.key_file().display().to_string());
+    let arguments = ["--backup", &url, "--backup-key-file", &key_file].map(str::to_owned).into();
+    let options = Options { replicas: 1, data: Some(data.path().to_owned()), arguments, ..Options::default() };
+    let (mut cluster, mut ledger) = (LocalCluster::start(options).await?, Ledger::default());
+    ledger.round(&cluster.target().await?).await?;
+    cluster.wait_stored(&ledger).await?;
+    cluster.run("backup now").await?;
+    let process = cluster.leader().await?.pid;
+    disk.fill_but(1)?;
+    cluster.run("backup verify").await?;
+    disk.free()?;
+    assert_eq!(cluster.leader().await?.pid, process);
     cluster.finish().await
 }

@@ -10,6 +10,7 @@ mod behind_proxies;
 mod capacity;
 mod client_content;
 mod compaction;
+mod copied_volumes;
 mod damaged_volume;
 mod documented_example;
 mod down_cell;

@@ -5,10 +5,12 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use cell_types::{Level, PlacementKey};
-use e2e_faults::{LocalCluster, Options, Poller};
+use e2e_faults::{Chatctl, Ledger, LocalCluster, Options, Poller, expect_exit};
 use e2e_load::net::Target;
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+use crate::lost_cluster::wait_done;
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
 
@@ -82,10 +84,55 @@ async fn data_of_level_6_is_served_unchanged() -> anyhow::Result<()> {
     check("level-6").await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn three_killed_replicas_of_0_2_0_serve_their_data_and_continue_their_backup() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let expected = unpack(&format!("{FIXTURES}/0.2.0.tar.gz"), folder.path())?;
+    let root = folder.path().display();
+    let arguments = vec![format!("--backup=file://{root}/backup"), format!("--backup-key-file={root}/backup.key")];
+    let mut cluster =
+        serve(&expected, Options { data: Some(folder.path().join("data")), arguments, ..Options::default() }).await?;
+    cluster.wait_stored(&Ledger::default()).await?;
+    cluster.run("backup verify").await?;
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_backup_of_0_2_0_is_verified_and_restored() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let expected = unpack(&format!("{FIXTURES}/0.2.0.tar.gz"), folder.path())?;
+    let (root, data) = (folder.path().display(), folder.path().join("restored"));
+    for words in [&["backup", "verify"][..], &["restore"]] {
+        let mut command = Chatctl::find()?.command(&data, words);
+        command.args([format!("--store=file://{root}/backup"), format!("--key-file={root}/backup.key")]);
+        expect_exit(command, 0).await?;
+    }
+    let mut cluster = LocalCluster::start(Options { replicas: 1, data: Some(data), ..Options::default() }).await?;
+    wait_done(&mut cluster).await?;
+    for User { user, queries, .. } in &expected.users {
+        let device = Poller::new(&cluster.target().await?, user)?;
+        let now_ms = device.welcome().await?["now"].as_u64().context("the welcome has no time")?;
+        for Query { command, response } in queries.iter().filter(|query| query.command["t"] == "hist") {
+            assert_eq!(
+                stable(&device.ask(command.clone()).await?["msgs"], now_ms),
+                stable(&response["msgs"], now_ms),
+                "{command} by {user}"
+            );
+        }
+    }
+    cluster.finish().await
+}
+
 async fn check(name: &str) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let expected = unpack(&format!("{FIXTURES}/{name}.tar.gz"), folder.path())?;
-    let options = Options { replicas: 1, data: Some(folder.path().join("data")), ..Options::default() };
+    serve(&expected, Options { replicas: 1, data: Some(folder.path().join("data")), ..Options::default() })
+        .await?
+        .finish()
+        .await
+}
+
+async fn serve(expected: &Expected, options: Options) -> anyhow::Result<LocalCluster> {
     let mut cluster = LocalCluster::start(options).await?;
     let status = cluster.status().await?;
     let homes = status.cells.iter().filter(|cell| {
@@ -102,7 +149,7 @@ async fn check(name: &str) -> anyhow::Result<()> {
     for phase in &expected.phases {
         check_writes(&target, phase).await?;
     }
-    cluster.finish().await
+    Ok(cluster)
 }
 
 fn unpack(archive: &str, folder: &Path) -> anyhow::Result<Expected> {

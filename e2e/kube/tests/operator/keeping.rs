@@ -119,6 +119,8 @@ pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::
     ensure!(uids(cluster, "pvc,secret,configmap", "demo").await? == kept, "a protected object was deleted");
 
     move_to_a_new_namespace(cluster).await?;
+    let restore = cluster.get("chatcluster demo").await?["status"]["restore"].take();
+    ensure!(restore["phase"] == "Done", "volumes under new PVCs have not begun a new era: {restore}");
     let after = export(cluster).await?;
     ensure!(after == messages, "the user had {messages}, and now has {after}");
     wish(cluster, r#"{"deletionProtection":false}"#).await?;

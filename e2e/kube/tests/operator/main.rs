@@ -114,6 +114,7 @@ const ALONE: &[Scenario] = scenarios![
     runbook::most_volumes_are_lost,
     restore::of_a_cell_from_the_other_cells,
     restore::of_a_cluster_from_s3,
+    restore::of_a_deleted_namespace,
     end::not_while_it_is_protected,
     end::and_another_beginning,
     end::of_everything,
@@ -158,6 +159,7 @@ const LONG: &[Scenario] = scenarios![
     keeping::when_the_namespace_is_deleted,
     mutual_tls::from_a_secret,
     restore::of_a_cluster_from_s3,
+    restore::of_a_deleted_namespace,
 ];
 
 /// In a new namespace, both or none. The outage comes last: after it kubelets wait up to a minute before they ask again.

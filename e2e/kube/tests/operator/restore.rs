@@ -52,14 +52,7 @@ pub(crate) async fn of_a_cluster_from_s3(cluster: &Cluster) -> anyhow::Result<()
     let store = |prefix: &str| json!({ "store": format!("s3://backups/{prefix}"), "endpoint": S3::endpoint(), "secret": "backup" });
     apply(cluster, "first", json!({ "backup": store("first") })).await?;
     says_of(cluster, "first", "Blocked", "BackupSecretUnusable").await?;
-    let secret = format!(
-        "create secret generic backup --from-literal=backup.key={} --from-literal=AWS_ACCESS_KEY_ID={} \
-         --from-literal=AWS_SECRET_ACCESS_KEY={}",
-        "5a".repeat(32),
-        S3::ACCESS_KEY_ID,
-        S3::SECRET_ACCESS_KEY
-    );
-    cluster.kubectl(&secret).await?;
+    create_secret(cluster).await?;
     is_ready(cluster, "first").await?;
     let sent = send_and_back_up(cluster, "first").await?;
     get_rid_of(cluster, "first").await?;
@@ -73,6 +66,53 @@ pub(crate) async fn of_a_cluster_from_s3(cluster: &Cluster) -> anyhow::Result<()
     is_backed_up(cluster, "second").await?;
     get_rid_of(cluster, "second").await?;
     cluster.kubectl("delete secret/backup").await.map(drop)
+}
+
+/// The namespace is deleted with everything in it, and the manifest is applied again.
+pub(crate) async fn of_a_deleted_namespace(cluster: &Cluster) -> anyhow::Result<()> {
+    const CHAT: &str = "demo";
+    let _server = S3::start(cluster).await?;
+    let store =
+        json!({ "store": "s3://backups/chat", "endpoint": S3::endpoint(), "region": "eu-west-1", "secret": "backup" });
+    let install = async || {
+        let cluster = cluster.within("lost").await?;
+        cluster.helm("install chatcells charts/chatcells --create-namespace --set replicas=1").await?;
+        create_secret(&cluster).await.map(|()| cluster)
+    };
+    let lost = &install().await?;
+    let (permissions, api) = (json!({ "createGroups": false }), json!({ "enabled": true }));
+    create(lost, CHAT, json!({ "backup": store, "permissions": permissions, "api": api })).await?;
+    plugin(lost, CHAT, "keys create backend --scopes write").await?;
+    // The API key reaches the backup through the replicas' mounted Secret.
+    lost.kubectl("delete pods -l chatcells.dev/cluster=demo").await?;
+    until("the pods are back", HEAL_LIMIT, async || plugin(lost, CHAT, "backup now").await.map(|_| true)).await?;
+    let sent = send_and_back_up(lost, CHAT).await?;
+    lost.kubectl("delete namespace lost --timeout=120s").await?;
+
+    let new = &install().await?;
+    apply(new, CHAT, json!({ "backup": store })).await?;
+    says_of(new, CHAT, "Blocked", "StoreHoldsBackup").await?;
+    ensure!(!holds(&status(new, CHAT).await?, "Available"), "an empty cluster serves");
+
+    create(new, CHAT, json!({ "backup": store, "restore": store })).await?;
+    has_history(new, CHAT, &sent).await?;
+    let restored = new.get("chatcluster demo").await?;
+    ensure!(restored["spec"]["permissions"]["createGroups"] == false, "{}", restored["spec"]);
+    ensure!(restored["status"]["restore"].to_string().contains("the token key"), "{}", restored["status"]);
+    ensure!(plugin(new, CHAT, "keys list").await?.contains("backend"), "the API key is lost");
+    send_and_back_up(new, CHAT).await?;
+    crate::end::of_another_team(new).await
+}
+
+async fn create_secret(cluster: &Cluster) -> anyhow::Result<()> {
+    let secret = format!(
+        "create secret generic backup --from-literal=backup.key={} --from-literal=AWS_ACCESS_KEY_ID={} \
+         --from-literal=AWS_SECRET_ACCESS_KEY={}",
+        "5a".repeat(32),
+        S3::ACCESS_KEY_ID,
+        S3::SECRET_ACCESS_KEY
+    );
+    cluster.kubectl(&secret).await.map(drop)
 }
 
 async fn apply(cluster: &Cluster, chat: &str, mut spec: Value) -> anyhow::Result<()> {

@@ -130,7 +130,12 @@ impl Cells {
         if self.other_store.is_empty() {
             return Err(Refusal::Conflict("the store has no cluster.json".to_owned()));
         }
-        Ok(StoredCluster { cells: self.other_store.keys().cloned().collect(), highest_era: Era::ZERO })
+        Ok(StoredCluster {
+            cells: self.other_store.keys().cloned().collect(),
+            highest_era: Era::ZERO,
+            names_used: self.other_store.keys().cloned().collect(),
+            settings: self.other_settings.clone(),
+        })
     }
 
     pub(super) fn load(

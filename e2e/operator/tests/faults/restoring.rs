@@ -1,5 +1,6 @@
 //! Backups and restores. `operations.rs` repeats the restores with a fault at every call.
 
+use cell_types::restore::StoreUse;
 use cell_types::{Epoch, KeyRange};
 use e2e_operator::api::says;
 use e2e_operator::text;
@@ -95,13 +96,17 @@ impl Operator {
     }
 
     /// The store holds c1 and c4, so neither name follows from the spec.
-    pub(crate) async fn restore_from_store(&mut self) -> Result<(), String> {
+    fn fill_store(&self) {
         let (low, high) = KeyRange::ALL.split(cell_types::PlacementKey::new(1 << 63)).unwrap();
         let stored = [("c1", low), ("c4", high)];
         let stored = stored.map(|(cell, range)| (cell.parse().unwrap(), [(range, Epoch::new(2))].into()));
         self.server.way().kubernetes.cells.other_store = stored.into();
         self.note_erasure();
         self.create_secret();
+    }
+
+    pub(crate) async fn restore_from_store(&mut self) -> Result<(), String> {
+        self.fill_store();
         self.wish(FROM_STORE);
         self.settle().await?;
         let restore = self.cluster_status()["restore"].take();
@@ -186,19 +191,71 @@ fn no_pod_restarts_while_the_secret_is_missing() {
         assert_eq!(operator.condition("BackedUp")[0], "Current");
         let now = operator.object("secrets", "demo-keys")["data"].take();
         assert!(now["backup-uid"].is_string());
-        keys["backup-uid"] = now["backup-uid"].clone();
+        keys["backup-settings.json"] = now["backup-settings.json"].clone();
         assert_eq!(now, keys);
     });
 }
 
 #[test]
-fn spec_restore_does_nothing_to_a_cluster_that_was_bootstrapped() {
+fn spec_restore_blocks_a_cluster_that_was_bootstrapped() {
     in_its_time(async {
         let mut operator = Operator::settled(r#"{"cells":2}"#).await;
         let pods = operator.pod_uids("");
         operator.wish(FROM_STORE);
-        operator.settle().await.unwrap();
+        operator.look_often(20).await;
+        assert_eq!(["Blocked", "Ready"].map(|kind| operator.condition(kind)[0].clone()), ["RestoreNotFollowed"; 2]);
         assert_eq!((operator.pod_uids(""), operator.cluster_status()["restore"].take()), (pods, Value::Null));
+        operator.wish(r#"{"cells":2}"#);
+        operator.settle().await.unwrap();
+    });
+}
+
+#[test]
+fn a_cluster_whose_store_holds_a_backup_waits_for_spec_restore() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Default::default());
+        operator.fill_store();
+        operator.server.way().kubernetes.cells.store_use = StoreUse::Occupied("demo".parse().unwrap());
+        let store = json!({ "store": "s3://bucket/old", "secret": "store" });
+        operator.wish(&json!({ "cells": 2, "backup": store }).to_string());
+        operator.look_often(30).await;
+        let [reason, message] = operator.condition("Blocked");
+        assert!(reason == "StoreHoldsBackup" && message.contains("spec.restore"), "{reason}: {message}");
+        assert_eq!(operator.server.way().kubernetes.cells.living(), 0);
+
+        operator.wish(&json!({ "cells": 2, "backup": store, "restore": store }).to_string());
+        operator.settle().await.unwrap();
+        assert_eq!(operator.cluster_status()["restore"]["cells"], json!(["c1", "c4"]));
+    });
+}
+
+#[test]
+fn a_restored_cluster_takes_the_settings_that_its_spec_omits() {
+    in_its_time(async {
+        let mut operator = Operator::start(&Default::default());
+        operator.fill_store();
+        let spec = json!({
+            "image": "original",
+            "permissions": { "createGroups": false },
+            "api": { "enabled": true },
+            "authoritiesConfigMap": "authorities",
+        });
+        let key = json!({ "name": "backend", "sha256": "0".repeat(64), "scopes": ["write"], "created": 1 });
+        let settings = json!({ "spec": spec, "secrets": { "the token key": "other" }, "apiKeys": { "keys": [key] } });
+        operator.server.way().kubernetes.cells.other_settings = Some(settings.to_string());
+        operator.wish(FROM_STORE);
+        operator.look_often(30).await;
+        let [_, message] = operator.condition("Blocked");
+        assert!(message.contains("the ConfigMap authorities"), "{message}");
+        assert_eq!(operator.server.way().kubernetes.cells.living(), 0);
+
+        operator.server.way().kubernetes.api.put("configmaps", "authorities", json!({}));
+        operator.settle().await.unwrap();
+        let spec = operator.object("chatclusters", "demo")["spec"].take();
+        assert_eq!((&spec["permissions"], &spec["image"]), (&json!({ "createGroups": false }), &Value::Null));
+        assert!(operator.object("secrets", "demo-api-keys")["data"].is_object());
+        let restore = operator.cluster_status()["restore"].take();
+        assert!(text(&restore["message"]).contains("differs from the original"), "{restore}");
     });
 }
 

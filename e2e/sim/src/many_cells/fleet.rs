@@ -106,7 +106,7 @@ impl Node {
             clock: Arc::new(WallClock::new(began)),
             entropy: Arc::new(SeededEntropy::new(seed.fork("entropy", 0))),
             carrier: None,
-            stores: Stores { backup: None, restore: None },
+            stores: Stores::default(),
             application: Application::default(),
         };
         let assembly = inside(&process, assemble(slot, machine)).await??;

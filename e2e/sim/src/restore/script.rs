@@ -87,7 +87,8 @@ impl Stage<'_> {
         let bucket = Place::External { store: Arc::new(self.bucket.clone()), uid: self.scenario.seed.into() };
         self.cluster.back_up(&Settings {
             store: if self.scenario.has_pieces { Place::Cells } else { bucket },
-            key: Arc::new(Key::from_bytes([7; 32])),
+            key: tokio::sync::watch::channel(Ok(Arc::new(Key::from_bytes([7; 32])))).1,
+            cluster: tokio::sync::watch::channel(cell_backup::ClusterSettings::default()).1,
             interval: Duration::from_secs(self.scenario.interval_s),
             keep_days: 7,
             replace_after: Duration::from_secs(10),

@@ -48,4 +48,7 @@ pub(crate) struct StoreArgs {
     /// URL of an S3-compatible server [default: Amazon S3]
     #[arg(long, value_name = "URL", requires = "store")]
     pub(crate) endpoint: Option<String>,
+    /// Region of the bucket [default: AWS_REGION, or us-east-1]
+    #[arg(long, value_name = "REGION", requires = "store")]
+    pub(crate) region: Option<String>,
 }

@@ -17,10 +17,11 @@ use crate::cli::{BackupArgs, Data, StoreArgs};
 use crate::local::cells::LocalCells;
 
 pub(crate) fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
-    let BackupArgs { command, store: StoreArgs { store, key_file, endpoint }, data } = args;
+    let BackupArgs { command, store: StoreArgs { store, key_file, endpoint, region }, data } = args;
     super::runtime()?.block_on(async {
         let Some((store, key_file)) = store.zip(key_file) else { return Box::pin(in_cluster(command, &data)).await };
-        let open = || offline::open(&store, endpoint.as_deref(), &key_file);
+        let store = store.with_endpoint(endpoint.as_deref())?.with_region(region.as_deref())?;
+        let open = || offline::open(&store, &key_file);
         match command {
             BackupCommand::Now => return Ok(wrong_usage("`backup now` needs a running cluster, and takes no --store")),
             BackupCommand::List(args) => args.print(&offline::list(&open()?).await?)?,

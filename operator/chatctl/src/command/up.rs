@@ -63,14 +63,14 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         backup,
         ..Spec::default()
     };
-    let ask = Ask { file, flags, listen: args.listen, log: args.log, restore: None };
-    let ask = tokio::select! {
+    let ask = Ask { file, flags, listen: args.listen, log: args.log, ..Ask::default() };
+    let (ask, of_restore) = tokio::select! {
         ask = whole_cluster::complete(&dir, ask) => ask?,
-        name = asked.next() => anyhow::bail!("{name}: stopped while checking the store of spec.restore"),
+        name = asked.next() => anyhow::bail!("{name}: stopped while checking the backup store"),
     };
     let Prepared { executor, notes } = prepare::prepare(dir.clone(), ask, addresses::is_free)?;
     greet(&mut report, &executor, &args.data.data);
-    notes.iter().for_each(|note| report.line(note));
+    of_restore.iter().chain(&notes).for_each(|note| report.line(note));
 
     let mut control = Control::open(&dir)?;
     let mut reconciler = Reconciler::new(executor)?;

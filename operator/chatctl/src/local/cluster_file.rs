@@ -130,7 +130,7 @@ impl ClusterFile {
 
     /// Also takes over what the record implies: its cells' names are used, and their replicas start in its era.
     pub(crate) fn set_restore(&mut self, record: Restore) {
-        self.next_cell = self.next_cell.max(number_after(record.order.cells.keys()));
+        self.next_cell = self.next_cell.max(record.next_cell);
         self.recoveries.extend(record.recoveries.clone());
         self.restore = Some(record);
     }

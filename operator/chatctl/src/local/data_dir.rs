@@ -37,6 +37,11 @@ impl DataDir {
         }
     }
 
+    /// Whether or not it exists.
+    pub(crate) fn at(path: &Path) -> Result<Self, file::Error> {
+        std::path::absolute(path).map(|root| Self { root }).map_err(|source| file::Error::new("open", path, source))
+    }
+
     fn canonical(path: &Path) -> Result<Self, file::Error> {
         let root = path.canonicalize().map_err(|source| file::Error::new("open", path, source))?;
         Ok(Self { root })

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use cell_admin::input::{self, SECRET_LEN_MAX};
-use cell_backup::files::{AccessKey, S3Files};
+use cell_backup::S3Store;
 use cell_backup::location::Bucket;
+use cell_backup::store::{AccessKey, Credentials};
 use crds::files::{DIRECTORY_VARIABLE, Files};
 use operator_plan::Desired;
 
@@ -21,7 +22,9 @@ pub(super) fn check_credentials(desired: &Desired) -> anyhow::Result<()> {
     let Some(s3) = Files::of(desired).and_then(|files| files.s3) else { return Ok(()) };
     let Some(file) = s3.credentials.and_then(|credentials| credentials.file) else {
         let bucket = Bucket::new(&s3.bucket.unwrap_or_default(), "", None, s3.region.as_deref())?;
-        return S3Files::new(&bucket, None).map(drop).context("spec.files.s3 has no credentials.file");
+        return S3Store::new(&bucket, &Credentials::from_env())
+            .map(drop)
+            .context("spec.files.s3 has no credentials.file");
     };
     let read = || anyhow::Ok(AccessKey::parse(input::read_text(file.as_ref(), SECRET_LEN_MAX)?.as_bytes())?);
     read().map(drop).with_context(|| format!("invalid spec.files.s3.credentials.file {file}"))

@@ -10,7 +10,7 @@ use crds::backup::Platform;
 use crds::chat_cluster::Spec;
 use operator_adapter::Look;
 use operator_plan::key_set::{self, SharedKeySet};
-use operator_plan::restore::{Restore, Source};
+use operator_plan::restore::{Origin, Restore, Source};
 use operator_plan::{Desired, Observed, Process, Verb, cells, plan};
 
 use super::addresses::{self, Chosen, Wish};
@@ -61,6 +61,10 @@ pub(crate) enum Error {
     KeyFile(anyhow::Error),
     #[error("the backup settings need a store: pass --backup, or set spec.backup.store")]
     NoBackupStore,
+    #[error(
+        "spec.restore cannot be followed: {0}. Remove it to keep this data, or restore into a new --data directory"
+    )]
+    RestoreNotFollowed(String),
     #[error(transparent)]
     Addresses(#[from] addresses::Error),
     #[error(transparent)]
@@ -79,6 +83,8 @@ pub(crate) struct Ask {
     pub(crate) log: Option<String>,
     /// The order that follows from `spec.restore`.
     pub(crate) restore: Option<Restore>,
+    /// The backup's settings, which the file and the flags change.
+    pub(crate) restored: Option<Spec>,
 }
 
 /// Ready to run, and lines that people should read.
@@ -108,6 +114,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     let key = Key::TokenKey.prepare(&dir)?;
     Key::PeerToken.prepare(&dir)?;
     let token = keys::peer_token(&dir)?;
+    backup::write_settings(&dir, &desired)?;
     let observed = nothing_runs(&dir, last.as_ref(), ask.restore.as_ref())?;
     let stored = last.as_ref().and_then(|last| last.autoscaling);
     let autoscaled = super::autoscaling::resume(&mut desired, before.as_ref(), stored, &observed, &ask)?;
@@ -117,9 +124,6 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     let (cluster, mut notes) = write_cluster(&dir, &desired, last, &slots, &ask, choose)?;
     let elsewhere = ask.file.iter().flat_map(|file| file.spec.only_on_kubernetes());
     notes.extend(elsewhere.map(|field| format!("spec.{field} is ignored: it applies only on Kubernetes")));
-    if desired.restore.is_none() && ask.file.as_ref().is_some_and(|file| file.spec.restore.is_some()) {
-        notes.push("spec.restore is ignored: it applies only to a new cluster".to_owned());
-    }
     notes.extend(autoscaled);
     let cells = cells(&desired, &observed);
     let unknown = desired.offline.iter().filter(|cell| !cells.contains(cell));
@@ -155,6 +159,7 @@ pub(crate) fn wanted(dir: &DataDir, last: Option<&ClusterFile>, ask: &Ask) -> Re
         (None, None) => Desired::default_of(CLUSTER_DEFAULT.parse().expect("a valid name")),
     };
     ask.file.iter().try_for_each(|file| crds::backend::check(&file.spec, Platform::Local))?;
+    let base = ask.restored.iter().try_fold(base, |base, restored| restored.over(&base))?;
     let mut file = ask.file.clone();
     // Without a store, the file's other backup settings would be dropped before the flag names one.
     if let Some(backup) = file.as_mut().and_then(|file| file.spec.backup.as_mut()) {
@@ -178,7 +183,14 @@ pub(crate) fn wanted(dir: &DataDir, last: Option<&ClusterFile>, ask: &Ask) -> Re
     desired.restore = match last.and_then(|last| Some((last, last.restore.as_ref()?))) {
         Some((last, record)) if reads_other_store(record) => desired.restore.or(last.desired()?.restore),
         None if dir.recorded_cells()?.is_empty() => desired.restore,
-        _ => None,
+        past => {
+            let origin = past.map_or(&Origin::Bootstrap, |(_, record)| &record.origin);
+            let asked = desired.restore.filter(|_| ask.file.as_ref().is_some_and(|file| file.spec.restore.is_some()));
+            if let Some(why) = asked.and_then(|from| origin.contradicts(&from)) {
+                return Err(Error::RestoreNotFollowed(why));
+            }
+            None
+        }
     };
     Ok(desired)
 }

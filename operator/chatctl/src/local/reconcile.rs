@@ -18,13 +18,12 @@ use super::announcement::Announcement;
 use super::ask::Asker;
 use super::control::{Answer, Request};
 use super::execute::{Executor, Outcome};
-use super::gateways;
 use super::keys::{self, Key};
 use super::logs::{self, Shown};
 use super::outlet::Outlet;
 use super::report::Report;
 use super::run_file::RunFile;
-use super::{autoscaling, clock, file, observe, requests};
+use super::{autoscaling, clock, file, gateways, observe, requests};
 use operator_plan::asked::{WantedMove, keeps_ranges};
 
 /// While actions are performed or waited for.
@@ -157,6 +156,9 @@ impl Reconciler {
                 if key == Key::PeerToken {
                     *asker = Asker::new(cluster, &keys::peer_token(dir)?)?;
                 }
+            }
+            if key == Key::TokenKey {
+                super::backup::write_settings(dir, desired)?;
             }
             Ok(())
         };

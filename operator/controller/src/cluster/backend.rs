@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use cell_types::backend::{
     API_KEYS_VARIABLE, API_TLS_CERTIFICATE_VARIABLE, API_TLS_KEY_VARIABLE, API_VARIABLE, SigningSecrets,
 };
-use crds::backend::{API_KEYS_ENTRY, SIGNING_DIRECTORY, api_keys_secret};
+use crds::backend::{API_KEYS_ENTRY, SIGNING_DIRECTORY, SIGNING_ENTRY, api_keys_secret};
 use crds::chat_cluster::Spec;
 use crds::files::{AccessKey, CREDENTIALS_ENTRY, CREDENTIALS_VOLUME};
 use k8s_openapi::api::core::v1::{
@@ -24,7 +24,6 @@ use super::validate::ValidatedSpec;
 
 pub(crate) const API_PORT: u16 = 8090;
 
-const SIGNING_ENTRY: &str = "signing.key";
 const TLS_ENTRIES: [&str; 2] = ["tls.crt", "tls.key"];
 
 /// The settings that only Kubernetes has. The others are in [`operator_plan::Desired`].
@@ -135,8 +134,9 @@ fn check_signing(secret: &Secret) -> Result<(), String> {
 }
 
 fn check_access_key(secret: &Secret) -> Result<(), String> {
-    let parsed = AccessKey::parse(entry(secret, CREDENTIALS_ENTRY)?);
-    parsed.map(drop).map_err(|error| format!("has an unusable {CREDENTIALS_ENTRY}: {error}"))
+    let parsed = AccessKey::from_entries(CREDENTIALS_ENTRY, |name| entry(secret, name).ok());
+    let key = parsed.map_err(|error| format!("has an unusable {CREDENTIALS_ENTRY}: {error}"))?;
+    key.map(drop).ok_or_else(|| format!("has no entry {CREDENTIALS_ENTRY} or AWS_ACCESS_KEY_ID"))
 }
 
 fn check_tls(secret: &Secret) -> Result<(), String> {

@@ -9,7 +9,6 @@ use kube::{Resource, ResourceExt};
 use operator_adapter::Call;
 use operator_plan::{Action, Observed, Policy, Verb};
 
-use super::autoscaling;
 use super::changes::{Changes, KeysEdits};
 use super::context::Scope;
 use super::dereference::Found;
@@ -23,7 +22,7 @@ use super::record::Record;
 use super::survey::Statuses;
 use super::upgrade::{self, Progress};
 use super::validate::{Paused, Validated, ValidatedSpec};
-use super::{asked, growth, mutual_tls, rebalance, steps};
+use super::{asked, autoscaling, backup_settings, growth, mutual_tls, rebalance, steps};
 
 /// What one reconciliation does and reports, and what that was computed from.
 pub(crate) struct Plan {
@@ -112,7 +111,8 @@ pub(crate) fn build(
     if let Some(restore) = &mut steps.record.restore {
         erased.iter().for_each(|(era, user)| restore.note_erased(*era, user));
     }
-    let edits = KeysEdits { entries: keys.entries.clone(), tls: tls.change.clone() };
+    let mut edits = KeysEdits { entries: keys.entries.clone(), tls: tls.change.clone() };
+    edits.entries.extend(backup_settings::entry(scope.cluster, found));
     let mut changes = Changes::new(&spec, found, steps, growths, edits);
     if hibernation.is_stopped() {
         changes.claim_annotations.extend(hibernation::owner_patches(&spec, found));

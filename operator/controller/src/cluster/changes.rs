@@ -87,9 +87,12 @@ impl Changes {
     ) -> Self {
         let Steps { record, objects, deletes, retained } = steps;
         let live = Live::of(found);
+        let is_unused =
+            found.sets.is_empty() && found.claims.is_empty() && record.founded.is_empty() && record.founders.is_empty();
+        let is_new = is_unused && objects.iter().any(|object| object["kind"] == "StatefulSet");
         Self {
             record: record_change(state_config_map(spec, &record), found.record.as_ref()),
-            keys: keys_change(spec, found, edits),
+            keys: keys_change(spec, found, edits, is_new),
             objects: objects.into_iter().filter_map(|desired| live.change(desired)).collect(),
             growths,
             claim_annotations: claim_annotations::patches(spec, &found.claims),
@@ -133,10 +136,16 @@ pub(crate) fn record_change(mut desired: ConfigMap, read: Option<&ConfigMap>) ->
     Some(desired)
 }
 
-fn keys_change(spec: &ValidatedSpec, found: &Found, KeysEdits { entries, tls }: KeysEdits) -> Option<KeysChange> {
+fn keys_change(
+    spec: &ValidatedSpec,
+    found: &Found,
+    KeysEdits { entries, tls }: KeysEdits,
+    is_new: bool,
+) -> Option<KeysChange> {
     let read = found.keys.as_ref()?;
     let desired = state_metadata(spec, spec.names.keys());
-    let (missing, ca) = (Generated::missing(&spec.desired, read), ca_secret(spec, found.tls_secrets.ca.as_ref()));
+    let (missing, ca) =
+        (Generated::missing(&spec.desired, read, is_new), ca_secret(spec, found.tls_secrets.ca.as_ref()));
     let has_new_metadata = !have_same_owners(&read.metadata, &desired);
     if !has_new_metadata && !ca.has_new_metadata && missing.is_empty() && entries.is_empty() && tls.is_none() {
         return None;

@@ -19,7 +19,7 @@ use tokio::try_join;
 use super::context::Scope;
 use super::listing::{list, list_known, whole};
 use super::names::{Names, RETAINED_LABEL};
-use super::{asked, backend, key_secrets, mutual_tls, routes, stores};
+use super::{asked, backend, backup_settings, key_secrets, mutual_tls, routes, stores};
 
 /// A `ChatCluster` of which one field may be unknown to this version.
 pub type Guarded = DeserializeGuard<ChatClusterObject>;
@@ -41,6 +41,8 @@ pub(crate) struct Found {
     /// The Secrets of `spec.backup` and `spec.restore` that replicas could not use, by name, each with the cause.
     pub(crate) secret_defects: BTreeMap<String, String>,
     pub(crate) backend_obstacle: Option<backend::Obstacle>,
+    /// Of the secrets that a backup does not contain.
+    pub(crate) fingerprints: BTreeMap<String, String>,
     pub(crate) key_secrets: key_secrets::KeySecrets,
     pub(crate) tls_secrets: mutual_tls::Secrets,
     pub(crate) sets: Vec<StatefulSet>,
@@ -146,6 +148,7 @@ pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarde
         Some(spec) => Box::pin(backend::find_obstacle(&secrets, &clusters, &names, spec)).await?,
         None => None,
     };
+    let fingerprints = Box::pin(backup_settings::read_fingerprints(&secrets, spec, keys.as_ref())).await?;
     let key_secrets = key_secrets::read(&secrets, &cluster).await?;
     let tls_secrets = Box::pin(mutual_tls::read(&secrets, &cluster)).await?;
     let read_at = Time(now);
@@ -157,6 +160,7 @@ pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarde
             keys,
             secret_defects,
             backend_obstacle,
+            fingerprints,
             key_secrets,
             tls_secrets,
             sets,

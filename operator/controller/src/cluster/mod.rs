@@ -16,6 +16,7 @@ mod asked;
 mod autoscaling;
 mod availability;
 mod backend;
+mod backup_settings;
 mod backup_status;
 mod build;
 mod changes;
@@ -154,7 +155,7 @@ async fn run_steps(scope: Scope<'_>, mut found: Found) -> Result<Duration, Error
         Ok(validated) => validated,
         Err(halt) => return Box::pin(handle_halt(scope, &found, halt)).await,
     };
-    let statuses = step("survey", Box::pin(survey::statuses(scope, &validated, &found.pods))).await;
+    let statuses = step("survey", Box::pin(survey::statuses(scope, &validated, &found))).await;
     if !(scope.context.may_act)() {
         return Err(Error::Deposed);
     }
@@ -162,7 +163,7 @@ async fn run_steps(scope: Scope<'_>, mut found: Found) -> Result<Duration, Error
         scope.claim(&statuses).await?;
         return Ok(Duration::ZERO);
     };
-    let addresses = survey::addresses(&validated, &found.pods, term);
+    let addresses = survey::addresses(&validated, &found, term);
 
     let mut plan = compute("build", || build::build(scope, validated, &found, statuses, &erasures::succeeded(scope)));
 
@@ -227,7 +228,7 @@ async fn check_cached(scope: Scope<'_>, mut found: Found) -> Cached {
         return Cached::MustRead;
     }
     let Ok(validated) = validate::validate(scope, &found) else { return Cached::MustRead };
-    let statuses = survey::statuses(scope, &validated, &found.pods).await;
+    let statuses = survey::statuses(scope, &validated, &found).await;
     if !(scope.context.may_act)() || scope.term().is_none() {
         return Cached::MustRead;
     }

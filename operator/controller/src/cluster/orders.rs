@@ -10,16 +10,19 @@ use cell_admin::client;
 use cell_types::restore::LoadSource;
 use cell_types::{CellName, ReplicaName};
 use crds::ChatCellObject;
+use crds::backup_settings::ClusterSettings;
 use crds::chat_cell::{Recovery, Response};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use operator_adapter::{Checked, check_order};
+use operator_plan::names::number_after;
 use operator_plan::restore::{self, Order, Phase, Refusal, Restore};
 use operator_plan::{Desired, Observed, recovery};
 use serde_json::json;
 
 use super::apply::write_record;
+use super::backup_settings::{self, Adoption};
 use super::build::Plan;
 use super::changes::{record_change, state_config_map};
 use super::context::Scope;
@@ -50,9 +53,9 @@ pub(crate) enum Task {
 /// The result of a task.
 pub(crate) enum Performed {
     Continue,
-    /// An order was stored, so the plan is out of date.
+    /// An order was stored or the spec was completed, so the plan is out of date.
     Ordered,
-    /// Why the store of `spec.restore` could not be read.
+    /// Why the restore from `spec.restore` cannot start.
     StoreUnreadable(String),
 }
 
@@ -70,12 +73,13 @@ pub(crate) fn next_task(
     if let Some(task) = tasks.min_by_key(|task| matches!(task, Task::Check { .. })) {
         return Some(task);
     }
-    let at = desired.restore.as_ref()?.at;
+    let from = desired.restore.as_ref()?;
     match &record.restore {
         None => restore::replica_to_list_store(desired, observed).cloned().map(Task::ListStore),
         Some(failed) if failed.phase == Phase::Failed && record.was_requested_by_earlier(cluster) => {
             let cells = failed.order.cells.keys().cloned().collect();
-            Some(Task::Retry(Box::new(Restore::of_cluster(cells, at, failed.era, now_s))))
+            let retry = Restore::of_cluster(cells, &from.store, from.at, failed.era, now_s);
+            Some(Task::Retry(Box::new(Restore { warnings: failed.warnings.clone(), ..retry })))
         }
         Some(_) => None,
     }
@@ -157,10 +161,17 @@ pub(crate) async fn perform(
             return Ok(Performed::Continue);
         }
         Task::Remove { cell } => return remove(scope, &mut cells[*cell]).await,
-        Task::ListStore(replica) => match list_store(scope, plan, replica, addresses).await {
-            Ok(restore) => (restore, RequestId::of(scope.cluster.meta())),
-            Err(why) => return Ok(Performed::StoreUnreadable(format!("failed to read spec.restore.store: {why}"))),
-        },
+        Task::ListStore(replica) => {
+            let (restore, settings) = match list_store(scope, plan, replica, addresses).await {
+                Ok(listed) => listed,
+                Err(why) => return Ok(Performed::StoreUnreadable(format!("failed to read spec.restore.store: {why}"))),
+            };
+            match Box::pin(backup_settings::adopt(scope, found, &settings, restore.order.cells.len())).await? {
+                Adoption::Done(warnings) => (Restore { warnings, ..restore }, RequestId::of(scope.cluster.meta())),
+                Adoption::SpecChanged => return Ok(Performed::Ordered),
+                Adoption::Blocked(why) => return Ok(Performed::StoreUnreadable(why)),
+            }
+        }
         Task::Retry(restore) => ((**restore).clone(), RequestId::of(scope.cluster.meta())),
     };
     store(scope, plan, found, &restore, request).await
@@ -185,14 +196,22 @@ async fn list_store(
     plan: &Plan,
     replica: &ReplicaName,
     addresses: &Addresses,
-) -> Result<Restore, String> {
+) -> Result<(Restore, ClusterSettings), String> {
     let address = addresses.get(replica).ok_or_else(|| format!("{replica} is not running"))?;
     let stored = scope.context.replicas.stored_cluster(address).await.map_err(cause)?;
     if stored.cells.is_empty() {
         return Err("it holds no backup".to_owned());
     }
-    let at = plan.spec.desired.restore.as_ref().and_then(|restore| restore.at);
-    Ok(Restore::of_cluster(stored.cells, at, stored.highest_era, plan.now_s()))
+    let settings = stored
+        .settings
+        .as_deref()
+        .map(serde_json::from_str)
+        .transpose()
+        .map_err(|error| format!("invalid settings: {error}"))?;
+    let from = plan.spec.desired.restore.as_ref().ok_or("it is not set")?;
+    let mut restore = Restore::of_cluster(stored.cells, &from.store, from.at, stored.highest_era, plan.now_s());
+    restore.next_cell = restore.next_cell.max(number_after(&stored.names_used));
+    Ok((restore, settings.unwrap_or_default()))
 }
 
 /// A replica's own explanation, if it gave one.

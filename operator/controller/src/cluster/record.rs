@@ -141,7 +141,7 @@ impl Record {
             return;
         }
         self.known.extend(restore.order.cells.keys().cloned());
-        self.next_cell = self.next_cell.max(number_after(restore.order.cells.keys()));
+        self.next_cell = self.next_cell.max(restore.next_cell);
         self.founded.extend(restore.recoveries.keys().cloned());
         self.recoveries.extend(restore.recoveries.clone());
         self.restore = Some(restore.clone());
@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     fn order_for(cell: &str, now_s: u64) -> Restore {
-        Restore::of_cluster([cell.parse().unwrap()].into(), None, Era::ZERO, now_s)
+        Restore::of_cluster([cell.parse().unwrap()].into(), "s3://old", None, Era::ZERO, now_s)
     }
 
     fn example() -> Record {

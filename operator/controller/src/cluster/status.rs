@@ -172,6 +172,7 @@ fn warnings(health: &Health) -> impl Iterator<Item = Finding> {
         ConditionKind::StorageLow => Some(Finding::from_planner("StorageLow", condition)),
         ConditionKind::BackedUp => Some(Finding::from_planner("BackedUp", condition)),
         ConditionKind::BackendActive => Some(Finding::from_planner("BackendActive", condition)),
+        ConditionKind::AttachmentsOwned => Some(Finding::from_planner("AttachmentsOwned", condition)),
         _ => None,
     })
 }

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use crds::files::AccessKey;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use operator_plan::{Backup, Desired};
 
 const KEY: &str = "backup.key";
 const KEY_DIGITS: usize = 64;
-const CREDENTIALS: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
 
 /// An entry of the keys Secret that is generated when it is first needed, and never changes.
 #[derive(Debug, Clone, Copy)]
@@ -22,10 +22,12 @@ const UID: Generated = Generated { name: "backup-uid", digits: 32 };
 const CELLS_KEY: Generated = Generated { name: "backup-key", digits: KEY_DIGITS };
 
 impl Generated {
-    /// Those that the spec needs and `keys` lacks.
-    pub(crate) fn missing(desired: &Desired, keys: &Secret) -> Vec<Self> {
-        let needed = desired.backup.as_ref().map(|_| UID).into_iter().chain(is_in_cells(desired).then_some(CELLS_KEY));
-        needed.filter(|generated| entry(keys, generated.name).is_none()).collect()
+    /// Those that the spec needs and `keys` lacks. A new cluster gets its own uid even if it reuses the Secret of another, whose
+    /// stores it would otherwise own.
+    pub(crate) fn missing(desired: &Desired, keys: &Secret, is_new: bool) -> Vec<Self> {
+        let uid = (is_new || entry(keys, UID.name).is_none()).then_some(UID);
+        let cells_key = (is_in_cells(desired) && entry(keys, CELLS_KEY.name).is_none()).then_some(CELLS_KEY);
+        uid.into_iter().chain(cells_key).collect()
     }
 
     /// `random` consists of hexadecimal digits.
@@ -81,7 +83,7 @@ pub(crate) fn defect(secret: Option<&Secret>) -> Option<String> {
     if key.len() != KEY_DIGITS || !key.iter().all(u8::is_ascii_hexdigit) {
         return Some(format!("has a {KEY} that is not {KEY_DIGITS} hexadecimal digits"));
     }
-    let [id, access_key] = CREDENTIALS;
+    let [id, access_key, _] = AccessKey::ENTRIES;
     let is_partial = entry(secret, id).is_some() != entry(secret, access_key).is_some();
     is_partial.then(|| format!("has only one of {id} and {access_key}"))
 }
@@ -108,7 +110,7 @@ mod tests {
     #[test]
     fn a_secret_needs_a_key_and_both_credentials_or_neither() {
         let key = format!("{}\n", "5a".repeat(32));
-        let [id, access_key] = CREDENTIALS.map(|name| (name, "value"));
+        let [id, access_key, _] = AccessKey::ENTRIES.map(|name| (name, "value"));
         assert_eq!([defect_of(&[(KEY, &key)]), defect_of(&[(KEY, &key), id, access_key])], [None, None]);
         assert!(defect_of(&[id, access_key]).unwrap().contains("no entry backup.key"));
         assert!(defect_of(&[(KEY, "5a")]).unwrap().contains("64 hexadecimal digits"));

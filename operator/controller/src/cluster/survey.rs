@@ -7,8 +7,10 @@ use cell_types::{CellName, Incarnation, ReplicaName};
 use crds::network::ReplicaLookup;
 use futures_util::{FutureExt, StreamExt, stream};
 use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
 
 use super::context::Scope;
+use super::dereference::Found;
 use super::validate::Validated;
 use crate::replicas::{ASKED_AT_ONCE, Address};
 
@@ -19,8 +21,13 @@ pub(crate) type Addresses = BTreeMap<ReplicaName, Address>;
 pub(crate) type Statuses = BTreeMap<ReplicaName, Status>;
 
 /// Calls to these addresses carry `term`.
-pub(crate) fn addresses(validated: &Validated, pods: &[Pod], term: OperatorTerm) -> Addresses {
+pub(crate) fn addresses(validated: &Validated, found: &Found, term: OperatorTerm) -> Addresses {
     let Validated { spec, record, token, tls } = validated;
+    let pvcs: BTreeMap<_, _> = found
+        .claims
+        .iter()
+        .filter_map(|claim| spec.names.replica_of_claim(&claim.name_any()).zip(claim.uid()))
+        .collect();
     let address = |pod: &Pod| {
         let replica = spec.names.replica(pod.metadata.name.as_deref()?)?;
         let pod_ip = pod.status.as_ref()?.pod_ip.clone()?;
@@ -34,9 +41,10 @@ pub(crate) fn addresses(validated: &Validated, pods: &[Pod], term: OperatorTerm)
         let incarnation = record.incarnation(&cell);
         let identity = CellIdentity { cluster: spec.desired.cluster.clone(), cell, incarnation };
         let fence = Fence { identity, term };
-        Some((replica.clone(), Address { replica, host, ip, token: token.clone(), tls: tls.clone(), fence }))
+        let pvc = pvcs.get(&replica).cloned();
+        Some((replica.clone(), Address { replica, host, ip, token: token.clone(), tls: tls.clone(), fence, pvc }))
     };
-    pods.iter().filter_map(address).collect()
+    found.pods.iter().filter_map(address).collect()
 }
 
 /// The cluster's DNS names a pod of a headless Service by its IP address, with dashes.
@@ -51,13 +59,13 @@ fn gateway_address(validated: &Validated, pod: &Pod) -> Option<(ReplicaName, Add
     let (cluster, cell) = (spec.desired.cluster.clone(), CellName::gateways());
     let identity = CellIdentity { cluster, cell, incarnation: Incarnation::FIRST };
     let (replica, fence) = (ReplicaName::of_gateway(key.as_str()), Fence { identity, term: OperatorTerm::default() });
-    Some((key, Address { replica, host, ip, token: token.clone(), tls: tls.clone(), fence }))
+    Some((key, Address { replica, host, ip, token: token.clone(), tls: tls.clone(), fence, pvc: None }))
 }
 
 /// A status request carries no term, because the operator chooses its term from the answers.
-pub(crate) async fn statuses(scope: Scope<'_>, validated: &Validated, pods: &[Pod]) -> Statuses {
-    let mut addresses = addresses(validated, pods, OperatorTerm::default());
-    addresses.extend(pods.iter().filter_map(|pod| gateway_address(validated, pod)));
+pub(crate) async fn statuses(scope: Scope<'_>, validated: &Validated, found: &Found) -> Statuses {
+    let mut addresses = addresses(validated, found, OperatorTerm::default());
+    addresses.extend(found.pods.iter().filter_map(|pod| gateway_address(validated, pod)));
     let requests: Vec<_> = (addresses.iter())
         .map(|(key, at)| scope.context.replicas.status(at).map(move |status| Some((key.clone(), status?))))
         .collect();

@@ -157,7 +157,7 @@ pub(crate) fn validate(scope: Scope<'_>, found: &Found) -> Result<Validated, Hal
     };
     let record = record.map_err(|error| Halt::StateUnusable(Reason::RecordDamaged, Box::new(error.into())))?;
     if !record.reads_other_store() {
-        spec.desired.restore = None;
+        spec.desired.past_restore = spec.desired.restore.take();
     }
     check_store_secrets(&spec.desired, found, &record)?;
     match &found.backend_obstacle {

@@ -139,13 +139,17 @@ fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
 /// The state of the keys, of mutual TLS and of the backend settings, unless there is nothing to say or it has been said.
 fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
     let is_at_rest = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported");
-    [("KeysInSync", "keys"), ("MutualTls", "mutual TLS"), ("BackendActive", "backend")].into_iter().filter_map(
-        move |(kind, label)| {
-            let Condition { reason, message, .. } = condition(cluster, kind)?;
-            (!is_at_rest(reason) && why_not_ready(cluster) != Some(message.as_str()))
-                .then(|| format!("{label}: {message}"))
-        },
-    )
+    [
+        ("KeysInSync", "keys"),
+        ("MutualTls", "mutual TLS"),
+        ("BackendActive", "backend"),
+        ("AttachmentsOwned", "attachments"),
+    ]
+    .into_iter()
+    .filter_map(move |(kind, label)| {
+        let Condition { reason, message, .. } = condition(cluster, kind)?;
+        (!is_at_rest(reason) && why_not_ready(cluster) != Some(message.as_str())).then(|| format!("{label}: {message}"))
+    })
 }
 
 /// The state of the backup if there is one, and of a restore until it is done.

@@ -9,6 +9,7 @@
 //!               \__________\______> Failed, until a new order replaces it
 //! ```
 
+pub(crate) mod copied;
 mod copies;
 mod order;
 mod phases;
@@ -16,10 +17,10 @@ mod record;
 mod refusal;
 mod report;
 
-use cell_types::{Lifecycle, ReplicaName};
+use cell_types::{KeyRange, Lifecycle, ReplicaName};
 
 pub use order::{Order, Source, begin, order_of_recover};
-pub use record::{Phase, Restore};
+pub use record::{Origin, Phase, Restore};
 pub use refusal::Refusal;
 pub use report::Report;
 
@@ -37,20 +38,41 @@ use crate::{
 pub fn replica_to_list_store<'a>(desired: &Desired, observed: &'a Observed) -> Option<&'a ReplicaName> {
     let mut answers = observed.cells.values().flat_map(ObservedCell::answers);
     let empty = answers.find(|(_, status)| status.lifecycle == Lifecycle::Empty);
-    empty.map(|(replica, _)| replica).filter(|_| awaits_order(desired, observed))
+    // A volume that has not answered may have been retained from an earlier cluster.
+    let is_all_heard = observed.cells.values().all(ObservedCell::is_all_heard);
+    // A load must see the settings for attachments.
+    let is_current = observed.cells.values().flat_map(|seen| seen.slots.values()).all(|slot| !slot.outdated);
+    empty.map(|(replica, _)| replica).filter(|_| is_all_heard && is_current && awaits_order(desired, observed))
+}
+
+/// Blocks a cluster whose `spec.restore` names a backup that it did not start from. Its cells keep running.
+pub fn not_followed(desired: &Desired, observed: &Observed) -> Option<Action> {
+    let from =
+        desired.restore.as_ref().or(desired.past_restore.as_ref()).filter(|_| !awaits_order(desired, observed))?;
+    let origin = observed.restore.as_ref().map_or(&Origin::Bootstrap, |restore| &restore.origin);
+    let why = format!("`spec.restore` cannot be followed: {}", origin.contradicts(from)?);
+    let clears = "To keep the present data, remove `spec.restore`. To restore the backup, delete this cluster with its volumes and create it again".to_owned();
+    let object = observed.cells.keys().next().cloned().map_or(Object::Range(KeyRange::ALL), Object::Cell);
+    Some(Action { verb: Verb::Blocked { gate: Gate::RestoreNotFollowed, object, clears }, why })
 }
 
 fn awaits_order(desired: &Desired, observed: &Observed) -> bool {
-    desired.restore.is_some() && observed.restore.is_none() && !observed.cells.values().any(ObservedCell::has_begun)
+    desired.restore.is_some()
+        && observed.restore.is_none()
+        && !observed
+            .cells
+            .values()
+            .any(|seen| seen.has_begun() || seen.answers().any(|(_, status)| status.holds_a_part()))
 }
 
 /// The whole plan while a restore is open or awaited: nothing is moved, scaled, bootstrapped or updated meanwhile.
 pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, levels: Levels) -> Option<Vec<Action>> {
     if awaits_order(desired, observed) {
         let first = cells.all.first()?;
+        let retained = cells.all.iter().skip(1).filter(|cell| !cell.seen.is_all_heard()).flat_map(prepare).collect();
         let why = "the cluster is restored from `spec.restore`, whose cells must be listed first".to_owned();
         let wait = Action { verb: Verb::Wait { object: Object::Cell(first.name.clone()) }, why };
-        return Some([prepare(first), vec![wait]].concat());
+        return Some([prepare(first), retained, vec![wait]].concat());
     }
     let restore = observed.open_restore()?;
     let mut actions = phases::next(restore, observed);
@@ -98,7 +120,11 @@ pub(crate) fn not_ready(desired: &Desired, observed: &Observed) -> Option<Condit
             format!("the restore is in phase {}: {}", restore.phase, describe(restore, observed))
         }
         None if awaits_order(desired, observed) => "the store of `spec.restore` has not been read yet".to_owned(),
-        _ => return None,
+        _ => {
+            let message = not_followed(desired, observed)?.why;
+            let reason = Gate::RestoreNotFollowed.reason();
+            return Some(Condition { kind: ConditionKind::Ready, holds: false, reason, message });
+        }
     };
     Some(Condition { kind: ConditionKind::Ready, holds: false, reason: "Restoring", message })
 }

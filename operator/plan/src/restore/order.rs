@@ -2,21 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use cell_types::restore::LoadSource;
-use cell_types::{CellName, Era, Level, Lifecycle, MovePhase, ReplicaName, Timestamp};
+use cell_types::restore::{LoadSource, Loaded};
+use cell_types::{CellName, Era, KeyRange, Level, Lifecycle, MovePhase, ReplicaName, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Phase, Refusal, Restore, list};
-use crate::{Observed, ObservedCell, ReplicaStatus, ownership, recovery};
+use super::{Origin, Phase, Refusal, Restore, list};
+use crate::{Observed, ObservedCell, ReplicaStatus, ownership, range_text, recovery};
 
 /// Which cells to restore, and from what.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Order {
     pub cells: BTreeMap<CellName, Source>,
-    /// Ranges without any copy may begin empty. [`Source::Nothing`] implies it.
+    /// Any range without a copy may begin empty.
     #[serde(default)]
     pub allow_empty: bool,
+    /// These ranges may begin empty, and so may those of a cell that starts from [`Source::Nothing`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "range_text::list")]
+    pub empty: Vec<KeyRange>,
+    /// The restore continues even if the notes of later erasures and revocations cannot be read.
+    #[serde(default)]
+    pub skip_erasures: bool,
     /// For `recover` of a serving cell whose ranges contradict those of the others.
     #[serde(default)]
     pub even_if_serving: bool,
@@ -49,8 +55,23 @@ impl From<&Source> for LoadSource {
 }
 
 impl Order {
-    pub(super) fn allows_empty(&self) -> bool {
-        self.allow_empty || self.cells.values().any(|source| *source == Source::Nothing)
+    /// The parts of `empty`, which no source has a copy of, that this order does not allow to begin empty.
+    pub(super) fn unconsented(&self, empty: &[KeyRange], loaded: &BTreeMap<CellName, Loaded>) -> Vec<KeyRange> {
+        if self.allow_empty || self.cells.values().all(|source| *source == Source::Nothing) {
+            return Vec::new();
+        }
+        let allowed = self.empty.iter().chain(loaded.values().flat_map(|loaded| &loaded.last_owned));
+        allowed
+            .fold(empty.to_vec(), |rest, allowed| rest.into_iter().flat_map(|range| range.without(*allowed)).collect())
+    }
+
+    /// Why a source must not be restored: erased users and revoked tokens could come back.
+    pub fn lacks_notes(&self, loaded: &Loaded) -> Option<String> {
+        let error = loaded.notes_error.as_ref().filter(|_| !self.skip_erasures)?;
+        Some(format!(
+            "failed to read the erasures and revocations from after the restore point ({error}). Repair the store, or add \
+`--skip-erasures` and repeat them yourself"
+        ))
     }
 
     /// The cells that keep their state, and take part in the restore.
@@ -82,7 +103,8 @@ pub fn begin(observed: &Observed, order: &Order, now_s: u64) -> Result<Restore, 
         loaders.insert(name.clone(), loader(name, seen, source)?.clone());
     }
     check_others(observed, order)?;
-    let mut restore = Restore::new(order.clone(), Era::after(highest_era(observed), now_s), loaders);
+    let origin = observed.restore.as_ref().map_or(Origin::Bootstrap, |earlier| earlier.origin.clone());
+    let mut restore = Restore::new(order.clone(), Era::after(highest_era(observed), now_s), loaders, origin);
     if let Some(replaced) = observed.open_restore() {
         take_over(&mut restore, replaced);
     }
@@ -94,6 +116,8 @@ fn take_over(restore: &mut Restore, replaced: &Restore) {
     restore.since = replaced.since;
     restore.revocations.clone_from(&replaced.revocations);
     restore.erasures.clone_from(&replaced.erasures);
+    restore.warnings.clone_from(&replaced.warnings);
+    restore.next_cell = restore.next_cell.max(replaced.next_cell);
     for (name, source) in &mut restore.order.cells {
         // A new cluster has no backup of its own before it has served.
         if let (Source::Backup { at }, Some(Source::OtherStore { at: before })) =
@@ -167,7 +191,11 @@ fn loader<'a>(name: &CellName, seen: &'a ObservedCell, source: &'a Source) -> Re
 }
 
 fn survivors(seen: &ObservedCell) -> impl Iterator<Item = &ReplicaName> {
-    seen.answers().filter(|(_, status)| status.node.is_some() && status.has_seen_founding()).map(|(replica, _)| replica)
+    seen.answers()
+        .filter(|(_, status)| {
+            status.node.is_some() && (status.has_seen_founding() || status.durability.log_end.index > 0)
+        })
+        .map(|(replica, _)| replica)
 }
 
 /// The order that `recover` stands for: the cell from its surviving replica, and the `--without` cells from nothing.
@@ -182,7 +210,7 @@ pub fn order_of_recover(observed: &Observed, cell: &CellName, asked: &recovery::
     if seen.has_ended() {
         return Err(Refusal::Ended(cell.clone()));
     }
-    let mut order = Order { allow_empty: !asked.empty.is_empty(), ..Order::default() };
+    let mut order = Order { empty: asked.empty.clone(), ..Order::default() };
     for lost in &asked.without {
         if !find(lost)?.nothing_is_left() {
             return Err(Refusal::NotGone(lost.clone()));

@@ -63,7 +63,21 @@ fn status_of<'a>(observed: &'a Observed, replica: &ReplicaName) -> Option<&'a Re
 impl<'a> Run<'a> {
     fn fence(&self) -> Result<Action, Pending> {
         self.fenced_others()?;
+        require(self.restore.loaders.iter().filter_map(|(cell, loader)| self.fence_serving(cell, loader)).collect())?;
         Ok(record(Restore { phase: Phase::Loading, ..self.restore.clone() }, "the other cells are fenced"))
+    }
+
+    /// A cell that is recovered while it serves must stop first, or it would acknowledge writes that the loaded state lacks.
+    fn fence_serving(&self, cell: &'a CellName, loader: &ReplicaName) -> Option<Action> {
+        let is_fenced = status_of(self.observed, loader).is_some_and(|status| self.stage(status).is_some());
+        if is_fenced || !self.restore.order.even_if_serving {
+            return None;
+        }
+        let Some((replica, status)) = self.observed.cells.get(cell)?.elected_leader() else {
+            return Some(wait(Object::Cell(cell.clone()), format!("{cell} needs a leader to stop serving")));
+        };
+        let cells = self.restore.order.cells.keys().cloned().collect();
+        Some(self.step(Leader { cell, replica, status }, RestoreStep::Fence { cells }))
     }
 
     /// The leaders of the healthy cells, once their ranges cannot change any more.
@@ -151,14 +165,20 @@ impl<'a> Run<'a> {
             return self
                 .fail(format!("the source of {cell} knows the later era {}; check the clock", later.highest_era));
         }
+        if let Some(why) = loaded.values().find_map(|loaded| self.restore.order.lacks_notes(loaded)) {
+            return self.fail(why);
+        }
         let healthy: Vec<_> = others.iter().map(|leader| Holding::reported(leader.cell, leader.status)).collect();
         let choice = copies::choose(&healthy, loaded);
         let until = loaded.iter().map(|(cell, loaded)| (cell.clone(), loaded.until)).collect();
         let mut next = Restore { until, empty: choice.empty.clone(), ..self.restore.clone() };
-        let is_allowed = choice.empty.is_empty() || self.restore.order.allows_empty();
-        let Some(claims) = copies::claims(self.restore, self.observed, &choice).filter(|_| is_allowed) else {
-            let ranges = list(&choice.empty);
-            return failed(next, format!("no copy is left of {ranges}; with `--allow-empty` such ranges begin empty"));
+        let refused = self.restore.order.unconsented(&choice.empty, loaded);
+        let Some(claims) = copies::claims(self.restore, self.observed, &choice).filter(|_| refused.is_empty()) else {
+            let ranges = list(if refused.is_empty() { &choice.empty } else { &refused });
+            return failed(
+                next,
+                format!("no copy is left of {ranges}; with `--empty RANGE` or `--allow-empty` such ranges begin empty"),
+            );
         };
         next.claims = claims;
         next.recoveries = loaded.keys().filter_map(|cell| Some((cell.clone(), self.recovery(&next, cell)?))).collect();

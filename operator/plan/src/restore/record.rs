@@ -8,7 +8,8 @@ use cell_types::{CellName, Claim, Era, KeyRange, ReplicaName, Timestamp, UserId}
 use serde::{Deserialize, Serialize};
 
 use super::{Order, Source};
-use crate::{Recovery, range_text};
+use crate::names::number_after;
+use crate::{Recovery, RestoreFrom, range_text, view};
 
 /// An order, how far it is, and what was decided.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +38,48 @@ pub struct Restore {
     pub revocations: Vec<Revocation>,
     /// The users whose erasure is still to be repeated.
     pub erasures: BTreeSet<UserId>,
+    /// Every later order keeps it.
+    #[serde(default)]
+    pub origin: Origin,
+    /// The number of the first cell name that the store of `spec.restore` has no objects for.
+    #[serde(default)]
+    pub next_cell: u32,
+    /// What the backup of a whole cluster cannot bring back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// What the cluster started from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Origin {
+    /// Release 0.2.0 did not record it.
+    #[default]
+    Unknown,
+    Bootstrap,
+    Backup {
+        store: String,
+        at: Option<Timestamp>,
+    },
+}
+
+impl Origin {
+    /// Why this is not what `spec.restore` asks for.
+    pub fn contradicts(&self, from: &RestoreFrom) -> Option<String> {
+        match self {
+            Self::Unknown => None,
+            Self::Bootstrap => Some("the cluster has data of its own, and only a new cluster is restored".to_owned()),
+            Self::Backup { store, at }
+                if store.trim_end_matches('/') == from.store.trim_end_matches('/') && *at == from.at =>
+            {
+                None
+            }
+            Self::Backup { store, at: None } => Some(format!("the cluster was already restored from {store}")),
+            Self::Backup { store, at: Some(at) } => {
+                Some(format!("the cluster was already restored from {store} at {}", view::time(*at)))
+            }
+        }
+    }
 }
 
 /// The names are part of the status.
@@ -58,14 +101,22 @@ impl fmt::Display for Phase {
 
 impl Restore {
     /// The order for a new cluster that starts from the store of `spec.restore`. `highest_era` is that of the store.
-    pub fn of_cluster(cells: BTreeSet<CellName>, at: Option<Timestamp>, highest_era: Era, now_s: u64) -> Self {
+    pub fn of_cluster(
+        cells: BTreeSet<CellName>,
+        store: &str,
+        at: Option<Timestamp>,
+        highest_era: Era,
+        now_s: u64,
+    ) -> Self {
+        let origin = Origin::Backup { store: store.to_owned(), at };
         let loaders = cells.iter().map(|cell| (cell.clone(), ReplicaName::in_cell(cell, 0))).collect();
         let cells = cells.into_iter().map(|cell| (cell, Source::OtherStore { at })).collect();
-        Self::new(Order { cells, ..Order::default() }, Era::after(highest_era, now_s), loaders)
+        Self::new(Order { cells, ..Order::default() }, Era::after(highest_era, now_s), loaders, origin)
     }
 
-    pub(super) fn new(order: Order, era: Era, loaders: BTreeMap<CellName, ReplicaName>) -> Self {
+    pub(super) fn new(order: Order, era: Era, loaders: BTreeMap<CellName, ReplicaName>, origin: Origin) -> Self {
         Self {
+            next_cell: number_after(order.cells.keys()),
             era,
             since: era,
             order,
@@ -78,6 +129,8 @@ impl Restore {
             empty: Vec::new(),
             revocations: Vec::new(),
             erasures: BTreeSet::new(),
+            origin,
+            warnings: Vec::new(),
         }
     }
 

@@ -8,7 +8,7 @@ use cell_types::{CellName, Epoch, KeyRange, MovePhase, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::copies::{self, Holding};
-use super::{Phase, Restore, list, phases};
+use super::{Order, Phase, Restore, list, phases};
 use crate::{Observed, ReplicaStatus, backup, range_text, view};
 
 /// What an order would do. It prints as the output of `--dry-run`.
@@ -20,7 +20,9 @@ pub struct Report {
     /// The ranges without any copy.
     #[serde(with = "range_text::list")]
     pub empty: Vec<KeyRange>,
-    pub allow_empty: bool,
+    /// The parts of them that the order does not allow to begin empty.
+    #[serde(with = "range_text::list")]
+    pub refused: Vec<KeyRange>,
 }
 
 impl Report {
@@ -28,8 +30,13 @@ impl Report {
     pub fn of(restore: &Restore, observed: &Observed, inspected: &BTreeMap<CellName, Loaded>) -> Self {
         let leaders = restore.order.others(observed).filter_map(|(cell, seen)| Some((cell, seen.leader()?.1)));
         let healthy: Vec<_> = leaders.map(|(cell, status)| expected(restore, cell, status)).collect();
+        Self::with_empty(&restore.order, inspected, copies::choose(&healthy, inspected).empty)
+    }
+
+    /// `empty` are the ranges without any copy.
+    pub fn with_empty(order: &Order, inspected: &BTreeMap<CellName, Loaded>, empty: Vec<KeyRange>) -> Self {
         let until = inspected.iter().map(|(cell, loaded)| (cell.clone(), loaded.until)).collect();
-        Self { until, empty: copies::choose(&healthy, inspected).empty, allow_empty: restore.order.allows_empty() }
+        Self { until, refused: order.unconsented(&empty, inspected), empty }
     }
 }
 
@@ -51,9 +58,11 @@ impl fmt::Display for Report {
             Some(until) => format!("{cell} would be restored until {}", view::time(*until)),
             None => format!("{cell} would start without data"),
         });
-        let fate =
-            if self.allow_empty { "it would begin empty" } else { "the restore would fail without --allow-empty" };
-        let ranges = self.empty.iter().map(|range| format!("range {range} has no copy: {fate}"));
+        let fate = |range: &KeyRange| match self.refused.iter().any(|refused| refused.overlaps(*range)) {
+            true => "the restore would fail without --allow-empty",
+            false => "it would begin empty",
+        };
+        let ranges = self.empty.iter().map(|range| format!("range {range} has no copy: {}", fate(range)));
         let complete = self.empty.is_empty().then(|| "every range has a copy".to_owned());
         f.write_str(&cells.chain(ranges).chain(complete).collect::<Vec<_>>().join("\n"))
     }
@@ -61,6 +70,11 @@ impl fmt::Display for Report {
 
 /// The `message` of the status.
 pub(crate) fn describe(restore: &Restore, observed: &Observed) -> String {
+    let warnings = restore.warnings.iter().map(|warning| format!("; warning: {warning}"));
+    progress(restore, observed) + &warnings.collect::<String>()
+}
+
+fn progress(restore: &Restore, observed: &Observed) -> String {
     let cells = list(restore.order.cells.keys());
     match restore.phase {
         Phase::Fencing => format!("fencing the earlier incarnations of {cells}"),

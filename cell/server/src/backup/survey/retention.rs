@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use cell_backup::store::Cause;
 use cell_backup::{Catalog, Keep, Name, Retention, cell_prefix};
-use cell_types::CellName;
+use cell_types::{CellName, Claim};
 use futures_util::future::try_join_all;
 
 use crate::backup::error::Error;
@@ -13,9 +14,9 @@ use crate::backup::session::{Session, list, read_tip};
 /// A day of log objects expires together with its base.
 const DELETES_AT_ONCE: usize = 8;
 
-/// Deletes this cell's expired objects, unless a verification may be reading them.
-pub(super) async fn expire(leader: &Leader, session: &Session, catalog: &Catalog) -> Result<(), Error> {
-    let Ok(_no_reader) = session.reading.try_lock() else { return Ok(()) };
+/// Deletes this cell's expired objects, unless a verification may be reading them. Returns their names.
+pub(super) async fn expire(leader: &Leader, session: &Session, catalog: &Catalog) -> Result<Vec<String>, Error> {
+    let Ok(_no_reader) = session.reading.try_lock() else { return Ok(Vec::new()) };
     let mut expired = catalog.expired(&leader.parts.cell, retention(leader, session));
     let base = leader.ledger().base();
     if let Some((cells, base)) = session.cells.as_ref().zip(base) {
@@ -23,7 +24,7 @@ pub(super) async fn expire(leader: &Leader, session: &Session, catalog: &Catalog
         let is_old = |name: &String| position(name).is_some_and(|at| at < (session.writer.era, base.at.index));
         expired.extend(cells.remnants(&cell_prefix(&leader.parts.cell)).await?.into_iter().filter(is_old));
     }
-    delete(session, &expired).await
+    delete(session, &expired).await.map(|()| expired)
 }
 
 /// The lowest-numbered cell deletes expired notes, and the expired objects of decommissioned cells.
@@ -35,18 +36,24 @@ pub(super) async fn expire_shared(leader: &Leader, session: &Session) -> Result<
     }
     let catalog = list(&session.source, "").await?.catalog;
     for cell in catalog.cells() {
-        if !living.contains(cell) && !board.has_ended(cell) && may_own_ranges(session, &catalog, cell).await {
+        if !living.contains(cell) && !board.has_ended(cell) && may_own_ranges(leader, session, &catalog, cell).await {
             living.insert(cell.clone());
         }
     }
     delete(session, &catalog.expired_shared(&living, retention(leader, session))).await
 }
 
-/// After a restart, gossip knows neither a lost cell nor a decommissioned one. Only the lost one still owned ranges.
-async fn may_own_ranges(session: &Session, catalog: &Catalog, cell: &CellName) -> bool {
+/// After a restart, gossip knows neither a lost cell nor a decommissioned one. Only the lost one still owned ranges that no
+/// other cell has taken since.
+async fn may_own_ranges(leader: &Leader, session: &Session, catalog: &Catalog, cell: &CellName) -> bool {
     let Some(tip) = catalog.highest_era(cell).and_then(|era| catalog.tip(cell, era)) else { return false };
     match read_tip(&session.source, tip).await {
-        Ok(state) => !state.ranges.is_empty(),
+        Ok(state) => state.ranges.iter().any(|owned| {
+            let rivals =
+                leader.parts.board.rivals(&Claim { range: owned.range, cell: cell.clone(), epoch: owned.epoch });
+            let taken = rivals.iter().filter_map(|rival| rival.range.intersection(owned.range));
+            taken.map(cell_types::KeyRange::len).sum::<u128>() < owned.range.len()
+        }),
         Err(error) => {
             tracing::warn!(%cell, %error, "failed to check whether a cell was decommissioned; keeping its backup");
             true
@@ -68,11 +75,18 @@ fn position(name: &str) -> Option<(u64, u64)> {
     }
 }
 
-/// A `done` is deleted before anything that follows it, so that a partly deleted base never looks complete.
-async fn delete(session: &Session, names: &[String]) -> Result<(), Error> {
+/// A `done` is deleted before anything that follows it, so that a partly deleted base never looks complete. It stops at an object
+/// that Object Lock still keeps, because the later ones are younger.
+pub(super) async fn delete(session: &Session, names: &[String]) -> Result<(), Error> {
     for group in names.split_inclusive(|name| matches!(Name::parse(name), Some(Name::Done(_)))) {
         for names in group.chunks(DELETES_AT_ONCE) {
-            try_join_all(names.iter().map(|name| session.source.store.delete(name))).await?;
+            match try_join_all(names.iter().map(|name| session.source.store.delete(name))).await {
+                Err(error) if matches!(error.cause, Cause::Locked(_)) => {
+                    tracing::info!(%error, "expired objects stay in the store until their lock ends");
+                    return Ok(());
+                }
+                deleted => drop(deleted?),
+            }
         }
     }
     Ok(())

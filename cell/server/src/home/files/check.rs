@@ -8,14 +8,16 @@ use std::collections::BTreeMap;
 use cell_admin::files::{CheckedFiles, Orphans, StoredFile};
 use cell_api::Failure;
 use cell_api::op::{FileOp, Request};
-use cell_backup::files::{FileKey, FileStore, ListedFile, Object};
+use cell_backup::files::{FileKey, FileStore, ListedFile, Object, Trash};
 use cell_types::{ConversationId, FileId, FileInfo};
 use futures_util::future::try_join_all;
 use serde::de::DeserializeOwned;
 
 use super::FilePage;
+use crate::application::Files;
 use crate::home::backend::failure;
 use crate::home::service::Home;
+use crate::rpc::Router;
 
 /// Objects of one page. Each takes up to one request to a cell and one to the store, all concurrent.
 const OBJECTS_MAX: usize = 100;
@@ -31,15 +33,27 @@ pub(crate) enum Error {
     Cell(#[from] Failure),
     #[error("failed to access the attachment store: {0}")]
     Store(#[from] cell_backup::store::Error),
+    #[error("failed to check the owner of the attachment store: {0}")]
+    Owner(#[from] cell_backup::cluster::Error),
+    #[error(
+        "the attachment store belongs to {0}, so this cluster deletes nothing in it. If that cluster is gone for good, or this store is a copy, run `files adopt`"
+    )]
+    Foreign(String),
+    #[error("this replica does not know the cluster's uid yet")]
+    NoUid,
 }
 
 impl Home {
     pub(crate) async fn check_file_store(&self, cursor: Option<&str>, orphans: Orphans) -> Result<CheckedFiles, Error> {
-        let store = &*self.store().map_err(failure)?.store;
-        let Some(cursor) = cursor else { return self.check_objects(store, None, orphans).await };
+        let files = self.store().map_err(failure)?;
+        let store = &*files.store;
+        if orphans == Orphans::Adopt {
+            return self.adopt(files).await.map(|()| CheckedFiles::default());
+        }
+        let Some(cursor) = cursor else { return self.check_objects(files, None, orphans).await };
         match cursor.split_once(' ') {
             Some(("object", name)) => {
-                self.check_objects(store, Some(name.parse().map_err(|()| Error::Cursor)?), orphans).await
+                self.check_objects(files, Some(name.parse().map_err(|()| Error::Cursor)?), orphans).await
             }
             Some((id, file)) => {
                 let from = id.parse().ok().zip(file.parse().ok()).ok_or(Error::Cursor)?;
@@ -51,26 +65,48 @@ impl Home {
 
     async fn check_objects(
         &self,
-        store: &dyn FileStore,
+        files: &Files,
         after: Option<Object>,
         action: Orphans,
     ) -> Result<CheckedFiles, Error> {
-        let listed = store.list(after, OBJECTS_MAX).await?;
+        if action == Orphans::Delete {
+            self.require_owner(files).await?;
+        }
+        let listed = files.store.list(after, OBJECTS_MAX).await?;
         let next = match listed.get(OBJECTS_MAX - 1) {
             Some(last) => format!("object {}", last.object),
             None => record_cursor((ConversationId::FIRST, FileId::FIRST)),
         };
-        let mut by_conversation = BTreeMap::<_, Vec<_>>::new();
-        for object in &listed {
-            by_conversation.entry(object.object.key.conversation).or_default().push(object);
+        let mut orphans = self.orphans(&listed).await?;
+        if files.bucket.is_some() {
+            let trash = Trash::new(files.store.records());
+            let mut is_trashed =
+                try_join_all(orphans.iter().map(|orphan| trash.contains(orphan.object.key))).await?.into_iter();
+            orphans.retain(|_| is_trashed.next() == Some(false));
         }
-        let found = by_conversation.into_iter().map(|(id, objects)| self.orphans_among(id, objects));
-        let orphans = try_join_all(found).await?.concat();
         if action == Orphans::Delete {
-            try_join_all(orphans.iter().map(|orphan| store.delete_upload(orphan.object))).await?;
+            try_join_all(orphans.iter().map(|orphan| self.delete_orphan(files, orphan.object))).await?;
         }
         let orphans = orphans.iter().map(|orphan| stored(orphan.object.key, orphan.len)).collect();
         Ok(CheckedFiles { objects: listed.len() as u64, orphans, next: Some(next), ..CheckedFiles::default() })
+    }
+
+    /// A restore may need the only upload of a file, but never one that another has replaced.
+    async fn delete_orphan(&self, files: &Files, object: Object) -> Result<(), Error> {
+        if self.delays_deletion(files) && !super::trash::exists(&self.router, object.key).await? {
+            return Ok(self.delete_file(files, object.key).await?);
+        }
+        Ok(files.store.delete_upload(object).await?)
+    }
+
+    /// The objects that belong to no file.
+    pub(super) async fn orphans<'a>(&self, listed: &'a [ListedFile]) -> Result<Vec<&'a ListedFile>, Failure> {
+        let mut by_conversation = BTreeMap::<_, Vec<_>>::new();
+        for object in listed {
+            by_conversation.entry(object.object.key.conversation).or_default().push(object);
+        }
+        let found = by_conversation.into_iter().map(|(id, objects)| self.orphans_among(id, objects));
+        Ok(try_join_all(found).await?.concat())
     }
 
     /// An object of a file without content may be an upload that is about to be recorded.
@@ -80,7 +116,7 @@ impl Home {
         objects: Vec<&'a ListedFile>,
     ) -> Result<Vec<&'a ListedFile>, Failure> {
         let files = objects.iter().map(|listed| listed.object.key.file).collect();
-        let records: Vec<Option<FileInfo>> = self.ask_home(id, FileOp::InspectAll(files)).await?;
+        let records = records_of(&self.router, id, files).await?;
         let is_orphan = |(listed, record): &(&ListedFile, Option<FileInfo>)| {
             record.as_ref().is_none_or(|record| record.content.is_some_and(|it| it.upload != listed.object.upload))
         };
@@ -92,7 +128,7 @@ impl Home {
         store: &dyn FileStore,
         (id, file): (ConversationId, FileId),
     ) -> Result<CheckedFiles, Error> {
-        let FilePage { files, next } = self.ask_home(id, FileOp::ListFrom(file)).await?;
+        let FilePage { files, next } = ask_home(&self.router, id, FileOp::ListFrom(file)).await?;
         let uploaded = |(conversation, file, info): (_, _, FileInfo)| {
             Some((Object { key: FileKey { conversation, file }, upload: info.content?.upload }, info.size))
         };
@@ -115,14 +151,20 @@ impl Home {
             return Ok(None);
         }
         // Its message may have been deleted since it was listed.
-        let FileKey { conversation, file } = object.key;
-        let [record]: [Option<FileInfo>; 1] = self.ask_home(conversation, FileOp::InspectAll(vec![file])).await?;
-        Ok(record.map(|_| stored(object.key, size)))
+        Ok(super::trash::exists(&self.router, object.key).await?.then(|| stored(object.key, size)))
     }
+}
 
-    async fn ask_home<T: DeserializeOwned>(&self, id: ConversationId, op: FileOp) -> Result<T, Failure> {
-        self.router.ask(id.home(), Request::File(id, op)).await?.parse()
-    }
+pub(super) async fn records_of(
+    router: &Router,
+    id: ConversationId,
+    files: Vec<FileId>,
+) -> Result<Vec<Option<FileInfo>>, Failure> {
+    ask_home(router, id, FileOp::InspectAll(files)).await
+}
+
+async fn ask_home<T: DeserializeOwned>(router: &Router, id: ConversationId, op: FileOp) -> Result<T, Failure> {
+    router.ask(id.home(), Request::File(id, op)).await?.parse()
 }
 
 fn record_cursor((id, file): (ConversationId, FileId)) -> String {

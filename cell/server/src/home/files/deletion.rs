@@ -5,12 +5,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_backup::files::{FileKey, FileStore};
+use cell_backup::files::{FileKey, Trash};
 use cell_core::record::FileCommand;
 use cell_raft::Unavailable;
+use cell_types::Level;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
+use super::check;
+use crate::application::Files;
 use crate::home::service::Home;
 
 /// Between passes. A pass without discarded files reads only memory.
@@ -28,17 +31,19 @@ enum Error {
     Store { count: usize, last: cell_backup::store::Error },
     #[error("failed to record the deletions: {0}")]
     Record(#[from] Unavailable),
+    #[error(transparent)]
+    Owner(#[from] check::Error),
 }
 
 impl Home {
     /// Runs until the process ends. Without a store, discarded files wait until one is configured again.
-    pub(in crate::home) async fn delete_files(self: Arc<Self>, store: Arc<dyn FileStore>) {
+    pub(in crate::home) async fn delete_files(self: Arc<Self>, files: Files) {
         loop {
             sleep(PERIOD).await;
-            match self.delete_discarded(&*store).await {
+            match self.delete_discarded(&files).await {
                 Ok(()) => {}
                 Err(error @ Error::Record(_)) => tracing::debug!(%error, "deletion of attachments interrupted"),
-                Err(error @ Error::Store { .. }) => {
+                Err(error @ (Error::Store { .. } | Error::Owner(_))) => {
                     tracing::warn!(%error, "the bytes of removed attachments are still stored; will retry");
                     sleep(RETRY_AFTER).await;
                 }
@@ -46,15 +51,30 @@ impl Home {
         }
     }
 
+    /// A backup does not copy a bucket, so the bucket must keep what a restore can bring back.
+    pub(super) fn delays_deletion(&self, files: &Files) -> bool {
+        files.bucket.is_some() && files.custody.backup_reach.is_some() && self.replica.level() >= Level::SEVENTH
+    }
+
+    pub(super) async fn delete_file(&self, files: &Files, key: FileKey) -> Result<(), cell_backup::store::Error> {
+        if self.delays_deletion(files) {
+            Trash::new(files.store.records()).put(&self.replica.options().cell, key, self.replica.time()).await
+        } else {
+            files.store.delete(key).await
+        }
+    }
+
     /// A file that cannot be deleted does not hold up the others.
-    async fn delete_discarded(&self, store: &dyn FileStore) -> Result<(), Error> {
+    async fn delete_discarded(&self, files: &Files) -> Result<(), Error> {
         let (mut after, mut count, mut last) = (None, 0, None);
         let next = |after| self.replica.read(|state| state.discarded_files(after, BATCH_LEN)).unwrap_or_default();
         while self.leads() && !next(after).is_empty() {
+            self.require_owner(files).await?;
             // A deposed leader may list a file that was forgotten since, and reserved again with the same idempotency key.
             self.replica.read_index().await?;
             let batch = next(after);
-            let deletions = batch.iter().map(|&(conversation, file)| store.delete(FileKey { conversation, file }));
+            let deletions =
+                batch.iter().map(|&(conversation, file)| self.delete_file(files, FileKey { conversation, file }));
             let mut deleted = Vec::new();
             for (key, outcome) in batch.iter().zip(join_all(deletions).await) {
                 match outcome {

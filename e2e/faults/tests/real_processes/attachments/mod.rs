@@ -1,6 +1,7 @@
 //! Uploads and downloads through signed URLs, as `curl` makes them, with a folder and with a real S3 server.
 
 mod benchmark;
+mod disaster;
 mod rig;
 
 use e2e_faults::{BackupStore, HEAL_LIMIT, Options, Poller, await_condition, metrics};

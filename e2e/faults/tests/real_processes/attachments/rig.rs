@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use cell_backup::files::{AccessKey, FileStore, FolderFiles, S3Files, SharedAccessKey};
+use cell_backup::S3Store;
+use cell_backup::files::{FileStore, FolderFiles};
 use cell_backup::location::Bucket;
+use cell_backup::store::{AccessKey, Credentials, SharedAccessKey};
 use e2e_faults::{BackupStore, HEAL_LIMIT, LocalCluster, Options, await_condition};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -66,8 +68,11 @@ impl Rig {
             None => Box::new(FolderFiles::new(cluster.data().join("files"))),
             Some(_) => {
                 let key = SharedAccessKey::default();
-                key.replace(AccessKey::parse(ACCESS_KEY.as_bytes())?);
-                Box::new(S3Files::new(&Bucket::new("backups", "files", endpoint, None)?, Some(key))?)
+                key.replace(Some(AccessKey::parse(ACCESS_KEY.as_bytes())?));
+                Box::new(S3Store::new(
+                    &Bucket::new("backups", "files", endpoint, None)?,
+                    &Credentials::from_env().following(key),
+                )?)
             }
         };
         let this = Self {
@@ -82,6 +87,20 @@ impl Rig {
         let reserve = async || this.reserve("first", 1).await.map(drop).map_err(|error| format!("{error:#}"));
         await_condition("the key is loaded and files can be reserved", HEAL_LIMIT, reserve).await?;
         Ok(this)
+    }
+
+    /// The same API key and files, with another cluster.
+    pub(super) async fn replace_cluster(self, options: Options) -> anyhow::Result<Self> {
+        self.cluster.forget();
+        let cluster = LocalCluster::start(options).await?;
+        let status: Value = serde_json::from_str(&cluster.run("status -o json").await?)?;
+        let replica = &status["cells"][0]["replicas"][0];
+        Ok(Self {
+            api: text(&replica["api"])?,
+            client: format!("http://{}", text(&replica["client"])?),
+            cluster,
+            ..self
+        })
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {

@@ -67,6 +67,8 @@ metadata:
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
+# A restore adds the backup's settings to the spec.
+- { apiGroups: [chatcells.dev], resources: [chatclusters], verbs: [patch] }
 # Needed for owner references with blockOwnerDeletion.
 - { apiGroups: [chatcells.dev], resources: [chatclusters/finalizers], verbs: [update] }
 # Read by name, never listed. Setting an owner reference can require the delete permission.

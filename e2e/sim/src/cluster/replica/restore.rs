@@ -67,6 +67,6 @@ impl Replica {
     }
 
     pub(super) fn stores(&self) -> Stores {
-        Stores { backup: self.inner().restore.backup.clone(), restore: None }
+        Stores { backup: self.inner().restore.backup.clone(), ..Stores::default() }
     }
 }

@@ -15,7 +15,7 @@ fn worth_a_line(condition: &Condition, view: &View) -> bool {
     match condition.kind {
         ConditionKind::Ready => true,
         ConditionKind::BackedUp => view.desired.backup.is_some(),
-        ConditionKind::BackendActive => !condition.holds,
+        ConditionKind::BackendActive | ConditionKind::AttachmentsOwned => !condition.holds,
         _ => condition.holds,
     }
 }

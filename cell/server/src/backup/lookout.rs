@@ -1,0 +1,62 @@
+//! Reads the store for a replica that is empty or a copy. The planner must not start a cell that would hide its own backup.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cell_backup::{Catalog, ClusterFile, Store, catalog, cluster};
+use cell_raft::{Lifecycle, Provenance};
+use cell_types::CellName;
+use cell_types::restore::StoreUse;
+use tokio::time::sleep;
+
+use super::Backups;
+use super::error::Error;
+
+/// An administrator may be repairing the store, or emptying it.
+const PERIOD: Duration = Duration::from_secs(2);
+
+/// At most one of these is known.
+#[derive(Default)]
+pub(super) struct Sighting {
+    pub(super) store_use: Option<StoreUse>,
+    pub(super) stored_end: Option<Result<u64, String>>,
+}
+
+/// Runs for as long as the replica does.
+pub(super) async fn run(backups: Arc<Backups>, store: Arc<dyn Store>, cluster: ClusterFile) {
+    let mut statuses = backups.parts.replica.status();
+    let is_needed = |status: &cell_raft::Status| {
+        status.lifecycle == Lifecycle::Empty || matches!(status.provenance, Provenance::Copy | Provenance::Foreign)
+    };
+    loop {
+        if !is_needed(&statuses.borrow()) {
+            *backups.sighting() = Sighting::default();
+        }
+        let Ok(is_empty) = statuses.wait_for(is_needed).await.map(|status| status.lifecycle == Lifecycle::Empty) else {
+            return;
+        };
+        let sighting = if is_empty {
+            Sighting { store_use: Some(store_use(&*store).await), stored_end: None }
+        } else {
+            let end = stored_end(&*store, &cluster, &backups.parts.cell).await;
+            Sighting { store_use: None, stored_end: Some(end.map_err(|error| error.to_string())) }
+        };
+        *backups.sighting() = sighting;
+        sleep(PERIOD).await;
+    }
+}
+
+pub(crate) async fn store_use(store: &dyn Store) -> StoreUse {
+    match ClusterFile::read(store).await {
+        Ok(ClusterFile { cluster, .. }) => StoreUse::Occupied(cluster.to_string()),
+        Err(cluster::Error::NoBackup) => StoreUse::Vacant,
+        Err(error) => StoreUse::Unknown(error.to_string()),
+    }
+}
+
+/// The log of a later era begins after every entry of earlier ones.
+async fn stored_end(store: &dyn Store, cluster: &ClusterFile, cell: &CellName) -> Result<u64, Error> {
+    cluster.check(store).await?;
+    let catalog = Catalog::new(&catalog::list_newest(store, cell).await?);
+    Ok(catalog.highest_era(cell).and_then(|era| catalog.tip(cell, era)).map_or(0, |tip| tip.index()))
+}

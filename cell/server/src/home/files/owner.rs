@@ -1,0 +1,105 @@
+//! Whether this cluster owns its attachment store. Only the owner deletes: another cluster's files look like orphans.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cell_backup::files::Trash;
+use cell_backup::files::owner::{self, Role};
+use cell_backup::{ClusterFile, cluster};
+use tokio::time::{Instant, sleep};
+
+use super::check::Error;
+use super::trash;
+use crate::application::Files;
+use crate::home::Home;
+
+const TICK: Duration = Duration::from_millis(500);
+
+/// Between two checks for the status. A deletion makes its own.
+const CHECK_PERIOD: Duration = Duration::from_secs(30);
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const TRASH_PERIOD: Duration = Duration::from_secs(3_600);
+
+/// The objects by which a store without an owner is judged. Their names are random.
+const SAMPLE_LEN: usize = 100;
+
+impl Home {
+    /// For the status of a leader.
+    pub fn why_files_are_foreign(&self) -> Option<String> {
+        let custody = &self.application.files.as_ref().filter(|_| self.leads())?.custody;
+        custody.foreign.lock().expect("no panic under this lock").clone()
+    }
+
+    /// As the leader, claims the store and deletes what has been in its trash for long enough. Runs until the process ends.
+    pub(in crate::home) async fn tend_file_store(self: Arc<Self>, files: Files) {
+        let mut trash_due_at = Instant::now();
+        loop {
+            if !self.leads() {
+                sleep(TICK).await;
+                continue;
+            }
+            let tended = async {
+                self.require_owner(&files).await?;
+                if files.bucket.is_some() && Instant::now() >= trash_due_at {
+                    let delay = files.custody.backup_reach.unwrap_or_default();
+                    trash::empty(&self.replica, &self.router, Trash::new(files.store.records()), delay).await?;
+                    trash_due_at = Instant::now() + TRASH_PERIOD;
+                }
+                Ok(())
+            };
+            let pause = match tended.await {
+                Ok(()) | Err(Error::Foreign(_)) => CHECK_PERIOD,
+                Err(error @ Error::Cell(_)) => {
+                    tracing::debug!(%error, "failed to check the attachment store; will retry");
+                    TICK
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "failed to check the attachment store; will retry");
+                    RETRY_PAUSE
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    /// Succeeds if the store is this cluster's now.
+    pub(super) async fn require_owner(&self, files: &Files) -> Result<(), Error> {
+        let foreign = match self.role(files).await? {
+            Role::Owner | Role::Undecided => None,
+            Role::Guest(Some(ClusterFile { cluster, uid })) => {
+                Some(format!("the cluster {cluster} with uid {uid:032x}"))
+            }
+            Role::Guest(None) => Some("an earlier cluster".to_owned()),
+        };
+        let foreign = foreign.map(Error::Foreign);
+        *files.custody.foreign.lock().expect("no panic under this lock") = foreign.as_ref().map(Error::to_string);
+        foreign.map_or(Ok(()), Err)
+    }
+
+    pub(super) async fn adopt(&self, files: &Files) -> Result<(), Error> {
+        files.custody.cluster().ok_or(Error::NoUid)?.take_over(files.store.records()).await?;
+        self.require_owner(files).await
+    }
+
+    /// A store without an owner goes to the cluster that knows its files. Only a cluster without a uid stays undecided.
+    async fn role(&self, files: &Files) -> Result<Role, Error> {
+        let records = files.store.records();
+        let Some(cluster) = files.custody.cluster() else {
+            return match ClusterFile::read(records).await {
+                Err(cluster::Error::NoBackup) => Ok(Role::Undecided),
+                owner => Ok(Role::Guest(Some(owner?))),
+            };
+        };
+        let role = owner::role(records, &cluster).await?;
+        if role != Role::Undecided {
+            return Ok(role);
+        }
+        let sample = files.store.list(None, SAMPLE_LEN).await?;
+        if 2 * self.orphans(&sample).await?.len() > sample.len() {
+            owner::become_guest(records, &cluster).await?;
+            return Ok(Role::Guest(None));
+        }
+        cluster.claim(records).await?;
+        Ok(Role::Owner)
+    }
+}

@@ -1,0 +1,97 @@
+//! The store and its key bring back the whole cluster, and no other cluster harms its backup or its attachments.
+
+use e2e_faults::{
+    BackupStore, Chatctl, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, await_condition, expect_exit, folder,
+};
+use serde_json::json;
+
+use super::rig::{Rig, curl, noise};
+use crate::lost_cluster::wait_done;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() -> anyhow::Result<()> {
+    let store = BackupStore::in_folder()?;
+    let url = format!("file://{}", store.folder().display());
+    // Only the stop itself can store the last message in time.
+    let backup = json!({"store": url, "keyFile": store.key_file(), "intervalS": 300});
+    let spec = json!({"backup": backup, "permissions": {"createGroups": false}, "tokens": {"signIn": false}});
+    let mut rig = Rig::start(spec, None, Options { replicas: 1, ..Options::default() }).await?;
+    rig.cluster.wait_for("it is backed up", HEAL_LIMIT, |status| status.holds("BackedUp").then_some(())).await?;
+    let content = noise(1_500_000, 1);
+    let file = rig.upload("photo", &content).await?;
+    rig.call(
+        "POST",
+        "/v1/messages",
+        Some(json!({"from": "alice", "to": {"user": "bob"}, "body": "last", "files": [file.id]})),
+    )
+    .await?;
+    rig.cluster.down().await?;
+
+    let data = store.path("restored");
+    expect_exit(store.command("backup verify", &data)?, 0).await?;
+    let part = folder::files(&store.folder().join("attachments"))?.remove(0);
+    folder::flip_last_byte(&part)?;
+    assert!(expect_exit(store.command("backup verify", &data)?, 1).await?.contains(&file.id));
+    folder::flip_last_byte(&part)?;
+
+    let key_file = store.key_file().display().to_string();
+    let same_store = ["--backup", &url, "--backup-key-file", &key_file];
+    let mut empty = Chatctl::find()?.command(&data, &["up"]);
+    empty.args(same_store);
+    assert!(expect_exit(empty, 1).await?.contains("does not start empty"));
+    let said = expect_exit(store.command("restore", &data)?, 0).await?;
+    assert!(said.contains("the token key") && said.contains("is missing"), "{said}");
+
+    let options = Options {
+        replicas: 1,
+        data: Some(data),
+        arguments: same_store.map(str::to_owned).into(),
+        ..Options::default()
+    };
+    let mut rig = rig.replace_cluster(options).await?;
+    wait_done(&mut rig.cluster).await?;
+    let history = rig.call("GET", &format!("/v1/conversations/{}/messages", file.conversation), None).await?;
+    assert!(history.to_string().contains("last"), "{history}");
+    assert_eq!(
+        curl(&format!("{}{}", rig.client, rig.download_url(&file).await?), &[]).await?.expect(200)?.body,
+        content
+    );
+    assert_ne!(curl(&format!("{}/v1/token", rig.client), &["--json", r#"{"user":"alice"}"#]).await?.status, 200);
+    let refused = Poller::new(&rig.cluster.target().await?, "alice")?
+        .ask(json!({"t": "create", "mid": "00000000-0000-4000-8000-000000000001", "members": ["bob"]}))
+        .await?;
+    assert_eq!(refused["name"], "forbidden", "{refused}");
+    rig.cluster.wait_stored(&Ledger::default()).await?;
+    rig.cluster.run("backup verify").await?;
+
+    std::fs::write(store.key_file(), "f".repeat(64))?;
+    rig.cluster
+        .wait_for("the replaced key is noticed", HEAL_LIMIT, |status| (!status.holds("BackedUp")).then_some(()))
+        .await?;
+    rig.cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_owner_of_a_store_deletes_attachments() -> anyhow::Result<()> {
+    let mut rig = Rig::start(json!({}), None, Options { replicas: 1, ..Options::default() }).await?;
+    rig.upload("photo", b"bytes").await?;
+    rig.cluster.run("files check --delete").await?;
+    rig.cluster.down().await?;
+
+    let (files, data) = (rig.cluster.data().join("files"), rig.path("other"));
+    std::fs::create_dir(&data)?;
+    std::os::unix::fs::symlink(&files, data.join("files"))?;
+    let mut other = LocalCluster::start(Options { replicas: 1, data: Some(data), ..Options::default() }).await?;
+    let before = folder::files(&files)?;
+    assert!(other.refusal("files check --delete").await?.contains("files adopt"));
+    other.wait_reason("OtherOwner").await?;
+    assert_eq!(folder::files(&files)?, before);
+
+    other.run("files adopt").await?;
+    let is_owned = async || other.run("files check --delete").await.map_err(|error| error.to_string());
+    await_condition("the new owner may delete", HEAL_LIMIT, is_owned).await?;
+    other.finish().await?;
+    rig.cluster.up_again().await?;
+    rig.cluster.refusal("files check --delete").await?;
+    rig.cluster.finish().await
+}
