@@ -173,6 +173,11 @@ spec:
                     maxLength: 4096
                     nullable: true
                     type: string
+                  region:
+                    description: "Region of the bucket. Default: the variable `AWS_REGION`, or `us-east-1`."
+                    nullable: true
+                    pattern: ^[A-Za-z0-9_-]{1,63}$
+                    type: string
                   secret:
                     description: |-
                       Name of a Secret with the encryption key (64 hexadecimal digits) under `backup.key` and, unless the pods use
@@ -326,7 +331,8 @@ spec:
                 properties:
                   s3:
                     description: |-
-                      The S3 bucket that holds the files. Backups do not include it, and files are not copied when it changes. Default:
+                      The S3 bucket that holds the files. With backups on, deletions from it wait for `backup.keepDays`. Files are not
+                      copied when it changes. Default:
                       the data directory of a local cluster, and no attachments on Kubernetes.
                     nullable: true
                     properties:
@@ -352,7 +358,9 @@ spec:
                             nullable: true
                             type: string
                           secret:
-                            description: Name of a Secret with the credentials under the key `s3.json`. Kubernetes only.
+                            description: |-
+                              Name of a Secret with the credentials under the key `s3.json`, or under `AWS_ACCESS_KEY_ID` and
+                              `AWS_SECRET_ACCESS_KEY` as for `backup.secret`. Kubernetes only.
                             maxLength: 253
                             nullable: true
                             pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
@@ -1739,8 +1747,9 @@ spec:
                 type: object
               restore:
                 description: |-
-                  Creates the cluster from the backup of another one, with the same cell names. It is read only while no cell was
-                  ever bootstrapped. Afterwards the cluster scales to `cells`. Default: an empty cluster.
+                  Creates the cluster from a backup, with its cells, API keys and attachments. Application settings that this spec
+                  omits, such as `permissions` and `retention`, are added from the backup. A cluster that has other data is blocked
+                  until the field is removed. Default: an empty cluster.
                 nullable: true
                 properties:
                   at:
@@ -1762,6 +1771,11 @@ spec:
                     maxLength: 4096
                     nullable: true
                     type: string
+                  region:
+                    description: "Region of the bucket. Default: the variable `AWS_REGION`, or `us-east-1`."
+                    nullable: true
+                    pattern: ^[A-Za-z0-9_-]{1,63}$
+                    type: string
                   secret:
                     description: >-
                       Name of a Secret with the backup's key and credentials, as for `backup.secret`.
@@ -1772,8 +1786,9 @@ spec:
                     type: string
                   store:
                     description: |-
-                      The store to read: `s3://BUCKET/PREFIX`, or `file:///FOLDER` for a local cluster. It is never written, and must
-                      differ from `backup.store`. Required.
+                      The store to read: `s3://BUCKET/PREFIX`, or `file:///FOLDER` for a local cluster. If it is also
+                      `backup.store`, this cluster takes over the store and the attachments from the lost one. Otherwise it is never
+                      written. Required.
                     maxLength: 1024
                     minLength: 1
                     nullable: true
@@ -2660,11 +2675,6 @@ spec:
             of them could sign in as any user; set spec.tokens.issuer and spec.tokens.audience
           optionalOldSelf: true
           rule: "!(has(self.spec.tokens) && has(self.spec.tokens.discovery) && self.spec.tokens.discovery && has(self.spec.tokens.issuer) && isURL(self.spec.tokens.issuer) && url(self.spec.tokens.issuer.lowerAscii()).getHostname() in ['www.googleapis.com', 'www.googleapis.com.', 'identitytoolkit.googleapis.com', 'identitytoolkit.googleapis.com.', 'firebaseappcheck.googleapis.com', 'firebaseappcheck.googleapis.com.', 'accounts.google.com', 'accounts.google.com.', 'securetoken.google.com', 'securetoken.google.com.', 'login.microsoftonline.com', 'login.microsoftonline.com.', 'login.microsoftonline.us', 'login.microsoftonline.us.', 'login.partner.microsoftonline.cn', 'login.partner.microsoftonline.cn.', 'login.chinacloudapi.cn', 'login.chinacloudapi.cn.', 'login.microsoft.com', 'login.microsoft.com.', 'login.windows.net', 'login.windows.net.', 'sts.windows.net', 'sts.windows.net.', 'login.live.com', 'login.live.com.', 'appleid.apple.com', 'appleid.apple.com.', 'www.facebook.com', 'www.facebook.com.', 'limited.facebook.com', 'limited.facebook.com.', 'token.actions.githubusercontent.com', 'token.actions.githubusercontent.com.'] && !self.spec.tokens.issuer.contains('.iam.gserviceaccount.com')) || has(self.spec.tokens.issuer) && (has(self.spec.tokens.audience) || has(self.spec.tokens.audiences) && size(self.spec.tokens.audiences) > 0) || oldSelf.hasValue() && has(oldSelf.value().spec.tokens) && has(oldSelf.value().spec.tokens.discovery) && oldSelf.value().spec.tokens.discovery && has(oldSelf.value().spec.tokens.issuer) && oldSelf.value().spec.tokens.issuer == self.spec.tokens.issuer && (has(self.spec.tokens.issuer) || !has(oldSelf.value().spec.tokens.issuer)) && ((has(self.spec.tokens.audience) || has(self.spec.tokens.audiences) && size(self.spec.tokens.audiences) > 0) || !(has(oldSelf.value().spec.tokens.audience) || has(oldSelf.value().spec.tokens.audiences) && size(oldSelf.value().spec.tokens.audiences) > 0))"
-        - fieldPath: .spec.backup.store
-          message: >-
-            backup.store must differ from restore.store, because a restored cluster needs
-            an empty store
-          rule: "!has(self.spec.backup) || !has(self.spec.restore) || !has(self.spec.backup.store) || !has(self.spec.restore.store) || self.spec.backup.store != self.spec.restore.store || has(self.spec.backup.endpoint) != has(self.spec.restore.endpoint) || (has(self.spec.backup.endpoint) && self.spec.backup.endpoint != self.spec.restore.endpoint)"
     served: true
     storage: true
     subresources:
@@ -2816,6 +2826,17 @@ spec:
                     type: array
                   dryRun:
                     description: "Only checks the request, and reports the result in `status.request.report`. Default: false."
+                    nullable: true
+                    type: boolean
+                  empty:
+                    description: "Lets only these ranges start empty, written as in `status.restore.emptyRanges`. Default: none."
+                    items:
+                      type: string
+                    maxItems: 1000
+                    nullable: true
+                    type: array
+                  skipErasures:
+                    description: "Continues even if the erasures and revocations from after the restore point cannot be read. Default: false."
                     nullable: true
                     type: boolean
                 required:

@@ -275,13 +275,13 @@ mod tests {
             (json!({"backup": {"store": "cells", "intervalS": 301}}), Platform::Local, "between 1 and 300"),
             (json!({"backup": {"store": "cells", "keepDays": 0}}), Platform::Local, "between 1 and 28"),
             (json!({"restore": {"store": "cells"}}), Platform::Local, "a bucket or a folder"),
-            (json!({"backup": folder, "restore": {"store": "file:///b/", "keyFile": "k"}}), Platform::Local, "differ"),
         ] {
             let error = check(&spec(fields), platform).unwrap_err().to_string();
             assert!(error.contains(named), "{error}");
         }
         assert!(serde_json::from_value::<Restore>(json!({"at": "yesterday"})).is_err());
         assert_eq!(check(&spec(json!({"backup": {"store": "cells"}})), Platform::Kubernetes), Ok(()));
+        assert_eq!(check(&spec(json!({"backup": folder, "restore": folder})), Platform::Local), Ok(()));
     }
 
     #[test]

@@ -53,6 +53,7 @@ impl LoneReplica {
             &format!("c0-0={peer}"),
         ]);
         command.args(["--admin", &admin.to_string(), "--metrics", &metrics.to_string()]);
+        command.arg("--backup-uid-file").arg(data.join("cluster.uid"));
         command.arg("--peer-token").arg(data.join("peer.token")).args(flags);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(errors.unwrap_or_else(|| log.into()));
         let child = command.spawn().context("failed to start the replica")?;

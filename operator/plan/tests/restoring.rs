@@ -317,8 +317,16 @@ fn make_copy(cluster: &mut Restoring, name: &str, is_foreign: bool, backup_end: 
 }
 
 #[test]
+fn a_copy_is_not_chosen_while_other_cells_may_hold_a_newer_backup() {
+    let mut cluster = three_cells();
+    make_copy(&mut cluster, "c1", false, Ok(0));
+    assert_eq!(condition(&cluster, ConditionKind::Blocked).1, "RolledBack");
+}
+
+#[test]
 fn cells_on_copied_volumes_begin_a_new_era_together() {
     let mut cluster = three_cells();
+    cluster.desired.backup = Some(operator_plan::Backup::new("s3://bucket".to_owned()));
     for (name, owned) in [("c1", C), ("c2", D)] {
         make_copy(&mut cluster, name, false, Ok(50));
         cluster.sources.insert(cell(name), LoadState::Loaded(copies(&[(owned, 1)])));
@@ -335,6 +343,7 @@ fn a_foreign_volume_or_a_copy_that_may_be_older_than_the_backup_is_never_chosen(
         [(true, Ok(0), "QuorumLost"), (false, Ok(51), "RolledBack"), (false, Err("down".into()), "NotBlocked")]
     {
         let mut cluster = three_cells();
+        cluster.desired.backup = Some(operator_plan::Backup::new("s3://bucket".to_owned()));
         make_copy(&mut cluster, "c1", is_foreign, backup_end);
         assert_eq!(
             (condition(&cluster, ConditionKind::Blocked).1, condition(&cluster, ConditionKind::Ready).0),

@@ -9,7 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use crate::support::{KEY, at, cell, names, noise};
 
 fn object() -> Object {
-    format!("{0:032x}.{0:032x}/{0:016x}", 7).parse().expect("a valid name")
+    format!("{0:032x}.{1}/{0:016x}", 7, cell_types::ConversationId::group_with_key("g")).parse().expect("a valid name")
 }
 
 #[tokio::test]

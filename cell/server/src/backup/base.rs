@@ -61,6 +61,9 @@ async fn write(leader: &Leader, session: &Session) -> Result<Base, Error> {
     let name = session.writer.base(mark.index, mark.time);
     let chunks = write_chunks(leader, session, &name, snapshot).await?;
     super::copies::caught_up(leader).await;
+    // The occasion for this base may be an emptied store.
+    leader.ledger().settings = None;
+    super::settings::store_if_changed(leader, session).await?;
     let (done, path) = (Done { state: state_after(&mark), chunks }, name.done());
     put(leader, session, &path, session.seal(move |key, salt| Ok(done.seal(key, &name, salt)?)).await?).await?;
     leader.ledger().add_ranges(mark.index, &state_after(&mark));

@@ -154,6 +154,7 @@ impl Leader {
         has_claimed.store(true, Ordering::Relaxed);
         settings::check_key(session).await?;
         resume::resume(self, session).await?;
+
         settings::store_if_changed(self, session).await?;
         [Task::Session, Task::Log, Task::Base, Task::Survey, Task::Settings, Task::Copies]
             .into_iter()

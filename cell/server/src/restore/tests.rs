@@ -234,7 +234,7 @@ async fn a_single_cell_is_not_restored_to_before_its_latest_range_arrived() {
 }
 
 #[tokio::test]
-async fn a_whole_cluster_has_its_idle_cells_and_not_those_of_another_time() {
+async fn a_whole_cluster_is_restored_only_to_a_time_that_every_owner_has_stored() {
     let backup = Backup::new().await;
     let (reader, end) = (backup.reader(), backup.times[3]);
     let (soon, late) = (end.plus(Duration::from_secs(30)), end.plus(Duration::from_secs(300)));
@@ -243,11 +243,11 @@ async fn a_whole_cluster_has_its_idle_cells_and_not_those_of_another_time() {
 
     backup.add_cell("c1", soon).await;
     backup.add_cell("c2", late).await;
-    let contents = check_store(&reader.source, Some(soon)).await.unwrap();
+    assert!(refusal(soon).await.contains("the backup of cell c0 ends at"), "another cell's backup proves nothing");
+    let contents = check_store(&reader.source, Some(end)).await.unwrap();
     let cells: Vec<_> = contents.cells.iter().map(|(cell, loaded)| (cell.to_string(), loaded.until)).collect();
     assert_eq!((cells, contents.ranges_without_copy), (vec![("c0".to_owned(), Some(end))], Vec::new()));
-    assert!(plan_member(&reader, &writer("c2").cell, Some(soon), Level::NEWEST).await.unwrap().is_none());
-    assert!(refusal(late).await.contains("the backup of cell c0 ends at"));
+    assert!(plan_member(&reader, &writer("c2").cell, Some(end), Level::NEWEST).await.unwrap().is_none());
 }
 
 #[tokio::test(start_paused = true)]

@@ -71,6 +71,12 @@ impl LocalCluster {
         copied
     }
 
+    /// Puts a copy's bytes into the existing files, as a block-level snapshot does. The replica cannot tell it from the original.
+    pub async fn roll_back(&mut self, replica: &str, copy: &Path) -> anyhow::Result<()> {
+        std::fs::remove_file(copy.join("lock"))?;
+        self.crash_with(replica, |folder| folder::copy(copy, folder)).await
+    }
+
     /// Puts a copy where a replica's folder was.
     pub async fn restore(&mut self, replica: &str, copy: &Path) -> anyhow::Result<()> {
         self.crash_with(replica, |folder| {

@@ -19,7 +19,8 @@ async fn a_copy_does_not_vote_with_a_replica_that_missed_the_same_messages() -> 
     leader.stop().await?;
     cluster.restore("c0-1", copy.path()).await?;
     behind.kill().await?;
-    cluster.wait_logged("copy").await?;
+    let is_noticed = |status: &e2e_faults::Status| status.conditions.iter().any(|it| it.message.contains("copied"));
+    cluster.wait_for("the copy is noticed", HEAL_LIMIT, |status| is_noticed(status).then_some(())).await?;
     // Ten election timeouts, in which the copy and the replica that is behind could elect one of them.
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;
     assert!(cluster.status().await?.leader().is_none());

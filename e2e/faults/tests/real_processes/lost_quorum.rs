@@ -84,7 +84,7 @@ async fn a_replica_that_has_missed_two_moves_gives_up_one_range_and_begins_the_o
     say_hello(&mut cluster).await?;
 
     cluster.wipe_together(&["c1-1", "c1-2"]).await?;
-    cluster.restore("c1-0", copy.path()).await?;
+    cluster.roll_back("c1-0", copy.path()).await?;
     let answers = |status: &Status| {
         status.says("QuorumLost") && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
     };
@@ -118,7 +118,7 @@ async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when
     assert!(refused.contains("does not need recovery"), "{refused}");
     bring(&mut cluster, [(key, "c0")]).await?;
 
-    cluster.restore("c1-0", copy.path()).await?;
+    cluster.roll_back("c1-0", copy.path()).await?;
     cluster.wait_reason("RolledBack").await?;
     cluster.recover("c1 --from c1-0").await?;
     owns_only_what_is_its_own(&mut cluster, "c1").await?;
@@ -143,7 +143,7 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     cluster.scale(2).await?;
 
     // Now c1 is the only one that knows of the round trip, and only of its first two moves.
-    cluster.restore("c0-0", copy.path()).await?;
+    cluster.roll_back("c0-0", copy.path()).await?;
     cluster.down().await?;
     cluster.up_again().await?;
     let leader = cluster.leader_of("c0").await?;

@@ -41,7 +41,7 @@ async fn a_cell_that_is_behind_what_its_neighbour_heard_stops_until_it_is_restor
         ledger.check_delivery(&target).await?;
     }
 
-    cluster.restore("c1-0", copy.path()).await?;
+    cluster.roll_back("c1-0", copy.path()).await?;
     cluster.wait_reason("RolledBack").await?;
     cluster.run("restore c1 --accept-loss --from c1-0").await?;
 

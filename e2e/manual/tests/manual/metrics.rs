@@ -52,7 +52,6 @@ async fn replica_exposition() -> anyhow::Result<String> {
         ("tls-key", certificate.secret()),
         ("token-key", "k".repeat(64)),
         ("backup-key-file", "a".repeat(64)),
-        ("backup-uid-file", "b".repeat(32)),
     ] {
         let file = folder.path().join(flag);
         std::fs::write(&file, contents)?;

@@ -72,7 +72,10 @@ pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, le
         let retained = cells.all.iter().skip(1).filter(|cell| !cell.seen.is_all_heard()).flat_map(prepare).collect();
         let why = "the cluster is restored from `spec.restore`, whose cells must be listed first".to_owned();
         let wait = Action { verb: Verb::Wait { object: Object::Cell(first.name.clone()) }, why };
-        return Some([prepare(first), retained, vec![wait]].concat());
+        // Replicas that started before `spec.restore` was set cannot read its store.
+        let outdated = first.answers().filter(|(replica, _)| first.slot(replica).outdated);
+        let restarts = outdated.map(|(replica, _)| founding::start_as_wished(replica.clone())).collect();
+        return Some([prepare(first), retained, restarts, vec![wait]].concat());
     }
     let restore = observed.open_restore()?;
     let mut actions = phases::next(restore, observed);

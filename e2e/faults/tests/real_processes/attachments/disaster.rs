@@ -58,9 +58,9 @@ async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() 
     );
     assert_ne!(curl(&format!("{}/v1/token", rig.client), &["--json", r#"{"user":"alice"}"#]).await?.status, 200);
     let refused = Poller::new(&rig.cluster.target().await?, "alice")?
-        .ask(json!({"t": "create", "mid": "00000000-0000-4000-8000-000000000001", "members": ["bob"]}))
+        .ask(json!({"t": "mk", "mid": "00000000-0000-4000-8000-000000000001", "name": "g", "users": ["bob"]}))
         .await?;
-    assert_eq!(refused["name"], "forbidden", "{refused}");
+    assert_eq!(refused["code"], 403, "{refused}");
     rig.cluster.wait_stored(&Ledger::default()).await?;
     rig.cluster.run("backup verify").await?;
 
