@@ -36,8 +36,9 @@ pub struct Fcm {
     /// displays itself, and throttles collapsible messages. Default: false.
     #[serde(default)]
     pub data_only: bool,
-    /// Sends badge updates, as data messages with `type` set to `badge`. Default: true.
-    #[serde(default = "enabled")]
+    /// Sends badge updates, as data messages with `type` set to `badge`. A browser shows each as a notification, and FCM does not
+    /// say which tokens are browsers. Default: false.
+    #[serde(default)]
     pub badges: bool,
 }
 

@@ -146,7 +146,8 @@ async fn with_data_only_a_text_does_not_make_a_notification_message() {
 
 #[tokio::test]
 async fn a_badge_update_is_a_data_message_at_normal_priority() {
-    let google = Google::with_token().await;
+    let google = Google::with_settings(json!({"badges": true})).await;
+    google.tokens.next(grant("ya29.first"));
     assert_eq!(google.world.badge(Fcm, PHONE).await, Some(Outcome::Delivered));
     assert_eq!(
         google.fcm.seen_one().json()["message"],
@@ -163,7 +164,7 @@ async fn a_badge_update_is_a_data_message_at_normal_priority() {
             },
         })
     );
-    assert_eq!(Google::with_settings(json!({"badges": false})).await.world.badge(Fcm, PHONE).await, None);
+    assert_eq!(Google::start().await.world.badge(Fcm, PHONE).await, None);
 }
 
 #[tokio::test]

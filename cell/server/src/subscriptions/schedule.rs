@@ -21,6 +21,8 @@ const RETRY_REQUESTS_MAX: usize = REQUESTS_MAX / 2;
 const FAILING_MAX: usize = 4_096;
 
 const PARTS: usize = 10;
+/// Every receiver takes this much. A request has at least one event, whatever its size.
+const BYTES_MIN: usize = 4 << 10;
 
 const BACKOFF_FIRST: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
@@ -48,6 +50,13 @@ pub(super) struct Schedule {
 pub(super) struct Attempt {
     pub(super) conversations: Vec<ConversationId>,
     failures: u32,
+}
+
+impl Attempt {
+    /// Each failure halves a request, because a receiver need not say that it was too large.
+    pub(super) fn bytes_max(&self, at_first: usize) -> usize {
+        at_first.checked_shr(self.failures).unwrap_or(0).max(BYTES_MIN)
+    }
 }
 
 struct Retry {

@@ -1,6 +1,7 @@
 //! The leader's task for one webhook: scans the backlog, posts batches, and commits what the receiver has accepted.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cell_api::Failure;
@@ -34,12 +35,21 @@ struct Webhook {
     key: SubscriptionKey,
     endpoint: Arc<dyn Endpoint>,
     failures: Seldom,
+    /// Of a request. Status 413 lowers it until the process ends.
+    bytes_max: AtomicUsize,
 }
 
 impl Subscriptions {
     pub(super) async fn post_events(self: Arc<Self>, name: SubscriptionName, endpoint: Arc<dyn Endpoint>) {
         let key = SubscriptionKey::of(&name);
-        let webhook = Webhook { service: self, name, key, endpoint, failures: Seldom::default() };
+        let webhook = Webhook {
+            service: self,
+            name,
+            key,
+            endpoint,
+            failures: Seldom::default(),
+            bytes_max: BATCH_BYTES_MAX.into(),
+        };
         loop {
             if let Err(error) = webhook.run_while_leading().await {
                 tracing::debug!(%error, subscription = %webhook.name, "paused the delivery of events");
@@ -66,7 +76,8 @@ impl Webhook {
             }
             let now = Instant::now();
             while let Some(mut attempt) = schedule.start(now) {
-                let (runs, len) = self.read(&attempt.conversations)?;
+                let (runs, len) =
+                    self.read(&attempt.conversations, attempt.bytes_max(self.bytes_max.load(Ordering::Relaxed)))?;
                 schedule.shorten(&mut attempt, len, now);
                 requests.push(self.deliver(attempt, runs));
             }
@@ -83,10 +94,10 @@ impl Webhook {
     }
 
     /// One batch, and how many of the conversations it has looked at.
-    fn read(&self, conversations: &[ConversationId]) -> Result<(Vec<EventRun>, usize), Failure> {
+    fn read(&self, conversations: &[ConversationId], bytes_max: usize) -> Result<(Vec<EventRun>, usize), Failure> {
         self.service.query(|state| {
             let Some(subscribed) = recorded(state, &self.name) else { return Ok((Vec::new(), conversations.len())) };
-            let (mut runs, mut limits) = (Vec::new(), BatchLimits::new(BATCH_EVENTS_MAX, BATCH_BYTES_MAX));
+            let (mut runs, mut limits) = (Vec::new(), BatchLimits::new(BATCH_EVENTS_MAX, bytes_max));
             let mut len = 0;
             while len < conversations.len() && !limits.is_spent() {
                 runs.extend(state.pending_events(subscribed, conversations[len], &mut limits)?);
@@ -120,13 +131,19 @@ impl Webhook {
             timeout: TIMEOUT,
             response_len_max: RESPONSE_LEN_MAX,
         };
+        let (len, events) = (post.body.len(), runs.iter().map(|run| run.events.len()).sum());
         let (error, retry_after) = match self.endpoint.post(post).await {
             Ok(posted) if (200..300).contains(&posted.status) => {
                 service.metrics.request_succeeded(name);
-                service.metrics.events_sent(name, runs.iter().map(|run| run.events.len()).sum());
+                service.metrics.events_sent(name, events);
                 return Ok(());
             }
-            Ok(posted) => (format!("the receiver responded with status {}", posted.status), posted.retry_after),
+            Ok(posted) => {
+                if posted.status == 413 && events > 1 {
+                    self.bytes_max.fetch_min(len / 2, Ordering::Relaxed);
+                }
+                (format!("the receiver responded with status {}", posted.status), posted.retry_after)
+            }
             Err(error) => (error, None),
         };
         service.metrics.request_failed(name);

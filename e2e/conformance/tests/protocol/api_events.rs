@@ -27,7 +27,20 @@ async fn subscriptions_get_the_events_of_two_cells() -> anyhow::Result<()> {
     bad_pulls_and_acks_are_refused(&t.api).await?;
     a_webhook_and_a_replay_show_the_life_of_a_group(&t.api, &receiver).await?;
     a_failing_conversation_delays_no_other(&t.api, &receiver).await?;
+    a_backlog_shrinks_to_what_the_receiver_takes(&t.api, &receiver).await?;
     t.finish().await
+}
+
+/// Express refuses more than 100 kB by default.
+async fn a_backlog_shrinks_to_what_the_receiver_takes(api: &Api, receiver: &Receiver) -> anyhow::Result<()> {
+    receiver.script(|_| Reply::status(503));
+    for number in 0..8 {
+        let body = format!("{number} {}", "word ".repeat(10_000));
+        api.post("/v1/messages", json!({"from": "long", "to": {"user": "winded"}, "body": body})).await?.ok()?;
+    }
+    receiver.script(|request| Reply::status(if request.text.len() > 100_000 { 413 } else { 204 }));
+    let has_last = |event: &Value| event["data"]["msg"]["body"].as_str().is_some_and(|body| body.starts_with("7 word"));
+    receiver.wait("the last event", |receiver| receiver.events().iter().any(has_last).then_some(())).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
