@@ -6,7 +6,7 @@ use e2e_operator::text;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use crate::fault::{Fault, Mode, Server};
+use crate::fault::{Fault, Mode};
 use crate::life::{NOW, Operator, in_its_time};
 
 const DEFAULT: &str = r#"{"cells":1}"#;
@@ -91,14 +91,13 @@ fn a_cluster_from_an_earlier_operator_stays_as_it_is() {
 }
 
 #[test]
-fn the_mode_follows_an_upgrade_from_an_image_without_tls_and_a_rollback() {
+fn an_image_change_never_lowers_the_mode() {
     in_its_time(async {
-        let mut operator = Operator::start(&Server::default());
-        for image in [LEVEL_1_IMAGE, "next", LEVEL_1_IMAGE, "next"] {
-            change(&mut operator, json!({ "cells": 2, "image": image, "upgrade": { "finalize": "manual" } })).await;
-            operator.check().await.unwrap();
-            let expected = if image == "next" { ["Required", "TlsRequired"] } else { ["Optional", "TlsUnsupported"] };
-            assert_eq!(reported(&operator), expected);
+        let mut operator = Operator::settled(DEFAULT).await;
+        operator.wish(&json!({ "cells": 2, "image": LEVEL_1_IMAGE, "upgrade": { "finalize": "manual" } }).to_string());
+        for _ in 0..100 {
+            operator.look().await;
+            assert_eq!(status(&operator)["mode"], "Required", "a replica without TLS is not reached");
         }
         operator.wish(r#"{"cells":2,"image":"later"}"#);
         for _ in 0..100 {

@@ -175,7 +175,7 @@ pub(crate) fn validate(scope: Scope<'_>, found: &Found) -> Result<Validated, Hal
     let token = token.map_err(|why| {
         Halt::StateUnusable(Reason::KeysUnusable, Box::new(super::Error::Keys { name: spec.names.keys(), why }))
     })?;
-    let tls = super::mutual_tls::client(&spec, found.keys.as_ref());
+    let tls = super::mutual_tls::client(found.keys.as_ref());
     Ok(Validated { spec, record, token, tls })
 }
 

@@ -141,7 +141,7 @@ pub(super) fn decide(now: &Situation) -> Step {
 fn next_mode(now: &Situation) -> Option<Mode> {
     let Census { current, silent, unsupported, .. } = now.replicas;
     if now.mode == Mode::Require {
-        return (!now.is_enabled || unsupported > 0).then_some(Mode::Send);
+        return (!now.is_enabled).then_some(Mode::Send);
     }
     if !now.is_enabled {
         return now.is_loaded().then_some(Mode::Off);

@@ -73,13 +73,10 @@ pub(crate) async fn read(secrets: &Api<Secret>, cluster: &Guarded) -> kube::Resu
     Ok(Secrets { ca, external })
 }
 
-/// How the operator connects to replicas. Until the image is verified, it also reaches a replica that has no TLS, and
-/// so learns of a rollback.
-pub(crate) fn client(spec: &ValidatedSpec, keys: Option<&Secret>) -> Tls {
+/// How the operator connects to replicas: in their own mode, whatever image they run.
+pub(crate) fn client(keys: Option<&Secret>) -> Tls {
     // Damaged files are replaced in this reconciliation.
-    let tls = Tls::from_files(|name| files::entry(keys?, name)).unwrap_or_default();
-    let verified = keys.and_then(State::read).and_then(|state| state.verified_image);
-    if verified.as_ref() == Some(&spec.pods.image) { tls } else { tls.with_mode(Mode::Send) }
+    Tls::from_files(|name| files::entry(keys?, name)).unwrap_or_default()
 }
 
 pub(crate) fn plan(

@@ -241,7 +241,7 @@ fn a_replica_that_never_loads_its_files_blocks_no_renewal_and_a_new_ca_only_unti
 }
 
 #[test]
-fn tls_is_required_only_while_every_replica_is_known_to_support_it() {
+fn tls_becomes_required_only_when_every_replica_is_known_to_support_it() {
     let step = |mode, replicas, is_image_verified| {
         decide(&Situation { now_s: START_S + PATIENCE_S, mode, replicas, is_image_verified, ..at_rest() })
     };
@@ -251,7 +251,7 @@ fn tls_is_required_only_while_every_replica_is_known_to_support_it() {
     assert!(step(Mode::Require, one_silent, false) == Step::Rest, "an upgrade does not reopen the ports");
 
     let rolled_back = Census { late: 1, silent: 1, unsupported: 1, current: 0 };
-    assert!(step(Mode::Require, rolled_back, false) == Step::SetMode(Mode::Send));
+    assert!(step(Mode::Require, rolled_back, false) != Step::SetMode(Mode::Send));
 }
 
 #[test]
