@@ -1,4 +1,4 @@
-//! Decides when this replica compacts its state file: on request, or by itself once deletions have freed enough.
+//! Decides when this replica compacts its state file: on request, once deletions have freed enough, and when a [`wipe`] is due.
 //!
 //! A replica serves and votes throughout (`machine/rewrite.rs`), but the copy competes with its log for the disk. So only one replica
 //! of a cell copies at a time, and only while all of them are healthy. A replica first claims the turn and then asks the other voters,
@@ -16,12 +16,14 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::wipe;
 use super::{Inner, Running};
 use crate::machine::StateCopy;
 use crate::network::{ASK_TIMEOUT, Readiness, Request, Response};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::runtime::run_blocking;
 use crate::status::Status;
+use crate::volume::Store;
 use crate::volume::{COMPACTING_FILE, STATE_FILE, remove_if_there};
 
 /// Between two checks of whether a compaction is due.
@@ -71,6 +73,8 @@ enum Error {
     NoRoom(u64),
     #[error("failed to copy the state file: {0}")]
     Copy(#[from] io::Error),
+    #[error("failed to wipe the log: {0}")]
+    Wipe(io::Error),
 }
 
 /// What the decision for an automatic compaction depends on.
@@ -83,25 +87,47 @@ struct Sizes {
 }
 
 /// Runs until it is dropped.
-pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
+pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Running>) {
+    let now = inner.time();
+    let first = move |store: &Store| store.wiped_at()?.map_or_else(|| store.set_wiped_at(now).map(|()| now), Ok);
+    let mut wiped_at = match wipe::blocking(&store, first).await {
+        Ok(time) => time,
+        Err(error) => return running.faults.raise_io("failed to read the time of the last wipe", &error),
+    };
     let (compactor, mut before, mut paused_until) = (&running.compactor, Sizes::default(), Instant::now());
     loop {
         // The phase says whether there is a request.
         drop(timeout(PERIOD, compactor.requested.notified()).await);
         let sizes = running.machine.read(Sizes::of);
-        let is_due = sizes.is_due(std::mem::replace(&mut before, sizes)) && Instant::now() >= paused_until;
+        let is_stale = inner.time().since(wiped_at) >= wipe::period(sizes.stored)
+            && running.machine.read(State::level) >= Level::SIXTH;
+        let is_due =
+            (sizes.is_due(std::mem::replace(&mut before, sizes)) || is_stale) && Instant::now() >= paused_until;
         if !is_due && !compactor.is_requested() {
             continue;
         }
         match take_turn(&inner, &running).await {
             Ok(()) => {
-                let compacted = compact(&inner, &running).await;
-                if compacted.is_err() {
+                let began = inner.time();
+                let compacted = async {
+                    let outcome = compact(&inner, &running).await?;
+                    wipe::log(&store, &running).await.map_err(Error::Wipe)?;
+                    wipe::blocking(&store, move |store| store.set_wiped_at(began)).await.map_err(Error::Wipe)?;
+                    Ok(outcome)
+                };
+                let compacted = compacted.await;
+                if compacted.is_ok() {
+                    wiped_at = began;
+                } else {
                     paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
                 }
                 compactor.end(compacted);
             }
             Err(error) if compactor.is_requested() => compactor.end(Err(error)),
+            Err(error @ Error::NoRoom(_)) if is_stale => {
+                paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
+                compactor.end(Err(error));
+            }
             Err(error) => tracing::debug!(%error, "postponing a compaction"),
         }
     }
@@ -232,7 +258,7 @@ impl Compactor {
         self.has_claim.store(false, Ordering::SeqCst);
         match &result {
             Ok(outcome) => tracing::info!(?outcome, "compacted the state file"),
-            Err(error) => tracing::warn!(%error, "failed to compact the state file, which is unchanged"),
+            Err(error) => tracing::warn!(%error, "failed to compact the volume"),
         }
         let mut progress = self.progress();
         *if result.is_ok() { &mut progress.completed } else { &mut progress.failed } += 1;

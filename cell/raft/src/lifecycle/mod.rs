@@ -19,6 +19,7 @@ mod room;
 mod running;
 mod scrub;
 mod ticks;
+mod wipe;
 
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
@@ -362,7 +363,7 @@ async fn serve(
     tasks.spawn(lease::run(inner.clone(), running.clone()));
     tasks.spawn(report::run(inner.clone(), base.clone(), running.clone()));
     tasks.spawn(room::run(inner.clone(), running.clone()));
-    tasks.spawn(compaction::run(inner.clone(), running.clone()));
+    tasks.spawn(compaction::run(inner.clone(), base.store.clone(), running.clone()));
     tasks.spawn(scrub::run(inner.clone(), base.clone(), running.clone()));
     let fault = tokio::select! {
         biased;

@@ -111,11 +111,11 @@ impl Limits {
 /// Writes checkpoints as they fall due, tells openraft, purges the log. Runs until it is dropped.
 pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeConfig, Machine>) {
     // Apart: openraft hears only after it has applied all that waits, and meanwhile further checkpoints fall due.
-    let written = Notify::new();
+    let written = &machine.shared.may_purge;
     tokio::select! {
         biased;
-        () = write(&machine, &written) => {}
-        () = purge(&machine, &log, &raft, &written) => {}
+        () = write(&machine, written) => {}
+        () = purge(&machine, &log, &raft, written) => {}
     }
 }
 
@@ -156,9 +156,12 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         }
         machine.unpin_if_outgrown(|bytes_sent| log.purgeable(tail_bytes + bytes_sent));
         let is_too_long = machine.is_outgrown_by(log.size().0);
-        let purgeable = log.purgeable(tail_bytes);
         let replication = raft.metrics().borrow_watched().replication.clone().unwrap_or_default();
         let matched = |node| Some(replication.get(&node)?.as_ref()?.index);
+        // A wipe must not cost a follower its catching up.
+        let unwanted = machine.shared.unwanted.load(Ordering::Relaxed);
+        let unwanted = replication.keys().map(|node| matched(*node).unwrap_or(0)).fold(unwanted, u64::min);
+        let purgeable = log.purgeable(tail_bytes).max((unwanted > log.size().1).then_some(unwanted));
         // In this order: a transfer that ends in between is met twice.
         let pinned_at = machine.pinned_index();
         let pinned_at = pinned_at.into_iter().chain(machine.trailing().needed_after(purgeable, matched)).min();
@@ -204,6 +207,12 @@ impl Machine {
     fn is_outgrown_by(&self, log_bytes: u64) -> bool {
         let state_bytes = || self.read(|state| state.ranges().iter().map(|(range, _)| state.bytes(*range)).sum());
         self.shared.limits.is_log_too_long(log_bytes, state_bytes)
+    }
+
+    /// Has the log purged up to this entry, as far as it is in a checkpoint and neither a follower nor the backup needs it.
+    pub(crate) fn request_purge(&self, upto: u64) {
+        self.shared.unwanted.fetch_max(upto, Ordering::Relaxed);
+        self.shared.may_purge.notify_one();
     }
 
     /// Whether a follower that lacks this entry is to get a snapshot instead.

@@ -44,6 +44,10 @@ struct Shared {
     unsent: Mutex<Option<crate::archive::Unsent>>,
     /// No entry before this one is sent any more. openraft has been told to purge them all.
     first_to_send: AtomicU64,
+    /// The entries up to this one are to be purged, however short the log is.
+    unwanted: AtomicU64,
+    /// A checkpoint has been written, or more is unwanted.
+    may_purge: Notify,
     /// A snapshot could not be read since the leader's upkeep looked.
     is_unreadable: AtomicBool,
     /// One checkpoint at a time.
@@ -95,6 +99,8 @@ impl Machine {
             trailing: Mutex::default(),
             unsent: Mutex::default(),
             first_to_send: AtomicU64::new(0),
+            unwanted: AtomicU64::new(0),
+            may_purge: Notify::new(),
             is_unreadable: AtomicBool::new(false),
             writing: tokio::sync::Mutex::new(()),
             dirty: Notify::new(),

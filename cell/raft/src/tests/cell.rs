@@ -268,7 +268,8 @@ impl World {
     /// All running replicas have applied the same, and say so.
     pub(crate) async fn agree(&self) {
         let leader = self.leader().await;
-        let last = self.status(leader).last_log;
+        // The status can be older than the answer to the last proposal.
+        let last = self.status(leader).last_log.max(self.replica(leader).read(|state| state.applied_index()).unwrap());
         let running: Vec<_> = (0..self.slots.len()).filter(|n| self.slots[*n].process.is_some()).collect();
         for n in &running {
             self.until(*n, "it has applied everything", |status| status.applied >= last).await;

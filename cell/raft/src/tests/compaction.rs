@@ -281,3 +281,35 @@ fn a_cell_that_may_still_be_rolled_back_is_not_compacted() {
         assert!(world.failure(0).await.contains("finalize the upgrade"));
     });
 }
+
+#[test]
+fn no_file_holds_a_deleted_body_after_a_compaction() {
+    run(|| async {
+        let world = World::founded(3).await;
+        let Command::Send(send) = message(FIRST_MID) else { unreachable!() };
+        let send = Command::Send(SendMessage { body: Body::from_checked("\"q7Zx-secret-K2\"".into()), ..send });
+        let sent = world.replica(world.leader().await).propose(send).await;
+        let Ok(Reply::Sent { conversation, cseq, .. }) = sent else { panic!("{sent:?}") };
+        let delete =
+            Command::Amend(Amend { by: "alice".parse().unwrap(), conversation, cseq, change: AmendKind::Delete });
+        world.delete(vec![delete]).await;
+        let sweep = Command::Sweep(cell_core::record::Sweep { from: Vec::new(), entities_max: 256 });
+        world.replica(world.leader().await).propose(sweep).await.unwrap();
+        world.agree().await;
+        let holds = |n: usize| {
+            let volume = &world.slots[n].volume;
+            volume.list().unwrap().iter().any(|name| {
+                let file = volume.open(name).unwrap();
+                let mut bytes = vec![0; file.len().unwrap() as usize];
+                file.read(0, &mut bytes).unwrap();
+                bytes.windows(14).any(|part| part == b"q7Zx-secret-K2")
+            })
+        };
+        for n in 0..3 {
+            assert!(holds(n));
+            world.replica(n).compact().unwrap();
+            assert!(matches!(world.outcome(n).await, Outcome::Compacted { .. }));
+            assert!(!holds(n));
+        }
+    });
+}

@@ -110,6 +110,20 @@ impl Store {
         self.truncate(u64::MAX)
     }
 
+    /// Overwrites some of the bytes that purged entries have left. Begin at 0, and continue at the result.
+    pub(crate) fn wipe(&self, from: u64) -> io::Result<Option<u64>> {
+        self.entries.wipe(from)
+    }
+
+    /// When the last complete wipe began.
+    pub(crate) fn wiped_at(&self) -> io::Result<Option<cell_types::Timestamp>> {
+        self.get("wiped")
+    }
+
+    pub(crate) fn set_wiped_at(&self, time: cell_types::Timestamp) -> io::Result<()> {
+        self.put("wiped", &time)
+    }
+
     /// The entries of a range that are kept.
     pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
         self.entries.read(range)

@@ -56,6 +56,20 @@ impl Extents {
         self.0.retain(|extent| extent.end > Some(first));
     }
 
+    /// The first bytes from `from` on that hold no entry, at most `len_max`. An open extent counts up to `offset`.
+    pub(super) fn next_gap(&self, mut from: u64, len_max: u64, offset: u64, file_len: u64) -> Option<Range<u64>> {
+        let used = |extent: &Extent| extent.place.start..if extent.is_open() { offset } else { extent.place.end };
+        let mut used: Vec<_> = self.0.iter().map(used).collect();
+        used.sort_unstable_by_key(|place| place.start);
+        for next in used.into_iter().chain(std::iter::once(file_len..file_len)) {
+            if next.start > from {
+                return Some(from..next.start.min(from + len_max));
+            }
+            from = from.max(next.end);
+        }
+        None
+    }
+
     /// The first free place for a frame of `len` bytes and those after it; it reaches past the file's end if there is none, to a
     /// multiple of `growth`.
     pub(super) fn find_room(&self, len: u64, file_len: u64, growth: u64) -> Range<u64> {

@@ -127,6 +127,20 @@ impl Entries {
         })
     }
 
+    /// Durably overwrites the next free bytes from `from` on with zeros. Returns where to go on.
+    pub(super) fn wipe(&self, from: u64) -> io::Result<Option<u64>> {
+        let mut next = None;
+        self.change(|tail| {
+            let Some(gap) = tail.extents.next_gap(from, self.growth, tail.offset, self.file.len()?) else {
+                return Ok(());
+            };
+            next = Some(gap.end);
+            self.file.write(gap.start, &vec![0; (gap.end - gap.start) as usize])?;
+            self.file.sync_data()
+        })?;
+        Ok(next)
+    }
+
     /// The entries of a range that are kept.
     pub(super) fn read(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
         let kept = self.kept();
