@@ -8,7 +8,7 @@ services:
       context: .
       dockerfile: images/Dockerfile
       target: chatctl
-    command: [up, --data, /data, --listen, ":8080"]
+    command: [up, --data, /data, --listen, ":8080", --sign-in]
     ports:
       # Loopback only: anyone who reaches this port can sign in as any user.
       - 127.0.0.1:8080:8080

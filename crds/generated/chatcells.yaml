@@ -229,7 +229,7 @@ spec:
                   onFailure:
                     description: |-
                       What happens to a command if the hook fails or times out: with `allow` it proceeds, and with `deny` the client gets
-                      a temporary error. Default: `allow`.
+                      a temporary error. Default: `deny`.
                     enum:
                     - allow
                     - deny
@@ -1985,7 +1985,8 @@ spec:
                   audience:
                     description: |-
                       Required value of the `aud` claim. If a token has no `aud`, or only Keycloak's default `account`, its `azp` or
-                      `client_id` claim must have this value instead. Default: not checked.
+                      `client_id` claim must have this value instead. Required with a key set, unless `audiences` is set. `*` accepts the
+                      tokens of every application. Default with the HS256 key: not checked.
                     nullable: true
                     type: string
                   audiences:
@@ -2058,7 +2059,8 @@ spec:
                   signIn:
                     description: |-
                       Whether a local cluster serves the development sign-in (`POST /v1/token`), which issues a token for any user
-                      without credentials. It is never served on Kubernetes or with an identity provider. Default: true.
+                      without credentials. It is never served on Kubernetes or with an identity provider. Default: true if the cluster
+                      listens on a loopback address, and false otherwise.
                     nullable: true
                     type: boolean
                   userClaim:
@@ -2079,6 +2081,13 @@ spec:
                   rule: "!(has(self.discovery) && self.discovery) || has(self.issuer)"
                 - message: keySecret cannot be combined with discovery, jwksUrl or jwksConfigMap
                   rule: "!has(self.keySecret) || !(has(self.jwksUrl) || has(self.jwksConfigMap) || (has(self.discovery) && self.discovery))"
+                - message: >-
+                    a key set also signs the tokens of other applications, so spec.tokens.audience
+                    is required; "*" accepts every audience
+                  rule: >-
+                    has(self.audience) || (has(self.audiences) && size(self.audiences) > 0) ||
+                    !(has(self.jwksUrl) || has(self.jwksConfigMap) || (has(self.discovery) &&
+                    self.discovery))
               tracing:
                 description: "OpenTelemetry traces of sampled commands. Changing it starts a rolling update. Default: off."
                 nullable: true
@@ -2663,18 +2672,6 @@ spec:
             !has(oldSelf.status) || !has(oldSelf.status.autoscaling) || !has(self.spec.cells) ||
             !has(oldSelf.spec.cells) || self.spec.cells != oldSelf.spec.cells || self.spec.cells >=
             oldSelf.status.autoscaling.desiredCells
-        - fieldPath: .spec.tokens.jwksUrl
-          message: >-
-            this provider signs the tokens of all its customers with the same keys, so any
-            of them could sign in as any user; set spec.tokens.issuer and spec.tokens.audience
-          optionalOldSelf: true
-          rule: "!(has(self.spec.tokens) && has(self.spec.tokens.jwksUrl) && isURL(self.spec.tokens.jwksUrl) && url(self.spec.tokens.jwksUrl.lowerAscii()).getHostname() in ['www.googleapis.com', 'www.googleapis.com.', 'identitytoolkit.googleapis.com', 'identitytoolkit.googleapis.com.', 'firebaseappcheck.googleapis.com', 'firebaseappcheck.googleapis.com.', 'accounts.google.com', 'accounts.google.com.', 'securetoken.google.com', 'securetoken.google.com.', 'login.microsoftonline.com', 'login.microsoftonline.com.', 'login.microsoftonline.us', 'login.microsoftonline.us.', 'login.partner.microsoftonline.cn', 'login.partner.microsoftonline.cn.', 'login.chinacloudapi.cn', 'login.chinacloudapi.cn.', 'login.microsoft.com', 'login.microsoft.com.', 'login.windows.net', 'login.windows.net.', 'sts.windows.net', 'sts.windows.net.', 'login.live.com', 'login.live.com.', 'appleid.apple.com', 'appleid.apple.com.', 'www.facebook.com', 'www.facebook.com.', 'limited.facebook.com', 'limited.facebook.com.', 'token.actions.githubusercontent.com', 'token.actions.githubusercontent.com.'] && !self.spec.tokens.jwksUrl.contains('.iam.gserviceaccount.com')) || has(self.spec.tokens.issuer) && (has(self.spec.tokens.audience) || has(self.spec.tokens.audiences) && size(self.spec.tokens.audiences) > 0) || oldSelf.hasValue() && has(oldSelf.value().spec.tokens) && has(oldSelf.value().spec.tokens.jwksUrl) && oldSelf.value().spec.tokens.jwksUrl == self.spec.tokens.jwksUrl && (has(self.spec.tokens.issuer) || !has(oldSelf.value().spec.tokens.issuer)) && ((has(self.spec.tokens.audience) || has(self.spec.tokens.audiences) && size(self.spec.tokens.audiences) > 0) || !(has(oldSelf.value().spec.tokens.audience) || has(oldSelf.value().spec.tokens.audiences) && size(oldSelf.value().spec.tokens.audiences) > 0))"
-        - fieldPath: .spec.tokens.issuer
-          message: >-
-            this provider signs the tokens of all its customers with the same keys, so any
-            of them could sign in as any user; set spec.tokens.issuer and spec.tokens.audience
-          optionalOldSelf: true
-          rule: "!(has(self.spec.tokens) && has(self.spec.tokens.discovery) && self.spec.tokens.discovery && has(self.spec.tokens.issuer) && isURL(self.spec.tokens.issuer) && url(self.spec.tokens.issuer.lowerAscii()).getHostname() in ['www.googleapis.com', 'www.googleapis.com.', 'identitytoolkit.googleapis.com', 'identitytoolkit.googleapis.com.', 'firebaseappcheck.googleapis.com', 'firebaseappcheck.googleapis.com.', 'accounts.google.com', 'accounts.google.com.', 'securetoken.google.com', 'securetoken.google.com.', 'login.microsoftonline.com', 'login.microsoftonline.com.', 'login.microsoftonline.us', 'login.microsoftonline.us.', 'login.partner.microsoftonline.cn', 'login.partner.microsoftonline.cn.', 'login.chinacloudapi.cn', 'login.chinacloudapi.cn.', 'login.microsoft.com', 'login.microsoft.com.', 'login.windows.net', 'login.windows.net.', 'sts.windows.net', 'sts.windows.net.', 'login.live.com', 'login.live.com.', 'appleid.apple.com', 'appleid.apple.com.', 'www.facebook.com', 'www.facebook.com.', 'limited.facebook.com', 'limited.facebook.com.', 'token.actions.githubusercontent.com', 'token.actions.githubusercontent.com.'] && !self.spec.tokens.issuer.contains('.iam.gserviceaccount.com')) || has(self.spec.tokens.issuer) && (has(self.spec.tokens.audience) || has(self.spec.tokens.audiences) && size(self.spec.tokens.audiences) > 0) || oldSelf.hasValue() && has(oldSelf.value().spec.tokens) && has(oldSelf.value().spec.tokens.discovery) && oldSelf.value().spec.tokens.discovery && has(oldSelf.value().spec.tokens.issuer) && oldSelf.value().spec.tokens.issuer == self.spec.tokens.issuer && (has(self.spec.tokens.issuer) || !has(oldSelf.value().spec.tokens.issuer)) && ((has(self.spec.tokens.audience) || has(self.spec.tokens.audiences) && size(self.spec.tokens.audiences) > 0) || !(has(oldSelf.value().spec.tokens.audience) || has(oldSelf.value().spec.tokens.audiences) && size(oldSelf.value().spec.tokens.audiences) > 0))"
     served: true
     storage: true
     subresources:

@@ -104,7 +104,7 @@ pub struct BeforeSend {
 }
 
 /// What happens to a command if the hook fails or times out: with `allow` it proceeds, and with `deny` the client gets
-/// a temporary error. Default: `allow`.
+/// a temporary error. Default: `deny`.
 #[cfg_attr(feature = "kube", derive(schemars::JsonSchema))]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

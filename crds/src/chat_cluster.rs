@@ -76,8 +76,6 @@ pub const KIND: &str = "ChatCluster";
             .message("the storage class is immutable; create a new ChatCluster to use another class")
             .field_path(".spec.storage.class"),
         validation = crate::autoscaling::removal_rule(),
-        validation = crate::key_set::url_rule(),
-        validation = crate::key_set::discovery_rule(),
     )
 )]
 pub struct Spec {

@@ -15,8 +15,7 @@ mod definitions;
 pub mod files;
 pub mod http;
 pub mod key_rotation;
-#[cfg(feature = "kube")]
-mod key_set;
+
 pub mod limits;
 pub mod log_level;
 pub mod manifest;

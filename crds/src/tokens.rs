@@ -25,6 +25,9 @@ const KEY_LEN: std::ops::RangeInclusive<usize> = 32..=4096;
 /// These claims mean something else, and would give many users the same ID.
 const RESERVED_CLAIMS: [&str; 5] = ["iss", "aud", "exp", "nbf", "iat"];
 
+const AUDIENCE_REQUIRED: &str = "a key set also signs the tokens of other applications, so spec.tokens.audience is required; \
+                                 \"*\" accepts every audience";
+
 /// Token settings that cannot work.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -38,6 +41,8 @@ pub enum Error {
     Audiences,
     #[error("spec.tokens.userClaim must have 1 to {NAME_CHARS_MAX} characters and cannot be iss, aud, exp, nbf or iat")]
     UserClaim,
+    #[error("{AUDIENCE_REQUIRED}")]
+    NoAudience,
     #[error("spec.tokens.issuedAtBackdateS must be between 0 and {BACKDATE_S_MAX}")]
     Backdate,
 }
@@ -48,13 +53,15 @@ pub enum Error {
 #[cfg_attr(feature = "kube", x_kube(validation = Rule::new("!(has(self.discovery) && self.discovery) || !(has(self.jwksUrl) || has(self.jwksConfigMap))").message("discovery cannot be combined with jwksUrl or jwksConfigMap")))]
 #[cfg_attr(feature = "kube", x_kube(validation = Rule::new("!(has(self.discovery) && self.discovery) || has(self.issuer)").message("discovery requires issuer")))]
 #[cfg_attr(feature = "kube", x_kube(validation = Rule::new("!has(self.keySecret) || !(has(self.jwksUrl) || has(self.jwksConfigMap) || (has(self.discovery) && self.discovery))").message("keySecret cannot be combined with discovery, jwksUrl or jwksConfigMap")))]
+#[cfg_attr(feature = "kube", x_kube(validation = Rule::new("has(self.audience) || (has(self.audiences) && size(self.audiences) > 0) || !(has(self.jwksUrl) || has(self.jwksConfigMap) || (has(self.discovery) && self.discovery))").message(AUDIENCE_REQUIRED)))]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Tokens {
     /// Required value of the `iss` claim. Default: not checked.
     pub issuer: Option<String>,
     /// Required value of the `aud` claim. If a token has no `aud`, or only Keycloak's default `account`, its `azp` or
-    /// `client_id` claim must have this value instead. Default: not checked.
+    /// `client_id` claim must have this value instead. Required with a key set, unless `audiences` is set. `*` accepts the
+    /// tokens of every application. Default with the HS256 key: not checked.
     pub audience: Option<String>,
     /// Accepted audiences in addition to `audience`, at most 32. A token must be for one of them. Default: none.
     #[cfg_attr(feature = "kube", schemars(length(max = 32), inner(length(min = 1, max = 512))))]
@@ -85,7 +92,8 @@ pub struct Tokens {
     #[cfg_attr(feature = "kube", schemars(with = "Option<i32>", range(min = 0, max = 300)))]
     pub issued_at_backdate_s: Option<u32>,
     /// Whether a local cluster serves the development sign-in (`POST /v1/token`), which issues a token for any user
-    /// without credentials. It is never served on Kubernetes or with an identity provider. Default: true.
+    /// without credentials. It is never served on Kubernetes or with an identity provider. Default: true if the cluster
+    /// listens on a loopback address, and false otherwise.
     pub sign_in: Option<bool>,
 }
 
@@ -111,7 +119,8 @@ impl KeySecret {
     pub fn read<'a>(&self, entry: impl FnOnce(&str) -> Option<&'a [u8]>) -> Result<String, String> {
         let name = self.key.as_deref().unwrap_or("token-key");
         let bytes = entry(name).ok_or_else(|| format!("has no entry {name}"))?;
-        let text = str::from_utf8(bytes).map_err(|_| format!("has an entry {name} that is not UTF-8 text"))?.trim();
+        let text = str::from_utf8(bytes).map_err(|_| format!("has an entry {name} that is not UTF-8 text"))?;
+        let text = text.trim_start_matches('\u{feff}').trim();
         if !KEY_LEN.contains(&text.len()) {
             let (len, min, max) = (text.len(), KEY_LEN.start(), KEY_LEN.end());
             return Err(format!("has an entry {name} of {len} bytes, but a token key must have {min} to {max}"));
@@ -143,6 +152,8 @@ impl Tokens {
             Err(Error::UserClaim)
         } else if self.issued_at_backdate_s.is_some_and(|seconds| seconds > BACKDATE_S_MAX) {
             Err(Error::Backdate)
+        } else if (discovers || names_key_set) && self.audience.is_none() && audiences.is_empty() {
+            Err(Error::NoAudience)
         } else {
             Ok(())
         }

@@ -34,10 +34,11 @@ pub fn read(path: &Path, len_max: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// As [`read`], for UTF-8 text.
+/// As [`read`], for UTF-8 text. A byte order mark is dropped.
 pub fn read_text(path: &Path, len_max: u64) -> io::Result<String> {
-    String::from_utf8(read(path, len_max)?)
-        .map_err(|_| io::Error::new(ErrorKind::InvalidData, "the file is not UTF-8 text"))
+    let text = String::from_utf8(read(path, len_max)?)
+        .map_err(|_| io::Error::new(ErrorKind::InvalidData, "the file is not UTF-8 text"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
 /// Replaces `line` with the next line and its newline, unless they have more than `len_max` bytes. It is empty at the end of the input.

@@ -24,8 +24,11 @@ pub const SUFFIX: &str = ".rotation";
 /// How long a replaced value stays valid by default: the default lifetime of a user token.
 pub const OVERLAP_S_DEFAULT: u32 = 3600;
 
+/// An HS256 key must be as long as the hash (RFC 7518, 3.2). A shorter one can be guessed offline from any token.
+pub const TOKEN_KEY_LEN_MIN: usize = 32;
+
 /// Kubelets deliver a changed Secret within about 90 s. A replica that is down reads the current files when it starts.
-const SILENCE_S_MAX: u64 = 120;
+pub const SILENCE_S_MAX: u64 = 120;
 
 /// Replaced values that stay valid. Each one costs a signature check for every forged token.
 const PREVIOUS_MAX: usize = 8;
@@ -35,6 +38,11 @@ pub fn state_path(key_file: &Path) -> PathBuf {
     let mut path = key_file.as_os_str().to_owned();
     path.push(SUFFIX);
     path.into()
+}
+
+/// A key without what editors add around it.
+fn bare(key: &str) -> &str {
+    key.trim_start_matches('\u{feff}').trim()
 }
 
 /// Why a key or its state cannot be used. The text never quotes either.
@@ -70,6 +78,12 @@ pub struct Rotation {
     /// See [`Self::revoked_at`].
     #[serde(default)]
     revoked_at: u64,
+    /// As of the last step, so that replicas can end an overlap by themselves.
+    #[serde(default)]
+    overlap_s: Option<u32>,
+    /// The overlap of so many of the oldest values is over, although the state file still has them.
+    #[serde(skip)]
+    lapsed: usize,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,7 +103,7 @@ pub enum Loaded {
 }
 
 impl Rotation {
-    /// From the contents of the key file and the state file. White space around the key does not count.
+    /// From the contents of the key file and the state file. White space and a byte order mark do not count.
     ///
     /// # Errors
     /// If the key is empty or the state is damaged.
@@ -102,7 +116,7 @@ impl Rotation {
     /// # Errors
     /// As [`Self::read`].
     pub fn read_at(desired: &str, state: Option<&str>, now: u64) -> Result<Self, Error> {
-        let first = || Ok(Self { current: desired.trim().to_owned(), ..Self::default() });
+        let first = || Ok(Self { current: bare(desired).to_owned(), ..Self::default() });
         let mut rotation = state.map_or_else(first, Self::parse)?;
         rotation.request(desired, now)?;
         Ok(rotation)
@@ -138,7 +152,11 @@ impl Rotation {
 
     /// All valid values: the current one, then the others from the newest to the oldest.
     pub fn accepted(&self) -> impl Iterator<Item = &str> {
-        let previous = self.previous.iter().rev().map(|previous| previous.value.as_str());
+        self.values(self.lapsed)
+    }
+
+    fn values(&self, lapsed: usize) -> impl Iterator<Item = &str> {
+        let previous = self.previous.iter().skip(lapsed).rev().map(|previous| previous.value.as_str());
         [self.current.as_str()].into_iter().chain(self.next.as_deref()).chain(previous)
     }
 
@@ -152,10 +170,10 @@ impl Rotation {
         self.changed_at
     }
 
-    /// Equal for two processes exactly if they use and accept the same values.
+    /// Equal for two processes exactly if they have loaded the same step.
     pub fn fingerprint(&self) -> String {
         let mut hash = Sha256::new().chain_update(self.revoked_at.to_be_bytes());
-        for value in [self.current()].into_iter().chain(self.accepted().collect::<BTreeSet<_>>()) {
+        for value in [self.current()].into_iter().chain(self.values(0).collect::<BTreeSet<_>>()) {
             hash.update((value.len() as u64).to_be_bytes());
             hash.update(value);
         }
@@ -187,6 +205,9 @@ impl Rotation {
         let has_waited = self.is_urgent || now >= self.changed_at.saturating_add(SILENCE_S_MAX);
         if loaded == Loaded::NotAll || (loaded == Loaded::AllThatAnswer && !has_waited) {
             return;
+        }
+        if self.is_pending() || !self.previous.is_empty() {
+            self.overlap_s = Some(overlap_s);
         }
         if let Some(next) = self.next.take() {
             let replaced = std::mem::replace(&mut self.current, next);
@@ -224,7 +245,7 @@ impl Rotation {
 
     /// Makes `desired` the next value, unless it already is the desired one.
     fn request(&mut self, desired: &str, now: u64) -> Result<(), Error> {
-        let desired = desired.trim();
+        let desired = bare(desired);
         if desired.is_empty() {
             return Err(Error::Empty);
         }
@@ -271,7 +292,7 @@ impl Follower {
     /// # Errors
     /// If the key is empty or the state is damaged. The last values then stay valid.
     pub fn update(&mut self, desired: &str, state: Option<&str>, now: u64) -> Result<Option<&Rotation>, Error> {
-        let rotation = match (state, self.0.clone()) {
+        let mut rotation = match (state, self.0.clone()) {
             (None, Some(mut own)) => {
                 own.request(desired, now)?;
                 own.advance(Loaded::AllThatAnswer, OVERLAP_S_DEFAULT, now);
@@ -279,7 +300,15 @@ impl Follower {
             }
             _ => Rotation::read_at(desired, state, now)?,
         };
-        let is_changed = self.0.as_ref().is_none_or(|last| last.fingerprint() != rotation.fingerprint());
+        // Whoever writes the state file may be down.
+        let overlap_s = rotation.overlap_s.filter(|_| state.is_some()).map_or(u64::MAX, u64::from);
+        rotation.lapsed = rotation
+            .previous
+            .iter()
+            .take_while(|previous| previous.replaced_at.saturating_add(overlap_s) <= now)
+            .count();
+        let step = |rotation: &Rotation| (rotation.fingerprint(), rotation.lapsed);
+        let is_changed = self.0.as_ref().is_none_or(|last| step(last) != step(&rotation));
         let rotation = &*self.0.insert(rotation);
         Ok(is_changed.then_some(rotation))
     }
@@ -288,6 +317,21 @@ impl Follower {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_replica_ends_an_overlap_while_nobody_advances_the_state() {
+        let state = Rotation::read("old", None).unwrap().to_json();
+        let mut rotation = Rotation::read("\u{feff}new\r\n", Some(&state)).unwrap();
+        rotation.advance(Loaded::All, 60, 1_000);
+        let (state, mut follower) = (rotation.to_json(), Follower::default());
+        for (now, accepted) in [(1_059, vec!["new", "old"]), (1_060, vec!["new"])] {
+            let loaded = follower.update("new", Some(&state), now).unwrap().unwrap();
+            assert_eq!(
+                (loaded.accepted().collect::<Vec<_>>(), loaded.fingerprint()),
+                (accepted, rotation.fingerprint())
+            );
+        }
+    }
 
     const T: u64 = 1_800_000_000;
 

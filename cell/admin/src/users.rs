@@ -50,7 +50,8 @@ pub trait Users: Send + Sync + 'static {
         after: Option<ConversationId>,
     ) -> impl Future<Output = Result<Person, Refusal>> + Send;
 
-    /// Conversations with events that the user's home has not taken, from a key on, within its range.
+    /// Conversations that the user's home may not know, from a key on, within its range. If the user's tokens were revoked recently,
+    /// the cell refuses their writes from now on, and removes deleted bodies from its mailboxes.
     fn list_undelivered(
         &self,
         user: UserId,
@@ -80,12 +81,14 @@ pub trait Users: Send + Sync + 'static {
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Refusal>> + Send;
 
-    /// Takes some of what a user said and of the reactions out of a conversation, and at the end the user.
+    /// Takes some of what a user said and of the reactions out of a conversation, and at the end the user. With `before`, it repeats
+    /// an erasure that ended then, and keeps what is newer.
     fn erase_conversation(
         &self,
         user: UserId,
         of: ConversationId,
         after: Cseq,
+        before: Option<Timestamp>,
     ) -> impl Future<Output = Result<ErasedPart, Refusal>> + Send;
 
     /// Takes conversations of which nothing is left, the mailbox and the devices out of the user's own rows.
@@ -93,6 +96,7 @@ pub trait Users: Send + Sync + 'static {
         &self,
         user: UserId,
         conversations: Vec<ErasedConversation>,
+        before: Option<Timestamp>,
     ) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Push notifications that were given up, oldest first.
@@ -197,17 +201,22 @@ impl<U: Users> WireUsers for Checked<U> {
         &self,
         request: Request<wire::EraseConversationRequest>,
     ) -> Result<Response<wire::EraseConversationResponse>, Rpc> {
-        let wire::EraseConversationRequest { fence, user, conversation, after } = request.into_inner();
+        let wire::EraseConversationRequest { fence, user, conversation, after, before } = request.into_inner();
         self.check(fence)?;
         let (user, conversation) = (typed(parse("user", &user))?, typed(parse("conversation", &conversation))?);
-        answer(self.0.erase_conversation(user, conversation, Cseq::new(after)).await)
+        answer(
+            self.0.erase_conversation(user, conversation, Cseq::new(after), before.map(Timestamp::from_millis)).await,
+        )
     }
 
     async fn erase_user(&self, request: Request<wire::EraseUserRequest>) -> Result<Response<wire::Empty>, Rpc> {
-        let wire::EraseUserRequest { fence, user, conversations } = request.into_inner();
+        let wire::EraseUserRequest { fence, user, conversations, before } = request.into_inner();
         self.check(fence)?;
         let conversations = typed(conversations.into_iter().map(TryInto::try_into).collect())?;
-        self.0.erase_user(typed(parse("user", &user))?, conversations).await.map_err(Refusal::into_rpc)?;
+        self.0
+            .erase_user(typed(parse("user", &user))?, conversations, before.map(Timestamp::from_millis))
+            .await
+            .map_err(Refusal::into_rpc)?;
         Ok(Response::new(wire::Empty {}))
     }
 

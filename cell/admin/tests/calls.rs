@@ -228,6 +228,7 @@ fn loaded() -> Loaded {
         highest_era: ERA,
         revocations: vec![Revocation { user, device, before: Timestamp::from_millis(10) }],
         erasures: vec!["bob".parse().unwrap()],
+        erased_at: [("bob".parse().unwrap(), Timestamp::from_millis(7))].into(),
         notes_error: Some("the store is down".to_owned()),
         last_owned: vec![KeyRange::of_slice(1)],
     }

@@ -96,12 +96,23 @@ impl Users for Recorder {
         Ok(Page { frame: format!("members for {user}: {}", of == conversation()), next: None })
     }
 
-    async fn erase_conversation(&self, _: UserId, _: ConversationId, after: Cseq) -> Result<ErasedPart, Refusal> {
+    async fn erase_conversation(
+        &self,
+        _: UserId,
+        _: ConversationId,
+        after: Cseq,
+        _: Option<Timestamp>,
+    ) -> Result<ErasedPart, Refusal> {
         let rest = if after == Cseq::ZERO { Rest::After(Cseq::new(4)) } else { Rest::Nothing(erased()) };
         Ok(ErasedPart { messages: 3, reactions: 2, rest })
     }
 
-    async fn erase_user(&self, user: UserId, conversations: Vec<ErasedConversation>) -> Result<(), Refusal> {
+    async fn erase_user(
+        &self,
+        user: UserId,
+        conversations: Vec<ErasedConversation>,
+        _: Option<Timestamp>,
+    ) -> Result<(), Refusal> {
         self.note(format!("erase {user} {}", conversations == [erased()]));
         Err(Refusal::NotLeader { leader: None })
     }
@@ -150,11 +161,11 @@ async fn questions_and_answers_arrive_as_they_were_sent() {
     assert_eq!(messages, Page { frame: "messages after Some(3)".into(), next: Some(3) });
     let members = client.list_members(&alice(), conversation(), None).await.unwrap();
     assert_eq!(members, Page { frame: "members for alice: true".into(), next: None });
-    let part = client.erase_conversation(&alice(), conversation(), Cseq::ZERO).await.unwrap();
+    let part = client.erase_conversation(&alice(), conversation(), Cseq::ZERO, None).await.unwrap();
     assert_eq!(part, ErasedPart { messages: 3, reactions: 2, rest: Rest::After(Cseq::new(4)) });
-    let part = client.erase_conversation(&alice(), conversation(), Cseq::new(4)).await.unwrap();
+    let part = client.erase_conversation(&alice(), conversation(), Cseq::new(4), None).await.unwrap();
     assert_eq!(part.rest, Rest::Nothing(erased()));
-    let refused = client.erase_user(&alice(), &[erased()]).await;
+    let refused = client.erase_user(&alice(), &[erased()], None).await;
     assert!(matches!(refused, Err(Error::Refused(Refusal::NotLeader { .. }))));
     assert_eq!(client.dead_pushes(&alice()).await.unwrap(), [dead_push()]);
     client.replay_pushes(&alice()).await.unwrap();
@@ -171,6 +182,6 @@ async fn strangers_and_calls_for_another_cell_are_refused() {
     assert!(matches!(stranger.revoke_tokens(&alice(), None).await, Err(Error::Unauthenticated)));
     let lost = client(&recorder, TOKEN, "c1").await;
     assert!(matches!(lost.describe_user(&alice(), None).await, Err(Error::Refused(Refusal::OtherCell(_)))));
-    assert!(matches!(lost.erase_user(&alice(), &[]).await, Err(Error::Refused(Refusal::OtherCell(_)))));
+    assert!(matches!(lost.erase_user(&alice(), &[], None).await, Err(Error::Refused(Refusal::OtherCell(_)))));
     assert!(recorder.0.lock().unwrap().is_empty());
 }

@@ -21,7 +21,7 @@ pub use events::{CellEventsOp, EventsOp};
 pub use file::FileOp;
 pub use import::{Import, ImportedMessage};
 pub use search::{Search, SearchStep};
-pub use user::{UserOp, UserStep};
+pub use user::{RecordOp, UserOp, UserStep};
 
 use crate::Failure;
 
@@ -41,6 +41,7 @@ impl Request {
     /// The feature level from which every replica can decode it.
     pub const fn level(&self) -> Level {
         match self {
+            Self::User(_, UserOp::Record(_)) => Level::SEVENTH,
             Self::Conversation(_, ConversationOp::Search(_) | ConversationOp::SearchAs(_))
             | Self::File(..)
             | Self::User(_, UserOp::Search(_))

@@ -19,7 +19,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cell_types::{ConversationId, FileId, Timestamp};
 pub use copies::{Copies, Error as CopyError};
-pub use folder::FolderFiles;
+pub use folder::{FolderFiles, space};
 use futures_util::stream::BoxStream;
 pub use trash::{Trash, Trashed};
 
@@ -33,6 +33,12 @@ pub type Chunks = BoxStream<'static, Result<Bytes, Error>>;
 pub trait FileStore: Send + Sync {
     /// The same folder or bucket, for the small objects that name its owner and schedule its deletions.
     fn records(&self) -> &dyn Store;
+
+    /// Of a folder's file system. `None` for a bucket.
+    fn space(&self) -> Option<cell_types::Space> {
+        None
+    }
+
     /// Returns once the object is durable. Fails if `chunks` ends before `len` bytes, and may then leave a partial object.
     async fn put(&self, object: Object, len: u64, chunks: BoxStream<'static, Bytes>) -> Result<(), Error>;
 

@@ -57,6 +57,8 @@ pub enum NoteKind {
         device: Option<DeviceId>,
         skew_millis: u64,
     },
+    /// A restore has repeated an erasure that ended at this time. From feature level 7 on.
+    RepeatedErasure(Timestamp),
 }
 
 impl Done {

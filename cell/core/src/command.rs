@@ -78,9 +78,11 @@ pub(crate) fn run(
         Command::Hide(hide) => user::hide::hide(tables, effects, hide),
         Command::Arrange(arrange) => user::arrange::arrange(tables, effects, arrange),
         Command::RevokeTokens(revoke) => user::revoke_tokens::revoke_tokens(tables, effects, revoke),
-        Command::EraseConversation(erase) => removal::erase_conversation::erase_conversation(tables, effects, erase),
+        Command::EraseConversation(erase) => {
+            removal::erase_conversation::erase_conversation(tables, effects, erase, None)
+        }
         Command::ForgetConversation(forget) => removal::erase_user::forget_conversation(tables, forget),
-        Command::EraseUser(erase) => removal::erase_user::erase_user(tables, effects, erase),
+        Command::EraseUser(erase) => removal::erase_user::erase_user(tables, effects, erase, None),
         Command::SetTimer(set) => conversation::set_timer::set_timer(tables, effects, set),
         Command::RemoveEnded => removal::remove_ended::remove_ended(tables),
         Command::ShowPresence(show) => user::show_presence::show_presence(tables, effects, show),
@@ -99,5 +101,6 @@ pub(crate) fn run(
         Command::Account(account) => user::account::change(tables, effects, account),
         Command::Conversation(command) => conversation::run(tables, effects, command),
         Command::File(command) => file::run(tables, effects, command),
+        Command::Erasure(command) => removal::run(tables, effects, command),
     }
 }

@@ -12,6 +12,7 @@ mod digest;
 mod due;
 pub mod effect;
 mod ends;
+mod fences;
 mod files;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -37,6 +38,7 @@ mod work;
 pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX};
 pub use due::DueKey;
 pub use effect::Effect;
+pub use fences::FENCE_LIFETIME;
 pub use hidden::HiddenMessages;
 pub use query::scan;
 pub use query::{

@@ -4,6 +4,7 @@ mod account;
 mod amend;
 mod backend;
 mod conversation;
+mod erasure;
 mod file;
 mod group;
 mod import;
@@ -34,6 +35,7 @@ pub use account::{Account, AccountChange};
 pub use amend::{Amend, AmendKind};
 pub use backend::{BackendCommand, ConversationCommand, CreateGroup, DataChange, UpdateGroup};
 pub use conversation::{Pin, Rename};
+pub use erasure::ErasureCommand;
 pub use file::{FileCommand, Requester, ReserveFile};
 pub use group::{ChangeMembers, MakeGroup, TellHead};
 pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
@@ -205,6 +207,7 @@ pub enum Command {
     /// The backend's commands, moderated commands and reports.
     Conversation(Box<ConversationCommand>),
     File(Box<FileCommand>),
+    Erasure(Box<ErasureCommand>),
 }
 
 /// The first command of a cell: who it is and what it owns. Applied once; repeated, it changes nothing.

@@ -25,7 +25,7 @@ pub(crate) use codec::Row;
 pub(crate) use disk::Disk;
 pub use disk::{Rewrite, RewrittenFile};
 pub(crate) use growing::Item;
-pub(crate) use index::{Index, IndexKey, IndexedRow};
+pub(crate) use index::{Index, IndexKey, IndexedRow, LargeIndex};
 pub(crate) use key::{Entity, KeyBytes, RowKey};
 pub(crate) use slot::Peek;
 pub(crate) use table::{Table, Touch};

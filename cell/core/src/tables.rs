@@ -8,6 +8,7 @@ use cell_types::{ConversationId, ConversationKind, Level, PlacementKey, Timestam
 use crate::cell::{Cell, Position};
 use crate::due::{DueIndex, DueKey};
 use crate::ends::EndIndex;
+use crate::fences::Fence;
 use crate::row::{
     ActivityKey, Ban, BanKey, Bucket, BucketKey, Change, ChangeKey, Conversation, DeliveredMarkKey, Discarded,
     DiscardedKey, End, EndKey, Erasure, ErasureKey, EventBlock, EventBlockKey, File, FileKey, Group, GroupDetails,
@@ -17,6 +18,8 @@ use crate::row::{
     PersonalView, PersonalViewKey, ProfileKey, PushKey, Pushes, ReadMarkKey, Restrictions, RestrictionsKey,
     SigningKeyId, Uploading, User, Withdrawal, WithdrawalKey,
 };
+use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
+use crate::store::LargeIndex;
 use crate::store::{Checkpoint, Disk, Entity, Index, RowKey, Table};
 use crate::stored::{Profile, SigningKey};
 use crate::subscriptions::PendingIndex;
@@ -39,6 +42,8 @@ pub(crate) struct Tables {
     pub(crate) uploading: Index<Uploading>,
     /// Files whose bytes wait for their deletion.
     pub(crate) discarded_index: Index<DiscardedKey>,
+    pub(crate) fences: Index<Fence>,
+    pub(crate) outsider_index: LargeIndex<OutsiderIn>,
     pub(crate) end_index: EndIndex,
     pub(crate) pending_index: PendingIndex,
     /// One for each move out of this cell.
@@ -80,6 +85,8 @@ pub(crate) struct Tables {
     pub(crate) files: Table<FileKey, File>,
     pub(crate) held_files: Table<HolderKey, Held>,
     pub(crate) discarded_files: Table<DiscardedKey, Discarded>,
+    pub(crate) outsiders: Table<OutsiderKey, Outsider>,
+    pub(crate) push_owners: Table<PushOwnerKey, PushOwner>,
     disk: Arc<Disk>,
 }
 
@@ -120,7 +127,7 @@ macro_rules! each_table {
             restrictions,
             files,
             held_files,
-            discarded_files,
+            discarded_files, outsiders, push_owners, fences: _, outsider_index: _,
             cell: _,
             position: _,
             transfers: _,
@@ -139,8 +146,7 @@ macro_rules! each_table {
         } = $tables;
         each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_marks delivered_marks
             groups changes_of_members group_views heads_due signing_keys pushes personal personal_due personal_views
-            withdrawals ends pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files
-            long_bodies users conversations);
+            withdrawals ends pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners long_bodies users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
@@ -161,6 +167,8 @@ impl Tables {
             running_erasures: Index::open(&disk)?,
             uploading: Index::open(&disk)?,
             discarded_index: Index::open(&disk)?,
+            fences: Index::open(&disk)?,
+            outsider_index: LargeIndex::new(),
             end_index: EndIndex::open(&disk)?,
             pending_index: PendingIndex::default(),
             changes,
@@ -199,6 +207,8 @@ impl Tables {
             files: Table::new(Arc::clone(&disk)),
             held_files: Table::new(Arc::clone(&disk)),
             discarded_files: Table::new(Arc::clone(&disk)),
+            outsiders: Table::new(Arc::clone(&disk)),
+            push_owners: Table::new(Arc::clone(&disk)),
             disk,
         };
         tables.due.set_limit(tables.cell.backlog_max);
@@ -266,7 +276,7 @@ impl Tables {
                 self.withdrawals.has(key.as_slice())?,
             ];
             let Some(is_due) = is_due.into_iter().flatten().next() else {
-                self.index_file_row(key.as_slice())?;
+                self.index_other_row(key.as_slice())?;
                 continue;
             };
             let key = DueKey(key.as_slice().into());
@@ -285,8 +295,10 @@ impl Tables {
         Ok(())
     }
 
-    fn index_file_row(&mut self, key: &[u8]) -> Result<(), Error> {
-        if let Some(key) = DiscardedKey::from_bytes(key) {
+    fn index_other_row(&mut self, key: &[u8]) -> Result<(), Error> {
+        if let Some(key) = OutsiderKey::from_bytes(key) {
+            self.outsider_index.set(OutsiderIn(key.member, key.conversation), self.outsiders.get(&key)?.is_some());
+        } else if let Some(key) = DiscardedKey::from_bytes(key) {
             self.discarded_index.set(&key, self.discarded_files.get(&key)?.is_some());
         } else if let Some(key @ HolderKey(id, Holder::Uploader(user))) = HolderKey::from_bytes(key) {
             self.uploading.set(&Uploading(user, id), self.held_files.get(&key)?.is_some());
@@ -367,6 +379,7 @@ impl Tables {
         let own = (self.cell.clone(), self.position.clone(), self.transfers.clone());
         let keys = self.due.freeze().chain(self.push_users.freeze()).chain(self.end_index.freeze());
         let keys = keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze());
+        let keys = keys.chain(self.fences.freeze()).chain(self.outsider_index.freeze());
         let empty_rows =
             keys.chain(self.running_erasures.freeze()).map(|(key, is_there)| (key, is_there.then(Vec::new)));
         let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));
@@ -379,6 +392,7 @@ impl Tables {
     pub(crate) fn set_disk(&mut self, disk: Arc<Disk>) {
         each_table!(&mut *self, table => table.set_disk(Arc::clone(&disk)));
         self.pending_index.drop_frozen();
+        self.outsider_index.drop_frozen();
         self.disk = disk;
     }
 

@@ -1,5 +1,6 @@
 //! Tests that span several commands, and what all tests of this crate share.
 
+mod erasure;
 mod files;
 mod golden;
 mod golden_accounts;

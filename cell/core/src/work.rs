@@ -52,6 +52,10 @@ pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, row
 fn imported(command: &Command) -> usize {
     match command {
         Command::Import(import) => import.messages.len(),
+        Command::Erasure(command) => match &**command {
+            crate::record::ErasureCommand::Import(import, ..) => import.messages.len(),
+            _ => 0,
+        },
         Command::File(command) => match &**command {
             FileCommand::Import(import, _) => import.messages.len(),
             _ => 0,

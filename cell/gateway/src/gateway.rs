@@ -3,7 +3,6 @@
 use std::fmt;
 use std::future::Future;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::num::NonZeroU32;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -11,7 +10,7 @@ use std::time::Duration;
 
 use cell_protocol::CloseCode;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, KeyRange, Level, PathPrefix, PlacementKey, Timestamp, TrustedProxies, UserId};
+use cell_types::{ConversationId, KeyRange, Level, PlacementKey, Timestamp, UserId};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
 
@@ -19,81 +18,20 @@ use crate::counters::{Counters, CountersSnapshot, Refusal, count, discount, read
 use crate::home::{FromHome, Homes, SessionId, ToHome};
 use crate::line::Line;
 use crate::mailbox::{Mailbox, Signal};
-use crate::origins::Origins;
+use crate::options::Options;
 use crate::pacer::Pacer;
 use crate::rates::Rates;
 use crate::session::limits::WATCHED_PER_S;
 use crate::session::{Admitted, Environment, Now};
 use crate::sessions::Sessions;
-use crate::site::Site;
 use crate::token::Verifier;
-use crate::traces::Tracer;
-use crate::transfers::Transfers;
 use crate::transport::proxy_protocol::{self, Rewound};
 use crate::transport::{Connection, IdleConnections, Peer};
 use crate::wheel::Wheel;
 
-/// Above the 600 s for which Google's load balancers keep an idle connection, which cannot be changed.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
-
-/// Limits of one gateway.
-#[derive(Debug, Clone)]
-pub struct Options {
-    /// WebSockets at a time; above, the handshake is answered 503.
-    pub connections_max: usize,
-    /// Connections that are not yet WebSockets; above, a new one is dropped at once, because even an answer costs. All clients of
-    /// another replica may come at once, and whoever is dropped comes again.
-    pub handshakes_max: usize,
-    /// Connections of both kinds together, each of which is an open file; more are dropped.
-    pub sockets_max: usize,
-    /// Bytes of last answers that wait for their clients, of all connections together. Beyond it one with a long answer is dropped:
-    /// requests have no session by which a user's could be counted.
-    pub unread_bytes_max: usize,
-    /// What is served beside WebSockets, if anything.
-    pub site: Option<Arc<dyn Site>>,
-    /// Serves uploads and downloads, if the cluster has a file store.
-    pub transfers: Option<Arc<dyn Transfers>>,
-    /// Whose pages may connect.
-    pub origins: Origins,
-    /// The key with which browsers subscribe to push notifications, for [`cell_protocol::Welcome`].
-    pub vapid: Option<String>,
-    /// Commands that one user may send in a second, by all connections to this gateway; any number if none.
-    pub user_rate: Option<NonZeroU32>,
-    /// Connections that may come from one address in a second; more are dropped at once. Any number if none.
-    pub address_rate: Option<NonZeroU32>,
-    /// Peers that may name the client whose address counts.
-    pub trusted_proxies: TrustedProxies,
-    /// Whether their connections may begin with a PROXY protocol header.
-    pub proxy_protocol: bool,
-    /// How long an HTTP connection stays open between requests, unless a new one needs its place.
-    pub idle_timeout: Duration,
-    /// Every path is also served below this one.
-    pub path_prefix: PathPrefix,
-    /// Records sampled commands.
-    pub tracer: Option<Arc<dyn Tracer>>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            connections_max: cell_types::replica::CONNECTIONS_MAX as usize,
-            handshakes_max: 10_000,
-            sockets_max: usize::MAX,
-            unread_bytes_max: 128 << 20,
-            site: None,
-            transfers: None,
-            origins: Origins::Any,
-            vapid: None,
-            user_rate: None,
-            address_rate: None,
-            trusted_proxies: TrustedProxies::default(),
-            proxy_protocol: false,
-            idle_timeout: IDLE_TIMEOUT,
-            path_prefix: PathPrefix::default(),
-            tracer: None,
-        }
-    }
-}
+/// The sessions of a withdrawn key end at about 1,000 per second, within these bounds.
+const WITHDRAWAL_MIN: Duration = Duration::from_secs(5);
+const WITHDRAWAL_MAX: Duration = Duration::from_secs(60);
 
 /// A task of the gateway's, for [`Seams::spawn`].
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -311,6 +249,15 @@ impl Gateway {
     /// The same for those who are connected, while new ones may come.
     pub fn send_elsewhere(&self, within: Duration) {
         self.shared.tell_all(|| Signal::Drain { within, why: "move" });
+    }
+
+    /// Runs until the process ends. The sessions end at random moments, because each client then asks its identity provider.
+    pub async fn end_sessions_of_withdrawn_keys(self: Arc<Self>) {
+        loop {
+            self.shared.environment.verifier.keys().narrowed().await;
+            let within = Duration::from_millis(self.sessions() as u64).clamp(WITHDRAWAL_MIN, WITHDRAWAL_MAX);
+            self.shared.tell_all(|| Signal::KeyWithdrawn(within));
+        }
     }
 
     /// Refuses new connections and closes every session (4001) now. [`Self::emptied`] says when they are gone.

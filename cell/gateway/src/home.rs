@@ -58,6 +58,8 @@ pub enum ToHome {
     TellTyping { to: UserId, conversation: ConversationId, from: UserId },
     /// Follows each `Open` of a session that wants messages along with `head`. From feature level 6 on.
     Inline { session: SessionId },
+    /// A [`Self::Command`] that writes, and when its user's token was issued. From feature level 7 on.
+    Dated { issued_at: Timestamp, command: Box<ToHome> },
 }
 
 /// A subscription.

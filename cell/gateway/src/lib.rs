@@ -6,6 +6,7 @@
 pub mod counters;
 pub mod gateway;
 pub mod home;
+mod options;
 pub mod origins;
 pub mod rates;
 pub mod session;
@@ -24,8 +25,9 @@ mod transport;
 mod wheel;
 
 pub use counters::{Counters, CountersSnapshot};
-pub use gateway::{Gateway, Options, Seams};
+pub use gateway::{Gateway, Seams};
 pub use home::Homes;
+pub use options::Options;
 pub use origins::Origins;
 pub use rates::Rates;
 pub use site::Site;

@@ -27,6 +27,8 @@ pub(crate) enum Signal {
     SentAway(Box<dyn Fn(PlacementKey) -> bool + Send>),
     /// A home may take now what it has turned away.
     AskAgain,
+    /// A token key is gone. A session that it has admitted ends within this time.
+    KeyWithdrawn(Duration),
     Drain {
         within: Duration,
         why: &'static str,

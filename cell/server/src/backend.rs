@@ -50,6 +50,10 @@ impl Backend for Services {
 
 impl Host for Services {
     fn serve(&self, request: Request) -> BoxFuture<'_, Outcome> {
+        // The requests about events include those by which a leader brings its subscriptions into force.
+        if self.home.awaits_settings() && !matches!(request, Request::Events(_)) {
+            return Box::pin(async { Err(cell_api::Failure::elsewhere(crate::home::settings::AWAITED)) });
+        }
         match request {
             Request::Conversation(id, op) => Box::pin(self.home.serve_conversation(id, op)),
             Request::Import(import) => Box::pin(self.home.serve_import(import, Vec::new())),

@@ -1,4 +1,5 @@
-//! The signed URLs through which files are uploaded and downloaded: `/v1/files/<conv>/<file>?exp=<ms>&sig=<hex>`.
+//! The signed URLs through which files are uploaded and downloaded: `/v1/files/<conv>/<file>?exp=<ms>&by=<number>&sig=<hex>`.
+//! From feature level 7 on, `by` is the placement key of the user whose share of the transfers it takes.
 //!
 //! The signature is an HMAC of the method and of everything before it. Its key derives from the peer token, which every replica
 //! and gateway has, so a URL outlives the cell that issued it.
@@ -7,6 +8,7 @@ use std::sync::Arc;
 
 use cell_backup::files::FileKey;
 use cell_gateway::transfers::FILES_PATH;
+use cell_types::PlacementKey;
 use cell_types::Timestamp;
 use cell_types::file::{DOWNLOAD_WITHIN, UPLOAD_WITHIN};
 use data_encoding::HEXLOWER;
@@ -44,27 +46,28 @@ impl FileUrls {
         Self { secrets: Arc::new(secrets) }
     }
 
-    pub fn upload(&self, key: FileKey, now: Timestamp) -> SignedUrl {
-        self.sign(&Method::PUT, key, now.plus(UPLOAD_WITHIN))
+    pub fn upload(&self, key: FileKey, by: Option<PlacementKey>, now: Timestamp) -> SignedUrl {
+        self.sign(&Method::PUT, key, by, now.plus(UPLOAD_WITHIN))
     }
 
-    pub fn download(&self, key: FileKey, now: Timestamp) -> SignedUrl {
-        self.sign(&Method::GET, key, now.plus(DOWNLOAD_WITHIN))
+    pub fn download(&self, key: FileKey, by: Option<PlacementKey>, now: Timestamp) -> SignedUrl {
+        self.sign(&Method::GET, key, by, now.plus(DOWNLOAD_WITHIN))
     }
 
-    /// Nothing in `url` is interpreted before its signature is verified.
-    pub(crate) fn verify(&self, method: &Method, url: &str, now: Timestamp) -> Result<FileKey, Error> {
+    /// Nothing in `url` is interpreted before its signature is verified. One that names no user counts for its conversation.
+    pub(crate) fn verify(&self, method: &Method, url: &str, now: Timestamp) -> Result<(FileKey, PlacementKey), Error> {
         let (signed, shown) = url.rsplit_once("&sig=").ok_or(Error::Signature)?;
         let matches = |secret: &String| signature(secret, method, signed).as_bytes().ct_eq(shown.as_bytes()).into();
         if !(self.secrets)().iter().any(matches) {
             return Err(Error::Signature);
         }
-        let (key, exp) = parse(signed).ok_or(Error::Signature)?;
-        if now > exp { Err(Error::Expired) } else { Ok(key) }
+        let (key, by, exp) = parse(signed).ok_or(Error::Signature)?;
+        if now > exp { Err(Error::Expired) } else { Ok((key, by)) }
     }
 
-    fn sign(&self, method: &Method, key: FileKey, exp: Timestamp) -> SignedUrl {
-        let signed = format!("{FILES_PATH}{}/{}?exp={}", key.conversation, key.file, exp.as_millis());
+    fn sign(&self, method: &Method, key: FileKey, by: Option<PlacementKey>, exp: Timestamp) -> SignedUrl {
+        let by = by.map(|by| format!("&by={}", by.get())).unwrap_or_default();
+        let signed = format!("{FILES_PATH}{}/{}?exp={}{by}", key.conversation, key.file, exp.as_millis());
         let secrets = (self.secrets)();
         let secret = secrets.first().expect("a process does not start without a peer token");
         SignedUrl { url: format!("{signed}&sig={}", signature(secret, method, &signed)), exp }
@@ -77,11 +80,15 @@ fn signature(secret: &str, method: &Method, signed: &str) -> String {
     HEXLOWER.encode(tag.as_ref())
 }
 
-fn parse(signed: &str) -> Option<(FileKey, Timestamp)> {
+fn parse(signed: &str) -> Option<(FileKey, PlacementKey, Timestamp)> {
     let (path, exp) = signed.strip_prefix(FILES_PATH)?.split_once("?exp=")?;
     let (conversation, file) = path.split_once('/')?;
     let key = FileKey { conversation: conversation.parse().ok()?, file: file.parse().ok()? };
-    Some((key, Timestamp::from_millis(exp.parse().ok()?)))
+    let (exp, by) = match exp.split_once("&by=") {
+        Some((exp, by)) => (exp, PlacementKey::new(by.parse().ok()?)),
+        None => (exp, key.conversation.home()),
+    };
+    Some((key, by, Timestamp::from_millis(exp.parse().ok()?)))
 }
 
 #[cfg(test)]
@@ -103,11 +110,11 @@ mod tests {
     fn a_url_is_valid_for_one_method_until_it_expires() {
         let urls = urls(&["secret"]);
         for (signed, method, other, lifetime_s) in [
-            (urls.upload(KEY, NOW), Method::PUT, Method::GET, 900),
-            (urls.download(KEY, NOW), Method::GET, Method::PUT, 300),
+            (urls.upload(KEY, Some(PlacementKey::new(7)), NOW), Method::PUT, Method::GET, 900),
+            (urls.download(KEY, Some(PlacementKey::new(7)), NOW), Method::GET, Method::PUT, 300),
         ] {
             assert_eq!(signed.exp, NOW.plus(Duration::from_secs(lifetime_s)));
-            assert_eq!(urls.verify(&method, &signed.url, signed.exp), Ok(KEY));
+            assert_eq!(urls.verify(&method, &signed.url, signed.exp), Ok((KEY, PlacementKey::new(7))));
             assert_eq!(urls.verify(&other, &signed.url, NOW), Err(Error::Signature));
             let later = signed.exp.plus(Duration::from_millis(1));
             assert_eq!(urls.verify(&method, &signed.url, later), Err(Error::Expired));
@@ -117,7 +124,7 @@ mod tests {
     #[test]
     fn no_character_of_a_url_can_be_changed_removed_or_added() {
         let urls = urls(&["secret"]);
-        let url = urls.download(KEY, NOW).url;
+        let url = urls.download(KEY, Some(PlacementKey::new(7)), NOW).url;
         let changed = (0..url.len()).flat_map(|at| {
             let (before, this, after) = (&url[..at], &url[at..=at], &url[at + 1..]);
             ["", "1", "2", &this.to_uppercase()].map(|new| format!("{before}{new}{after}"))
@@ -129,8 +136,8 @@ mod tests {
 
     #[test]
     fn a_url_is_valid_while_its_peer_token_is() {
-        let url = urls(&["old"]).download(KEY, NOW).url;
-        assert_eq!(urls(&["new", "old"]).verify(&Method::GET, &url, NOW), Ok(KEY));
+        let url = urls(&["old"]).download(KEY, Some(PlacementKey::new(7)), NOW).url;
+        assert_eq!(urls(&["new", "old"]).verify(&Method::GET, &url, NOW), Ok((KEY, PlacementKey::new(7))));
         assert_eq!(urls(&["new"]).verify(&Method::GET, &url, NOW), Err(Error::Signature));
     }
 }

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use cell_server::os::drain::Drain;
-use cell_server::os::volume;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 /// The apply thread allocates rows and the checkpoint thread frees them, so with glibc's allocator the two contend.
@@ -48,6 +47,6 @@ fn main() -> anyhow::Result<()> {
 
 /// In one line, which Kubernetes keeps and the operator reads: nobody can ask a process that has ended whether it needs more room.
 fn last_words(error: &anyhow::Error, data: &Path) -> anyhow::Error {
-    let space = volume::space(data).map(|space| format!(" ({space})")).unwrap_or_default();
+    let space = cell_backup::files::space(data).map(|space| format!(" ({space})")).unwrap_or_default();
     anyhow::anyhow!("{error:#}{space}")
 }

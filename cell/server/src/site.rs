@@ -47,10 +47,10 @@ impl Website {
     }
 }
 
-/// Allows only the page's own files, this cluster, its file store, and avatars over https.
+/// Allows only the page's own files, this cluster and its file store.
 fn policy(store: &str, gateways: &str) -> String {
     format!(
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: https:{store}{gateways}; \
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:{store}{gateways}; \
          connect-src 'self' ws: wss:{gateways}; manifest-src 'self'; worker-src 'self'; base-uri 'none'; \
          form-action 'none'; frame-ancestors 'none'"
     )
@@ -225,8 +225,8 @@ mod tests {
             page.headers.iter().any(|(name, value)| *name == "Content-Security-Policy" && value.contains("'none'"))
         );
         let policy = site().policy;
-        assert!(policy.contains("img-src 'self' data: https:;") && policy.matches("http").count() == 1);
-        assert!(page.headers.contains(&("Referrer-Policy", "no-referrer")), "avatar hosts must not learn the address");
+        assert!(policy.contains("img-src 'self' data:;") && !policy.contains("http"));
+        assert!(page.headers.contains(&("Referrer-Policy", "no-referrer")));
         assert_eq!(get("/../secret"), None);
         assert_eq!(get("/v1/token").unwrap().status, 204);
     }
@@ -278,7 +278,7 @@ mod tests {
         };
         assert!(policy("127.0.0.1:8080", false).contains("connect-src 'self' ws: wss: http:;"));
         for remote in [policy("chat.example", false), policy("127.0.0.1:8080", true)] {
-            assert!(remote.contains("https: http://s3.example:9000; connect-src 'self' ws: wss:;"), "{remote}");
+            assert!(remote.contains("data: http://s3.example:9000; connect-src 'self' ws: wss:;"), "{remote}");
         }
     }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_admin::rotation::Rotation;
+use cell_admin::rotation::{Rotation, TOKEN_KEY_LEN_MIN};
 use cell_admin::user_token::{self, Signer};
 use cell_gateway::Gateway;
 use cell_gateway::token::JwtKeys;
@@ -13,9 +13,6 @@ use tokio::sync::watch;
 
 use crate::application::TokenSigner;
 use crate::os::key_files::{Key, KeyFiles};
-
-/// An HS256 key must be as long as the hash (RFC 7518, 3.2). A shorter one can be guessed offline from any token.
-const KEY_LEN_MIN: usize = 32;
 
 /// After a revocation, each client is disconnected at a random moment within this, because all of them need new tokens.
 const DISCONNECT_WITHIN: Duration = Duration::from_secs(5);
@@ -43,14 +40,12 @@ impl TokenKey {
     /// Loads `file` into `keys`, now and whenever it changes.
     pub(crate) fn follow(files: &KeyFiles, file: &Path, keys: JwtKeys) -> anyhow::Result<Self> {
         let (sender, receiver) = watch::channel(Rotation::default());
-        let name = file.display().to_string();
+
         files.follow_key(Key::TokenKey, file, move |rotation: &Rotation| {
-            if rotation.desired().len() < KEY_LEN_MIN {
-                tracing::warn!(
-                    file = %name,
-                    "the HS256 token key is too short and can be guessed; use at least {KEY_LEN_MIN} random bytes"
-                );
-            }
+            anyhow::ensure!(
+                rotation.desired().len() >= TOKEN_KEY_LEN_MIN,
+                "the HS256 token key is too short and could be guessed; use at least {TOKEN_KEY_LEN_MIN} random bytes"
+            );
             keys.replace_shared(rotation.accepted(), rotation.revoked_at());
             sender.send_replace(rotation.clone());
             Ok(())

@@ -23,7 +23,7 @@ pub struct ReplicaUsers {
 impl ReplicaUsers {
     /// For the replica that `assembly` runs.
     pub fn new(identity: CellIdentity, assembly: &Assembly) -> Self {
-        let data = UserData::new(assembly.replica.clone(), assembly.backups.clone());
+        let data = UserData::new(assembly.home.clone(), assembly.backups.clone());
         Self { identity, data, home: assembly.home.clone() }
     }
 }
@@ -57,12 +57,23 @@ impl Users for ReplicaUsers {
         self.data.list_members(user, of, after).await.map_err(refusal)
     }
 
-    async fn erase_conversation(&self, user: UserId, of: ConversationId, after: Cseq) -> Result<ErasedPart, Refusal> {
-        self.data.erase_conversation(user, of, after).await.map_err(refusal)
+    async fn erase_conversation(
+        &self,
+        user: UserId,
+        of: ConversationId,
+        after: Cseq,
+        before: Option<Timestamp>,
+    ) -> Result<ErasedPart, Refusal> {
+        self.data.erase_conversation(user, of, after, before).await.map_err(refusal)
     }
 
-    async fn erase_user(&self, user: UserId, conversations: Vec<ErasedConversation>) -> Result<(), Refusal> {
-        self.data.erase_user(user, conversations).await.map_err(refusal)
+    async fn erase_user(
+        &self,
+        user: UserId,
+        conversations: Vec<ErasedConversation>,
+        before: Option<Timestamp>,
+    ) -> Result<(), Refusal> {
+        self.data.erase_user(user, conversations, before).await.map_err(refusal)
     }
 
     async fn dead_pushes(&self, user: UserId) -> Result<Vec<DeadPush>, Refusal> {
@@ -84,7 +95,9 @@ impl Users for ReplicaUsers {
 fn refusal(error: Error) -> Refusal {
     match &error {
         Error::Unavailable(error) => unavailable(error),
-        Error::Stopped | Error::Rejected(Rejection::NotOwner | Rejection::NotFounded | Rejection::Backlog) => {
+        Error::Stopped
+        | Error::Home(_)
+        | Error::Rejected(Rejection::NotOwner | Rejection::NotFounded | Rejection::Backlog) => {
             Refusal::Unavailable(error.to_string())
         }
         Error::NoteMissing(_) => Refusal::Conflict(format!("{error}; run the command again")),

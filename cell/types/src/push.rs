@@ -1,6 +1,7 @@
 //! How a device wants to be told that there is something new while nobody of its user is connected.
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 /// Minutes of a day.
 pub const DAY_MINUTES: u16 = 24 * 60;
@@ -13,6 +14,15 @@ pub struct PushRegistration {
     /// The provider may learn who wrote, and what.
     pub shows_text: bool,
     pub quiet: Option<QuietHours>,
+}
+
+impl PushRegistration {
+    /// The account that records the owner of this address. Its home cell is found like that of a user.
+    pub fn account(&self) -> crate::UserId {
+        let hash = Sha256::new_with_prefix(&*self.provider).chain_update([0]).chain_update(&*self.token).finalize();
+        let hash = u128::from_be_bytes(*hash.first_chunk().expect("a SHA-256 has 32 bytes"));
+        format!("push address {hash:032x}").parse().expect("a short text is a user ID")
+    }
 }
 
 /// When a device is told nothing: from one minute of the day to another one, which may be the next day's. In UTC.

@@ -113,6 +113,8 @@ pub struct Loaded {
     /// From the store's notes: what may have happened after `until`.
     pub revocations: Vec<Revocation>,
     pub erasures: Vec<UserId>,
+    /// When the last erasure of each of them ended. A replica of release 0.2.0 does not say.
+    pub erased_at: std::collections::BTreeMap<UserId, Timestamp>,
     /// Why those lists are incomplete. The restore then fails, unless its order does without them.
     pub notes_error: Option<String>,
     /// For [`LoadSource::Nothing`]: the ranges that the other cells remember as this cell's.

@@ -32,6 +32,11 @@ impl Space {
         self.free_bytes() < self.reserve_bytes() / 3 * 2
     }
 
+    /// The bytes that can be added until it [`Self::is_nearly_full`].
+    pub fn spare_bytes(self) -> u64 {
+        self.free_bytes().saturating_sub(self.reserve_bytes())
+    }
+
     /// The bytes that can be added until it [`Self::is_full`].
     pub fn room_bytes(self) -> u64 {
         self.free_bytes().saturating_sub(self.reserve_bytes() / 3 * 2)

@@ -252,6 +252,9 @@ pub(crate) struct UpArgs {
     /// Turn off the development sign-in, which lets anyone sign in as any user (sets `tokens.signIn: false`)
     #[arg(long)]
     pub(crate) no_sign_in: bool,
+    /// Serve the development sign-in beyond loopback too, for a trusted network (sets `tokens.signIn: true`)
+    #[arg(long, conflicts_with = "no_sign_in")]
+    pub(crate) sign_in: bool,
     /// Client address of the first replica: IP:PORT, localhost:PORT, PORT or :PORT [default: 127.0.0.1:8080]
     ///
     /// The other replicas use the next free ports, and port 0 picks any free ports. PORT alone listens on loopback.

@@ -57,7 +57,7 @@ pub trait Replicas: Send + Sync {
     fn erase(
         &self,
         cluster: Vec<Address>,
-        user: UserId,
+        erased: (UserId, Option<cell_types::Timestamp>),
         ranges: Vec<KeyRange>,
     ) -> BoxFuture<'static, anyhow::Result<()>>;
 }
@@ -92,13 +92,14 @@ impl Replicas for OverNetwork {
     fn erase(
         &self,
         cluster: Vec<Address>,
-        user: UserId,
+        (user, ended): (UserId, Option<cell_types::Timestamp>),
         ranges: Vec<KeyRange>,
     ) -> BoxFuture<'static, anyhow::Result<()>> {
         // The procedure's future is not `Send`. Unlike a blocking task, a thread does not delay the operator's exit.
         let erase = move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(async { operator_users::repeat_erasure(Cluster::of(cluster)?, &user, &ranges).await })
+            runtime
+                .block_on(async { operator_users::repeat_erasure(Cluster::of(cluster)?, &user, ended, &ranges).await })
         };
         async move {
             let (sender, erased) = oneshot::channel();

@@ -126,6 +126,8 @@ pub enum Verb {
     RepeatErasure {
         era: Era,
         user: UserId,
+        /// What is newer belongs to the ID's next owner.
+        ended: Option<cell_types::Timestamp>,
         ranges: Vec<KeyRange>,
     },
     /// Nothing to do but look again.

@@ -49,11 +49,12 @@ async fn run(
     let found = if args.search { search(&mut erasure.leaders, user, progress).await? } else { Vec::new() };
     let waiting = format!("revoked: waiting {} s for in-flight requests from {user}", SHUT_OUT_FOR.as_secs());
     erasure.shut_out(Duration::ZERO, || Ok(progress.say("revoked", &waiting)?)).await?;
-    for PersonsConversation { conversation, .. } in found {
-        erasure.conversation(conversation, Cseq::ZERO).await?;
-        draw(erasure.erased, progress)?;
-    }
+    erasure.conversations(from_the_start(&found), |_| true).await?;
     erasure.erase_all(|erased| draw(erased, progress)).await
+}
+
+fn from_the_start(conversations: &[PersonsConversation]) -> Vec<(cell_types::ConversationId, Cseq)> {
+    conversations.iter().map(|known| (known.conversation, Cseq::ZERO)).collect()
 }
 
 fn draw(erased: Erased, progress: &mut Progress<impl Write>) -> anyhow::Result<()> {
@@ -63,29 +64,35 @@ fn draw(erased: Erased, progress: &mut Progress<impl Write>) -> anyhow::Result<(
 
 /// Erases a user again in the ranges that a restore has taken back in time. It has no output, and may be repeated.
 ///
-/// Messages in other ranges stay, and no token is revoked: the ID may have a new owner. The restore has repeated the revocation.
+/// What is in other ranges or newer than the time when the erasure `ended` stays, and no token is revoked: the ID may have a new
+/// owner. The restore has repeated the revocation.
 ///
 /// A note that cannot be stored is no error here: the original note exists, and a restore must not depend on writing a backup.
 ///
 /// # Errors
 /// If a cell is unavailable.
-pub async fn repeat_erasure(cells: impl Cells, user: &UserId, restored: &[KeyRange]) -> anyhow::Result<()> {
+pub async fn repeat_erasure(
+    cells: impl Cells,
+    user: &UserId,
+    ended: Option<cell_types::Timestamp>,
+    restored: &[KeyRange],
+) -> anyhow::Result<()> {
     let is_restored = |key: PlacementKey| restored.iter().any(|range| range.contains(key));
     let mut erasure = Erasure::new(user, Homes::new(cells));
+    erasure.leaders.erased_at = ended;
     // Before the search, so that a conversation that begins meanwhile is in neither list or in the second.
     let listed = if is_restored(user.placement()) { erasure.listed().await? } else { Vec::new() };
     // The user's home cell has forgotten the conversations that came back.
     let found = search(&mut erasure.leaders, user, &mut Progress::hidden()).await?;
     let (returned, current): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| is_restored(it.conversation.home()));
-    for found in &returned {
-        erasure.conversation(found.conversation, Cseq::ZERO).await?;
-    }
-    let active: BTreeSet<_> =
-        current.iter().filter(|it| it.with != PersonsCompany::Left).map(|it| it.conversation).collect();
-    for stale in listed.iter().filter(|it| !active.contains(&it.conversation)) {
-        // Its messages are erased already, but the restored home cell lists it again.
-        erasure.conversation(stale.conversation, stale.head).await?;
-    }
+    // A conversation in which the ID's next owner takes part answers with zeros.
+    let is_left = |erased: &cell_admin::users::ErasedConversation| erased.eseq.get() > 0 || erased.cseq > Cseq::ZERO;
+    erasure.conversations(from_the_start(&returned), is_left).await?;
+    let handled = current.iter().filter(|it| it.with != PersonsCompany::Left).chain(&returned);
+    let handled: BTreeSet<_> = handled.map(|it| it.conversation).collect();
+    // Their messages are erased already, but the restored home cell lists them again.
+    let stale = listed.iter().filter(|it| !handled.contains(&it.conversation)).map(|it| (it.conversation, it.head));
+    erasure.conversations(stale.collect(), |_| true).await?;
     if is_restored(user.placement()) || !returned.is_empty() {
         erasure.empty_mailbox().await?;
     }

@@ -38,11 +38,13 @@ pub(crate) struct Unanswered(String);
 pub(crate) struct Homes<C> {
     pub(crate) cells: C,
     statuses: BTreeMap<ReplicaName, Status>,
+    /// Set if the calls of an erasure repeat one that ended then.
+    pub(crate) erased_at: Option<cell_types::Timestamp>,
 }
 
 impl<C: Cells> Homes<C> {
     pub(crate) fn new(cells: C) -> Self {
-        Self { cells, statuses: BTreeMap::new() }
+        Self { cells, statuses: BTreeMap::new(), erased_at: None }
     }
 
     /// Asks the leader of the cell that owns a key now, and another one when that changes. Calls may be repeated: an answer can be
@@ -81,6 +83,25 @@ impl<C: Cells> Homes<C> {
             }
             self.statuses = self.cells.statuses().await?;
         }
+    }
+
+    /// As [`Self::ask`], for each item. The first attempts are concurrent.
+    pub(crate) async fn ask_each<I, T>(
+        &mut self,
+        items: &[I],
+        key: impl Fn(&I) -> PlacementKey,
+        call: impl AsyncFn(&Client, &I) -> Result<T, Error>,
+    ) -> anyhow::Result<Vec<T>> {
+        let attempt = async |item| call(self.leader_of(key(item))?, item).await.ok();
+        let attempts = futures_util::future::join_all(items.iter().map(attempt)).await;
+        let mut answers = Vec::with_capacity(items.len());
+        for (item, attempt) in items.iter().zip(attempts) {
+            answers.push(match attempt {
+                Some(answer) => answer,
+                None => self.ask(key(item), async |home| call(home, item).await).await?,
+            });
+        }
+        Ok(answers)
     }
 
     /// The cell that was asked for this key last, and its leader.

@@ -34,17 +34,23 @@ impl<C: Cells> Leaders for Homes<C> {
         self.ask(of.home(), async |home| home.list_members(user, of, after).await).await
     }
 
-    async fn erase_conversation(
+    async fn erase_conversations(
         &mut self,
         user: &UserId,
-        of: ConversationId,
-        after: Cseq,
-    ) -> anyhow::Result<ErasedPart> {
-        self.ask(of.home(), async |home| home.erase_conversation(user, of, after).await).await
+        parts: &[(ConversationId, Cseq)],
+    ) -> anyhow::Result<Vec<ErasedPart>> {
+        let before = self.erased_at;
+        self.ask_each(
+            parts,
+            |(of, _)| of.home(),
+            async |home, (of, after)| home.erase_conversation(user, *of, *after, before).await,
+        )
+        .await
     }
 
-    async fn erase_user(&mut self, user: &UserId, of: Option<ErasedConversation>) -> anyhow::Result<BackupNote> {
-        let erased = self.ask(user.placement(), async |home| Noted::of(home.erase_user(user, of.as_slice()).await));
+    async fn erase_user(&mut self, user: &UserId, of: &[ErasedConversation]) -> anyhow::Result<BackupNote> {
+        let before = self.erased_at;
+        let erased = self.ask(user.placement(), async |home| Noted::of(home.erase_user(user, of, before).await));
         Ok(erased.await?.note())
     }
 }

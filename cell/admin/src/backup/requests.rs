@@ -78,6 +78,7 @@ impl From<Loaded> for wire::Loaded {
             highest_era: loaded.highest_era.get(),
             revocations: loaded.revocations.iter().map(Into::into).collect(),
             erasures: texts(&loaded.erasures),
+            erased_at: loaded.erasures.iter().map_while(|user| Some(loaded.erased_at.get(user)?.as_millis())).collect(),
             last_owned: loaded.last_owned.into_iter().map(Into::into).collect(),
             notes_error: loaded.notes_error,
         }
@@ -93,6 +94,11 @@ impl TryFrom<wire::Loaded> for Loaded {
             copies: copies(loaded.copies)?,
             highest_era: Era::new(loaded.highest_era),
             revocations: revocations(loaded.revocations)?,
+            erased_at: std::iter::zip(
+                parse_all::<_, Vec<_>>("erasures", &loaded.erasures)?,
+                loaded.erased_at.iter().copied().map(Timestamp::from_millis),
+            )
+            .collect(),
             erasures: parse_all("erasures", &loaded.erasures)?,
             last_owned: parse_ranges(loaded.last_owned)?,
             notes_error: loaded.notes_error,

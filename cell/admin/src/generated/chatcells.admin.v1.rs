@@ -478,6 +478,9 @@ pub struct EraseConversationRequest {
     /// Number of the message that the last part got to.
     #[prost(uint64, tag = "4")]
     pub after: u64,
+    /// Repeats an erasure that ended at this time, in Unix milliseconds. What is newer stays.
+    #[prost(uint64, optional, tag = "5")]
+    pub before: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EraseConversationResponse {
@@ -512,6 +515,9 @@ pub struct EraseUserRequest {
     pub user: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "3")]
     pub conversations: ::prost::alloc::vec::Vec<ErasedConversation>,
+    /// As in EraseConversationRequest.
+    #[prost(uint64, optional, tag = "4")]
+    pub before: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListDeadPushesRequest {
@@ -658,6 +664,9 @@ pub struct Loaded {
     /// For a cell that starts from nothing: the ranges that the other cells remember as its own.
     #[prost(message, repeated, tag = "7")]
     pub last_owned: ::prost::alloc::vec::Vec<Range>,
+    /// When each of `erasures` ended, in Unix milliseconds.
+    #[prost(uint64, repeated, tag = "8")]
+    pub erased_at: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Revocation {

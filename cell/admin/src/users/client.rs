@@ -74,18 +74,34 @@ impl Client {
         user: &UserId,
         of: ConversationId,
         after: Cseq,
+        before: Option<Timestamp>,
     ) -> Result<ErasedPart, Error> {
         let (user, conversation, after) = (user.to_string(), of.to_string(), after.get());
-        let message = wire::EraseConversationRequest { fence: Some((&self.fence).into()), user, conversation, after };
+        let message = wire::EraseConversationRequest {
+            fence: Some((&self.fence).into()),
+            user,
+            conversation,
+            after,
+            before: before.map(Timestamp::as_millis),
+        };
         let answer = call!(self.users.erase_conversation(message), CHANGE_TIMEOUT).await;
         answer?.try_into().map_err(malformed)
     }
 
     /// Takes conversations of which nothing is left, the mailbox and the devices out of the user's own rows.
-    pub async fn erase_user(&self, user: &UserId, conversations: &[ErasedConversation]) -> Result<(), Error> {
+    pub async fn erase_user(
+        &self,
+        user: &UserId,
+        conversations: &[ErasedConversation],
+        before: Option<Timestamp>,
+    ) -> Result<(), Error> {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
-        let message =
-            wire::EraseUserRequest { fence, user, conversations: conversations.iter().map(Into::into).collect() };
+        let message = wire::EraseUserRequest {
+            fence,
+            user,
+            conversations: conversations.iter().map(Into::into).collect(),
+            before: before.map(Timestamp::as_millis),
+        };
         let answer = call!(self.users.erase_user(message), CHANGE_TIMEOUT).await;
         answer.map(drop)
     }

@@ -7,10 +7,11 @@ use std::time::Duration;
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use tokio::time::{Instant, sleep};
 
+use super::ErasedConversation;
 use super::{BackupNote, ErasedPart, Leaders, Person, PersonsConversation, Rest, Undelivered};
 
-/// What the user has sent is written or abandoned by then: a gateway tries for 10 s, also for a request that has no session to end,
-/// and a cell lets it wait for 5 more. The rest is for the network (ADR 0055).
+/// A healthy cluster has written or abandoned by then what the user or the backend has sent: a request is retried for 10 s, and a
+/// cell lets it wait for 5 more. What a user's device sends later is fenced (ADR 0055).
 pub const SHUT_OUT_FOR: Duration = Duration::from_secs(20);
 
 /// Well within the 5 s for which a revocation refuses new tokens, too.
@@ -22,6 +23,8 @@ const SETTLED_AFTER: Duration = Duration::from_secs(1);
 /// A sender who keeps writing to the user makes new conversations as fast as they are erased.
 const ROUNDS_MAX: u32 = 5;
 
+/// Conversations that are erased at once.
+const CONCURRENT_MAX: usize = 64;
 /// After each part, so that the leader serves others as well.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -85,7 +88,7 @@ impl<'a, L: Leaders> Erasure<'a, L> {
         Ok(())
     }
 
-    /// Erases every conversation, and then the user's own rows. Calls `progress` after each conversation.
+    /// Erases every conversation, and then the user's own rows. Calls `progress` from time to time.
     pub async fn erase_all(
         &mut self,
         mut progress: impl FnMut(Erased) -> Result<(), L::Error>,
@@ -94,8 +97,9 @@ impl<'a, L: Leaders> Erasure<'a, L> {
             sleep(SETTLED_AFTER).await;
             // First: what is delivered in between is known at home then. What the home knows goes even if a cell is down.
             let asked_all = self.undelivered().await;
-            for PersonsConversation { conversation, .. } in self.listed().await? {
-                self.conversation(conversation, Cseq::ZERO).await?;
+            let listed: Vec<_> = self.listed().await?.iter().map(|known| (known.conversation, Cseq::ZERO)).collect();
+            for some in listed.chunks(16 * CONCURRENT_MAX) {
+                self.conversations(some.to_vec(), |_| true).await?;
                 progress(self.erased)?;
             }
             self.empty_mailbox().await?;
@@ -104,7 +108,9 @@ impl<'a, L: Leaders> Erasure<'a, L> {
             }
             let Person { devices, conversations, .. } = self.leaders.describe_user(self.user, None).await?;
             if devices.is_empty() && conversations.is_empty() {
-                return Ok(Ending::Empty);
+                // The deletions have reached other users' mailboxes by then, and this has every cell remove the bodies there.
+                sleep(SETTLED_AFTER).await;
+                return Ok(self.undelivered().await.map_or_else(Ending::CellMissed, |()| Ending::Empty));
             }
         }
         Ok(Ending::KeptArriving)
@@ -123,27 +129,36 @@ impl<'a, L: Leaders> Erasure<'a, L> {
         }
     }
 
-    /// Erases the messages after `after`, and then the membership.
-    pub async fn conversation(&mut self, id: ConversationId, mut after: Cseq) -> Result<(), L::Error> {
-        let erased = loop {
-            let ErasedPart { messages, reactions, rest } =
-                self.leaders.erase_conversation(self.user, id, after).await?;
-            self.erased.messages += u64::from(messages);
-            self.erased.reactions += u64::from(reactions);
-            sleep(PAUSE).await;
-            match rest {
-                Rest::After(next) => after = next,
-                Rest::Nothing(erased) => break erased,
+    /// Erases the messages after a number in each conversation, and then the membership. The user's home then forgets the
+    /// conversations for which `forgets` is true.
+    pub async fn conversations(
+        &mut self,
+        mut left: Vec<(ConversationId, Cseq)>,
+        forgets: impl Fn(&ErasedConversation) -> bool,
+    ) -> Result<(), L::Error> {
+        while !left.is_empty() {
+            let (parts, mut done) = (left.split_off(left.len().saturating_sub(CONCURRENT_MAX)), Vec::new());
+            let answers = self.leaders.erase_conversations(self.user, &parts).await?;
+            for ((id, _), ErasedPart { messages, reactions, rest }) in parts.into_iter().zip(answers) {
+                self.erased.messages += u64::from(messages);
+                self.erased.reactions += u64::from(reactions);
+                match rest {
+                    Rest::After(next) => left.push((id, next)),
+                    Rest::Nothing(erased) => done.extend(Some(erased).filter(&forgets)),
+                }
             }
-        };
-        self.leaders.erase_user(self.user, Some(erased)).await?;
-        self.erased.conversations += 1;
+            if !done.is_empty() {
+                self.leaders.erase_user(self.user, &done).await?;
+                self.erased.conversations += done.len() as u64;
+            }
+            sleep(PAUSE).await;
+        }
         Ok(())
     }
 
     /// The last step. It also empties the profile, forgets the devices, and stores the note.
     pub async fn empty_mailbox(&mut self) -> Result<(), L::Error> {
-        self.erasure_note = self.leaders.erase_user(self.user, None).await?;
+        self.erasure_note = self.leaders.erase_user(self.user, &[]).await?;
         Ok(())
     }
 
@@ -152,9 +167,7 @@ impl<'a, L: Leaders> Erasure<'a, L> {
         let mut rest = Some(PlacementKey::new(0));
         while let Some(from) = rest {
             let Undelivered { conversations, next } = self.leaders.list_undelivered(self.user, from).await?;
-            for conversation in conversations {
-                self.conversation(conversation, Cseq::ZERO).await?;
-            }
+            self.conversations(conversations.into_iter().map(|id| (id, Cseq::ZERO)).collect(), |_| true).await?;
             rest = next;
         }
         Ok(())

@@ -58,7 +58,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         export
     }
 
-    /// Exports the user's own data, and the conversations that the user's home knows.
+    /// Exports the user's own data, and the conversations that an erasure would find.
     pub async fn listed(&mut self) -> Result<(), L::Error> {
         let mut person = self.leaders.describe_user(self.user, None).await?;
         self.add_account(&person)?;
@@ -67,16 +67,33 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
             for known in &person.conversations {
                 self.conversation(known).await?;
             }
-            let Some(after) = person.next else { return Ok(()) };
+            let Some(after) = person.next else { return self.unlisted().await };
             person = self.leaders.describe_user(self.user, Some(after)).await?;
         }
+    }
+
+    /// The conversations that the user's home does not know.
+    async fn unlisted(&mut self) -> Result<(), L::Error> {
+        let mut rest = Some(cell_types::PlacementKey::new(0));
+        while let Some(from) = rest {
+            let super::Undelivered { conversations, next } = self.leaders.list_undelivered(self.user, from).await?;
+            for id in conversations {
+                if !self.exported.contains(&id) && self.has_content(id).await? {
+                    self.exported.insert(id);
+                    self.add(&Line::Conversation(&raw(&json!({"conv": id, "kind": kind(id)}))));
+                    self.messages(id).await?;
+                }
+            }
+            rest = next;
+        }
+        Ok(())
     }
 
     /// Exports a conversation that a search has found, unless it is there already.
     pub async fn found(&mut self, known: &PersonsConversation) -> Result<(), L::Error> {
         // A former group without messages would reveal where an earlier owner of this ID was before an erasure.
         let is_due = !self.exported.contains(&known.conversation)
-            && (known.with != PersonsCompany::Left || self.has_messages(known.conversation).await?);
+            && (known.with != PersonsCompany::Left || self.has_content(known.conversation).await?);
         if is_due { self.conversation(known).await } else { Ok(()) }
     }
 
@@ -156,12 +173,12 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         }
     }
 
-    async fn has_messages(&mut self, id: ConversationId) -> Result<bool, L::Error> {
+    async fn has_content(&mut self, id: ConversationId) -> Result<bool, L::Error> {
         let mut page = self.page(id, None).await?;
-        while page.next.is_some() && Self::messages_of(&page)?.is_empty() {
+        while page.next.is_some() && Self::is_empty(&page)? {
             page = self.page(id, page.next).await?;
         }
-        Ok(!Self::messages_of(&page)?.is_empty())
+        Ok(!Self::is_empty(&page)?)
     }
 
     async fn page(&mut self, id: ConversationId, after: Option<u64>) -> Result<Page, L::Error> {
@@ -171,8 +188,8 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         self.leaders.list_messages(self.user, id, after).await
     }
 
-    fn messages_of(page: &Page) -> Result<Vec<&RawValue>, L::Error> {
-        Ok(Self::read("a page of messages", page)?.msgs)
+    fn is_empty(page: &Page) -> Result<bool, L::Error> {
+        Self::read("a page of messages", page).map(|frame| frame.msgs.is_empty() && frame.files.is_empty())
     }
 
     fn read<'p>(what: &'static str, page: &'p Page) -> Result<Frame<'p>, L::Error> {
@@ -184,6 +201,10 @@ fn raw(value: &Value) -> Box<RawValue> {
     to_raw_value(value).expect("a value is JSON")
 }
 
+fn kind(id: ConversationId) -> &'static str {
+    if id.kind() == cell_types::ConversationKind::Group { "group" } else { "direct" }
+}
+
 fn describe(known: &PersonsConversation) -> Value {
     let mut shown = json!({"conv": known.conversation.to_string(), "head": known.head, "read": known.read});
     match &known.with {
@@ -192,7 +213,7 @@ fn describe(known: &PersonsConversation) -> Value {
             (shown["kind"], shown["name"], shown["members"]) =
                 ("group".into(), name.as_str().into(), (*members).into());
         }
-        PersonsCompany::Left => (shown["kind"], shown["left"]) = ("group".into(), true.into()),
+        PersonsCompany::Left => (shown["kind"], shown["left"]) = (kind(known.conversation).into(), true.into()),
     }
     if known.blocked {
         shown["blocked"] = true.into();

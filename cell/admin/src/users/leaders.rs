@@ -43,18 +43,18 @@ pub trait Leaders {
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Self::Error>>;
 
-    fn erase_conversation(
+    /// Concurrently: the next part of each conversation, after a message.
+    fn erase_conversations(
         &mut self,
         user: &UserId,
-        of: ConversationId,
-        after: Cseq,
-    ) -> impl Future<Output = Result<ErasedPart, Self::Error>>;
+        parts: &[(ConversationId, Cseq)],
+    ) -> impl Future<Output = Result<Vec<ErasedPart>, Self::Error>>;
 
     /// Without a conversation, this is the last step of an erasure, which stores its note.
     fn erase_user(
         &mut self,
         user: &UserId,
-        conversation: Option<ErasedConversation>,
+        conversations: &[ErasedConversation],
     ) -> impl Future<Output = Result<BackupNote, Self::Error>>;
 }
 

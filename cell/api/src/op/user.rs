@@ -45,6 +45,23 @@ pub enum UserOp {
     Step(UserStep),
     /// `Found`.
     Search(super::Search),
+    /// Between replicas, from feature level 7 on.
+    Record(RecordOp),
+}
+
+/// What other cells ask of an account's home. Each variant names the JSON that answers it, unless that is `{}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecordOp {
+    /// The time before which the user's tokens are revoked.
+    RevokedBefore,
+    /// The time before which nothing of the user may be stored.
+    ErasedBefore,
+    /// For the account of a push address: its owner, or `null`.
+    PushOwner,
+    /// For the account of a push address: takes it from its owner, and gives it to this user.
+    ClaimPush(UserId),
+    /// Removes the user's registrations with the push address of this account.
+    ReleasePush(UserId),
 }
 
 /// A step of an export or an erasure. The response is the JSON of what `cell_admin::users::Leaders` returns for it.

@@ -10,6 +10,7 @@ use std::time::UNIX_EPOCH;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cell_types::Space;
 use cell_types::Timestamp;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
@@ -51,6 +52,10 @@ impl FileStore for FolderFiles {
     fn records(&self) -> &dyn Store {
         &self.1
     }
+    fn space(&self) -> Option<Space> {
+        space(&self.0)
+    }
+
     async fn put(&self, object: Object, len: u64, chunks: BoxStream<'static, Bytes>) -> Result<(), Error> {
         let mut file = self.call(Call::Put, object.to_string(), create).await?;
         let mut batches = chunks.ready_chunks(WRITE_CHUNKS_MAX);
@@ -99,6 +104,13 @@ impl FileStore for FolderFiles {
     async fn delete_upload(&self, object: Object) -> Result<(), Error> {
         self.call(Call::Delete, object.to_string(), delete_upload).await
     }
+}
+
+/// Of the file system that a folder is in, or would be made in.
+pub fn space(folder: &Path) -> Option<Space> {
+    let found = folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok())?;
+    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+    Some(Space { used_bytes: bytes(found.f_blocks.saturating_sub(found.f_bavail)), size_bytes: bytes(found.f_blocks) })
 }
 
 fn directory_of(object: &Path) -> &Path {

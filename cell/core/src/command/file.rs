@@ -21,7 +21,7 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &File
         FileCommand::Complete { conversation, file, content } => {
             complete(tables, FileKey(*conversation, *file), *content)
         }
-        FileCommand::Import(import, files) => import_with(tables, effects, import, files),
+        FileCommand::Import(import, files) => import_with(tables, effects, import, files, &[]),
         FileCommand::Forget(files) => Ok(forget(tables, files)),
     }
 }

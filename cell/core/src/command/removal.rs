@@ -9,3 +9,26 @@ pub(super) mod sweep_conversation;
 pub(super) mod sweep_mids;
 pub(super) mod sweep_old;
 pub(super) mod sweep_user;
+
+use crate::effect::Effect;
+use crate::record::ErasureCommand;
+use crate::reply::Reply;
+use crate::state::Error;
+use crate::tables::Tables;
+
+pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &ErasureCommand) -> Result<Reply, Error> {
+    match command {
+        ErasureCommand::Fence(user, before) => {
+            tables.fences.set(&crate::fences::Fence(user.key(), *before), true);
+            effects.push(Effect::CellChanged);
+            Ok(Reply::Done)
+        }
+        ErasureCommand::RepeatInConversation(erase, before) => {
+            erase_conversation::erase_conversation(tables, effects, erase, Some(*before))
+        }
+        ErasureCommand::RepeatAtHome(erase, before) => erase_user::erase_user(tables, effects, erase, Some(*before)),
+        ErasureCommand::Import(import, files, erased) => {
+            super::conversation::import::import_with(tables, effects, import, files, erased)
+        }
+    }
+}

@@ -30,11 +30,25 @@ impl State {
     pub fn erasure(&self, user: &UserId) -> Result<Result<ErasureState, Rejection>, Error> {
         self.at_home(user, |key| {
             Ok(match self.tables.erasures.get(&ErasureKey(key))?.as_deref() {
-                None => ErasureState::NotRequested,
-                Some(&Erasure { requests, running_since: Some(since) }) => ErasureState::Running { since, requests },
+                None | Some(Erasure { requests: 0, .. }) => ErasureState::NotRequested,
+                Some(&Erasure { requests, running_since: Some(since), .. }) => {
+                    ErasureState::Running { since, requests }
+                }
                 Some(Erasure { running_since: None, .. }) => ErasureState::Done,
             })
         })
+    }
+
+    /// Nothing of the user from before this time may be stored.
+    pub fn erased_before(&self, user: &UserId) -> Result<Result<Timestamp, Rejection>, Error> {
+        self.at_home(user, |key| {
+            Ok(self.tables.erasures.get(&ErasureKey(key))?.map(|erasure| erasure.before).unwrap_or_default())
+        })
+    }
+
+    /// All of the user's tokens from before this time are revoked.
+    pub fn revoked_before(&self, user: &UserId) -> Result<Result<Timestamp, Rejection>, Error> {
+        self.at_home(user, |key| Ok(self.tables.users.get(&key)?.map(|row| row.revoked_before).unwrap_or_default()))
     }
 
     /// Users of the ranges that are served here, in the order of their keys.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Cseq, FileId, FileInfo, KeyRange, PlacementKey, Timestamp, UserId};
 
 use crate::command::next_entity;
-use crate::row::{DiscardedKey, File, FileKey, HolderKey, MessageBlockKey, PersonalKey, Uploading};
+use crate::row::{DiscardedKey, File, FileKey, HolderKey, MessageBlockKey, PersonalKey};
 use crate::store::Entity;
 use crate::{Error, Rejection, State};
 
@@ -140,14 +140,6 @@ impl State {
         let (id, file) = after.unwrap_or((ConversationId::FIRST, FileId::FIRST));
         let all = self.tables.discarded_index.iter_from(DiscardedKey(id, file)).map(|key| (key.0, key.1));
         all.filter(|key| Some(*key) != after && self.tables.owns(key.0.home())).take(count_max).collect()
-    }
-
-    /// The conversations of a range in which a user has unattached files.
-    pub(super) fn uploading_in(&self, user: &UserId, range: KeyRange) -> impl Iterator<Item = ConversationId> {
-        let user = user.key();
-        let all =
-            self.tables.uploading.iter_from(Uploading(user, Entity::before(range.start()).conversation_at_most()));
-        all.take_while(move |key| key.0 == user && range.contains(key.1.home())).map(|key| key.1)
     }
 
     fn served_file(&self, key: FileKey, now: Timestamp) -> Result<Result<Arc<File>, Rejection>, Error> {

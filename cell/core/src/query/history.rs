@@ -53,6 +53,24 @@ impl State {
         Pager::new(self, (Some(user), id), floor, limit, bytes_max)?.page(&conversation, page).map(Ok)
     }
 
+    /// For an export: the messages after one that a member can read, including those that the member has hidden.
+    pub fn stored_history(
+        &self,
+        user: &UserId,
+        id: ConversationId,
+        after: Cseq,
+        limit: usize,
+        bytes_max: usize,
+    ) -> Result<Result<History, Rejection>, Error> {
+        if let Err(rejection) = self.tables.check_owner(id.home()) {
+            return Ok(Err(rejection));
+        }
+        let Some((conversation, floor)) = self.tables.visible(user, id)? else {
+            return Ok(Err(Rejection::NoSuchConversation));
+        };
+        Pager::new(self, (None, id), floor, limit, bytes_max)?.page(&conversation, HistoryPage::After(after)).map(Ok)
+    }
+
     /// The same for the backend: everything that is retained, whatever members have hidden.
     pub fn retained_history(
         &self,

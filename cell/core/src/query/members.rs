@@ -39,6 +39,19 @@ impl State {
         Ok(self.group(asker, id)?.map(|group| roles(&group, after, PAGE_LEN)))
     }
 
+    /// The same for an export. Of a large group, it lists only the user.
+    pub fn exported_members(
+        &self,
+        user: &UserId,
+        id: ConversationId,
+        after: Option<u64>,
+    ) -> Result<Result<Page<(UserId, MemberRole)>, Rejection>, Error> {
+        Ok(self.group(user, id)?.map(|group| match group.member(user.key()).filter(|_| group.is_big) {
+            Some(own) => Page { items: vec![(own.user.clone(), own.role)], next: None },
+            None => roles(&group, after, PAGE_LEN),
+        }))
+    }
+
     /// The same for the backend, about `limit` of them. The users of a direct conversation are ordinary members.
     pub fn all_members(
         &self,

@@ -3,8 +3,12 @@
 use cell_types::{
     Audience, ConversationId, ConversationKind, Cseq, DeviceId, KeyRange, PlacementKey, Timestamp, UserId, UserKey,
 };
+use std::collections::BTreeSet;
 
+use crate::row::OutsiderIn;
+use crate::row::Uploading;
 use crate::row::{GroupViewKey, Member, MemberKey, OutboxKey, PersonalDueKey, PersonalViewKey};
+use crate::store::Entity;
 use crate::store::RowKey;
 use crate::stored::{Profile, ProfileFields};
 use crate::view::{OwnSettings, With};
@@ -43,6 +47,23 @@ pub struct PersonsConversation {
     pub own: OwnSettings,
 }
 
+/// Adds the conversations of the first [`NAMES_MAX`] names in a range, and of the others with the last one's key. Returns the key of
+/// the next name, if there is one.
+fn part(
+    names: impl Iterator<Item = (PlacementKey, Option<ConversationId>)>,
+    range: KeyRange,
+    found: &mut BTreeSet<ConversationId>,
+) -> Option<PlacementKey> {
+    let mut last_home = None;
+    for (looked_at, (home, id)) in names.take_while(|(home, _)| range.contains(*home)).enumerate() {
+        if last_home.replace(home) != Some(home) && looked_at >= NAMES_MAX {
+            return Some(home);
+        }
+        found.extend(id);
+    }
+    None
+}
+
 impl State {
     /// What is kept of a user at home, after a conversation (none: from the beginning). What was erased is not there.
     pub fn person(&self, user: &UserId, after: Option<ConversationId>) -> Result<Result<Person, Rejection>, Error> {
@@ -77,37 +98,46 @@ impl State {
         Ok(Ok(Person { devices, shown_to, profile, banned_until, conversations, next }))
     }
 
-    /// Conversations with events or decisions that the user's home has not taken, from a key on and at most to the end of its range; and
-    /// where to go on. The last part of a range also has those with unattached files of the user, of which that home never hears.
+    /// The user's conversations that the user's home may not know, from a key on and at most to the end of its range; and where to
+    /// go on. They have events or decisions that it has not taken, unattached files, or system messages from outside.
     pub fn undelivered(
         &self,
         user: &UserId,
         from: PlacementKey,
-    ) -> Result<(Vec<ConversationId>, Option<PlacementKey>), Rejection> {
-        let range = self.served_range(from)?;
-        let member = user.key();
+    ) -> Result<Result<(Vec<ConversationId>, Option<PlacementKey>), Rejection>, Error> {
+        let range = match self.served_range(from) {
+            Ok(range) => range,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+        let (member, first) = (user.key(), Entity::before(from).conversation_at_most());
         let named = |key: &DueKey| {
             let events = OutboxKey::from_bytes(&key.0).map(|key| (key.member, key.conversation));
             events.or_else(|| PersonalDueKey::from_bytes(&key.0).map(|key| (key.member, key.conversation)))
         };
-        let (mut waiting, mut last_home) = (Vec::new(), from);
-        for (looked_at, name) in self.tables.due.rows().iter_from(DueKey::before(from)).enumerate() {
-            let Some(home) = name.placement().filter(|home| range.contains(*home)) else { break };
-            if looked_at >= NAMES_MAX && home != last_home {
-                return Ok((waiting, Some(home)));
+        let due = self.tables.due.rows().iter_from(DueKey::before(from));
+        let due = due
+            .map_while(|name| Some((name.placement()?, named(name).filter(|(to, _)| *to == member).map(|(_, id)| id))));
+        let uploading = self.tables.uploading.iter_from(Uploading(member, first)).take_while(|key| key.0 == member);
+        let mut found = BTreeSet::new();
+        let mut next = [
+            part(due, range, &mut found),
+            part(uploading.map(|key| (key.1.home(), Some(key.1))), range, &mut found),
+            None,
+        ];
+        // Twice as many are enough, unless all of them are groups of one creator.
+        for count_max in (1..).map(|doublings| NAMES_MAX << doublings) {
+            let (first, last) = (OutsiderIn(member, first), OutsiderIn(member, ConversationId::LAST));
+            let keys = self.tables.outsider_index.range(self.tables.disk(), &first, &last, count_max)?;
+            next[2] = part(keys.iter().map(|key| (key.1.home(), Some(key.1))), range, &mut found);
+            if next[2].is_some()
+                || keys.len() < count_max
+                || keys.last().is_some_and(|key| !range.contains(key.1.home()))
+            {
+                break;
             }
-            last_home = home;
-            let is_new = |(to, id): &(UserKey, ConversationId)| *to == member && waiting.last() != Some(id);
-            waiting.extend(named(name).filter(is_new).map(|(_, id)| id));
         }
-        let uploading: Vec<_> = self.uploading_in(user, range).take(PAGE_LEN).collect();
-        waiting.retain(|id| uploading.binary_search(id).is_err());
-        waiting.extend(&uploading);
-        if uploading.len() == PAGE_LEN {
-            // The caller erases these conversations, so the same question then has the next ones.
-            return Ok((waiting, Some(from)));
-        }
-        Ok((waiting, u64::try_from(range.end()).ok().map(PlacementKey::new)))
+        let next = next.into_iter().flatten().min().or_else(|| u64::try_from(range.end()).ok().map(PlacementKey::new));
+        Ok(Ok((found.into_iter().filter(|id| next.is_none_or(|next| id.home() < next)).collect(), next)))
     }
 
     /// The range that has this key, if it is served here.

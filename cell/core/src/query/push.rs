@@ -33,6 +33,19 @@ impl State {
         self.tables.push_users.has(&PushKey(user))
     }
 
+    /// Whether this device's address is known to have no other owner. Below feature level 7, addresses have no owners.
+    pub fn is_push_confirmed(&self, user: UserKey, device: &cell_types::DeviceId) -> Result<bool, Error> {
+        let row = self.tables.pushes.get(&PushKey(user))?;
+        Ok(self.level() < cell_types::Level::SEVENTH || row.is_some_and(|row| row.confirmed.contains(device)))
+    }
+
+    /// `address` is a [`cell_types::PushRegistration::account`].
+    pub fn push_owner(&self, address: &UserId) -> Result<Result<Option<UserId>, Rejection>, Error> {
+        self.at_home(address, |key| {
+            Ok(self.tables.push_owners.get(&crate::row::PushOwnerKey(key))?.map(|owner| owner.0.clone()))
+        })
+    }
+
     /// What some device of the user is to be told; `None` if there is nothing, and during a ban.
     pub fn pushes_due(&self, user: UserKey) -> Result<Option<PushesDue>, Error> {
         // Most users who are asked for have none, and the index knows without the disk.

@@ -61,7 +61,18 @@ impl State {
         id: ConversationId,
         conversation: &Conversation,
     ) -> Result<Option<PersonsConversation>, Error> {
-        let Some(place) = conversation.place_of(user) else { return Ok(None) };
+        let Some(place) = conversation.place_of(user) else {
+            let outsider =
+                self.tables.outsiders.get(&crate::row::OutsiderKey { conversation: id, member: user.key() })?;
+            let (head, read) = (Cseq::ZERO, Cseq::ZERO);
+            return Ok(outsider.map(|_| PersonsConversation {
+                id,
+                with: None,
+                head,
+                read,
+                own: OwnSettings::default(),
+            }));
+        };
         let (own, head) = (&conversation.participants[place], conversation.head);
         let decided = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
         let hides = decided.is_some_and(|decided| decided.hidden != HiddenMessages::default());
@@ -82,7 +93,9 @@ fn in_group(
     conversation: &Conversation,
     group: &Group,
 ) -> Option<PersonsConversation> {
-    let is_in = group.known(user.key())?.is_in();
+    // Whoever has sent a system message has a place without being known.
+    let is_in =
+        group.known(user.key()).map(|member| member.is_in()).or_else(|| conversation.place_of(user).map(|_| false))?;
     let read = conversation.place_of(user).map_or(Cseq::ZERO, |place| conversation.participants[place].read);
     let members = u32::try_from(group.present().count()).unwrap_or(u32::MAX);
     let with = is_in.then(|| With::Group { name: group.name.clone(), members });

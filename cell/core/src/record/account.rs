@@ -1,5 +1,6 @@
 //! What the application's backend changes of a user's account.
 
+use cell_types::{DeviceId, Level};
 use cell_types::{Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
@@ -26,9 +27,35 @@ pub enum AccountChange {
     FinishErasure {
         requests: u64,
     },
+    /// For the account of a push address ([`cell_types::PushRegistration::account`]): it gets this owner, if it has the expected one.
+    OwnPush {
+        expected: Option<UserId>,
+        owner: UserId,
+    },
+    /// Removes the user's registrations with the push address of this account.
+    ReleasePush {
+        address: UserId,
+    },
+    /// The device's registration with this address has become its only one in the cluster.
+    ConfirmPush {
+        device: DeviceId,
+        address: UserId,
+    },
 }
 
 impl Account {
+    pub(crate) fn level(&self) -> Level {
+        match self.change {
+            AccountChange::SetProfile(_)
+            | AccountChange::Ban { .. }
+            | AccountChange::RequestErasure
+            | AccountChange::FinishErasure { .. } => Level::FIFTH,
+            AccountChange::OwnPush { .. } | AccountChange::ReleasePush { .. } | AccountChange::ConfirmPush { .. } => {
+                Level::SEVENTH
+            }
+        }
+    }
+
     /// Roughly its bytes in the log.
     pub(crate) fn weight(&self) -> usize {
         let content = match &self.change {
@@ -37,6 +64,9 @@ impl Account {
                 texts + data.as_ref().map_or(0, |data| data.as_bytes().len())
             }
             AccountChange::Ban { .. } | AccountChange::RequestErasure | AccountChange::FinishErasure { .. } => 0,
+            AccountChange::OwnPush { .. } | AccountChange::ReleasePush { .. } | AccountChange::ConfirmPush { .. } => {
+                128
+            }
         };
         64 + self.user.as_str().len() + content
     }

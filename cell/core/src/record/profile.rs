@@ -2,6 +2,7 @@
 
 use cell_types::{ConversationId, ConversationKind, Level, MemberRole, UserId};
 
+use super::ErasureCommand;
 use super::{Command, FileCommand, Parcel, ParcelKind, Recipient, TakeParcels, content_len};
 use crate::stored::MailboxKind;
 use crate::transfer::weigh;
@@ -95,12 +96,14 @@ impl Command {
             Self::Subscription(command) => {
                 Profile { bytes: 64 + 40 * command.items(), effort: 1 + command.items() / 16, level: Level::FIFTH }
             }
-            Self::Account(account) => Profile { bytes: account.weight(), level: Level::FIFTH, ..SMALL },
+            Self::Account(account) => Profile { bytes: account.weight(), level: account.level(), ..SMALL },
             Self::Conversation(command) => {
                 let each = in_conversation(command.conversation(), command.bytes());
                 Profile { effort: each.effort * command.events(), level: command.level(), ..each }
             }
             Self::File(command) => of_file(command),
+            Self::Erasure(command) => of_erasure(command),
+            Self::EraseConversation(_) => Profile { effort: GROUP_EFFORT, ..SMALL },
             Self::TellHead(_) => Profile { effort: 4 * GROUP_EFFORT, ..SMALL },
             Self::Acknowledge(acks) => sized(48 * acks.devices.len()),
             // The receiver of a move compares its level with the source's, so rows need no level of their own.
@@ -140,7 +143,6 @@ impl Command {
             | Self::Hide(_)
             | Self::Arrange(_)
             | Self::RevokeTokens(_)
-            | Self::EraseConversation(_)
             | Self::ForgetConversation(_)
             | Self::EraseUser(_)
             | Self::RemoveEnded
@@ -160,6 +162,18 @@ fn of_file(command: &FileCommand) -> Profile {
         FileCommand::Forget(files) => (SMALL.bytes + 48 * files.len(), 1 + files.len() / 4),
     };
     Profile { bytes, effort, level: Level::SIXTH }
+}
+
+fn of_erasure(command: &ErasureCommand) -> Profile {
+    let (bytes, effort) = match command {
+        ErasureCommand::Import(import, files, _) => {
+            let files: usize = files.iter().map(Vec::len).sum();
+            (import.weight() + 16 * files, GROUP_EFFORT + import.messages.len() / 4 + files)
+        }
+        ErasureCommand::RepeatInConversation(..) => (SMALL.bytes, GROUP_EFFORT),
+        ErasureCommand::Fence(..) | ErasureCommand::RepeatAtHome(..) => (SMALL.bytes, 1),
+    };
+    Profile { bytes, effort, level: Level::SEVENTH }
 }
 
 fn delivery_bytes(take: &TakeParcels) -> usize {

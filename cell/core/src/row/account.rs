@@ -16,14 +16,22 @@ pub(crate) struct Ban {
 }
 postcard_row!(Ban, "ban");
 
-/// The erasures that were requested through the server API. An index lists those that are running.
+/// A user's last erasure, and the jobs that were requested through the server API. An index lists those that are running.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Erasure {
     pub(crate) requests: u64,
     /// `None` when it is done.
     pub(crate) running_since: Option<Timestamp>,
+    /// Nothing of this user from before this time may be stored.
+    #[serde(skip)]
+    pub(crate) before: Timestamp,
 }
-postcard_row!(Erasure, "erasure");
+postcard_row!(Erasure, "erasure", added: [before in 2]);
+
+/// In the account of a push address: the only user who is notified there.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PushOwner(pub(crate) cell_types::UserId);
+postcard_row!(PushOwner, "push owner");
 
 /// Declares the key of a row that each user has at most once.
 macro_rules! user_key {
@@ -57,6 +65,7 @@ macro_rules! user_key {
 user_key!(ProfileKey, kind: 10, is_indexed: false);
 user_key!(BanKey, kind: 11, is_indexed: false);
 user_key!(ErasureKey, kind: 12, is_indexed: true);
+user_key!(PushOwnerKey, kind: 13, is_indexed: false);
 
 impl IndexedRow for ErasureKey {
     const PREFIX: &'static [u8] = b"erasure/";

@@ -14,8 +14,11 @@ pub(crate) struct Pushes {
     pub(crate) devices: Vec<PushDevice>,
     /// Oldest first.
     pub(crate) dead: Vec<DeadPush>,
+    /// The devices whose address is known to have no other owner.
+    #[serde(skip)]
+    pub(crate) confirmed: Vec<cell_types::DeviceId>,
 }
-postcard_row!(Pushes, "push");
+postcard_row!(Pushes, "push", added: [confirmed in 2]);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct PushKey(pub(crate) UserKey);

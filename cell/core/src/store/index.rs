@@ -95,3 +95,49 @@ impl<K: IndexKey> Index<K> {
         changed.map(|(key, is_there)| ([K::PREFIX, &key.write()].concat(), is_there))
     }
 }
+
+/// Like [`Index`], for millions of keys: only recent changes are in memory. The keys must sort as their bytes do.
+pub(crate) struct LargeIndex<K> {
+    /// Since the last checkpoint began.
+    changed: BTreeMap<K, bool>,
+    /// In that checkpoint, until it is on disk.
+    frozen: BTreeMap<K, bool>,
+}
+
+impl<K: IndexKey> LargeIndex<K> {
+    pub(crate) fn new() -> Self {
+        Self { changed: BTreeMap::new(), frozen: BTreeMap::new() }
+    }
+
+    pub(crate) fn set(&mut self, key: K, is_there: bool) {
+        self.changed.insert(key, is_there);
+    }
+
+    /// The first keys from `first` to `last`, at most `count_max`.
+    pub(crate) fn range(&self, disk: &Disk, first: &K, last: &K, count_max: usize) -> Result<Vec<K>, Error> {
+        let recent = |key: &K| self.changed.get(key).or_else(|| self.frozen.get(key)).copied();
+        let mut keys = BTreeSet::new();
+        disk.scan(Part::Cell, &[K::PREFIX, &first.write()].concat(), |key, _| {
+            let Some(key) = key.strip_prefix(K::PREFIX).and_then(K::read).filter(|key| key <= last) else {
+                return false;
+            };
+            keys.extend(recent(&key).is_none().then_some(key));
+            keys.len() < count_max
+        })?;
+        for layer in [&self.frozen, &self.changed] {
+            let added = layer.range(first..=last).map(|(key, _)| key).filter(|key| recent(key) == Some(true));
+            keys.extend(added.take(count_max).cloned());
+        }
+        Ok(keys.into_iter().take(count_max).collect())
+    }
+
+    /// See [`Index::freeze`].
+    pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<K> {
+        self.frozen = std::mem::take(&mut self.changed);
+        self.frozen.clone().into_iter().map(|(key, is_there)| ([K::PREFIX, &key.write()].concat(), is_there))
+    }
+
+    pub(crate) fn drop_frozen(&mut self) {
+        self.frozen.clear();
+    }
+}

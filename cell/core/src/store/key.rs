@@ -221,10 +221,11 @@ pub(crate) use member_key;
 
 /// The same for a key that is a conversation and a member: the conversation's home has one such row at most for each member.
 macro_rules! per_member_key {
-    ($key:ident, kind: $kind:literal, is_due: $is_due:literal) => {
+    ($key:ident, kind: $kind:literal, is_due: $is_due:literal $(, is_indexed: $is_indexed:literal)?) => {
         impl $crate::store::RowKey for $key {
             const KIND: u8 = $kind;
             const IS_DUE: bool = $is_due;
+            $(const IS_INDEXED: bool = $is_indexed;)?
 
             fn entity(&self) -> $crate::store::Entity {
                 $crate::store::Entity::conversation(self.conversation)

@@ -271,14 +271,14 @@ fn an_erasure_finds_unattached_files_where_nothing_was_said() {
     let (bobs, unknown) = (cell.share("bob", to("alice")), cell.upload("alice", to("carol")));
     cell.checkpoint();
     cell.replace_by_snapshot();
-    let (found, _) = cell.state.undelivered(&user("alice"), key(0)).unwrap();
+    let (found, _) = cell.state.undelivered(&user("alice"), key(0)).unwrap().unwrap();
     assert_eq!(found.len(), 2);
     for (conversation, files) in [(id, vec![attached, unattached]), (direct("alice", "carol"), vec![unknown])] {
         assert!(found.contains(&conversation));
         cell.apply(EraseConversation { user: user("alice"), conversation, after: Cseq::ZERO });
         cell.expect_discarded(conversation, &files);
     }
-    assert_eq!(cell.state.undelivered(&user("alice"), key(0)), Ok((Vec::new(), None)));
+    assert_eq!(cell.state.undelivered(&user("alice"), key(0)).unwrap(), Ok((Vec::new(), None)));
     assert!(cell.has_file(id, bobs));
 }
 

@@ -282,7 +282,7 @@ fn rows_of_many_cells(lines: &mut Lines) {
     let transfers = Transfers { outgoing: vec![outgoing], leftovers: vec![leftover], ..Transfers::default() };
     lines.value(Transfers::KEY, transfers);
     let device = PushDevice { device: "phone".parse().unwrap(), registration: registration(), told: Useq::new(300) };
-    lines.row(PushKey(alice.key()), Pushes { devices: vec![device], dead: vec![dead_push()] });
+    lines.row(PushKey(alice.key()), Pushes { devices: vec![device], dead: vec![dead_push()], confirmed: Vec::new() });
     lines.row(HeadsDueKey(conversation), HeadsDue { told: Eseq::new(300), next: alice.key() });
     personal_rows(lines);
 }

@@ -40,7 +40,7 @@ fn stored_formats_of_accounts_match_their_golden_vectors() {
         record(AccountChange::FinishErasure { requests: 2 }),
         row(ProfileKey(key), &Profile { revision: 3, fields }),
         row(BanKey(key), &Ban { until: START }),
-        row(ErasureKey(key), &Erasure { requests: 2, running_since: Some(START) }),
+        row(ErasureKey(key), &Erasure { requests: 2, running_since: Some(START), ..Erasure::default() }),
     ];
     let expected: Vec<_> = include_str!("golden_accounts.txt").lines().collect();
     assert!(lines == *expected, "stored formats changed:\n{}", lines.join("\n"));

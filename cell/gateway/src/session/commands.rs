@@ -81,6 +81,15 @@ impl Session {
         }
     }
 
+    /// Adds the time of this session's token to a write.
+    pub(crate) fn dated(&self, message: ToHome, environment: &super::Environment) -> ToHome {
+        let is_write = matches!(&message, ToHome::Command { command, .. } if !command.is_query());
+        match self.peer.as_ref().filter(|_| is_write && (environment.level)() >= cell_types::Level::SEVENTH) {
+            Some(peer) => ToHome::Dated { issued_at: peer.bearer.issued_at, command: Box::new(message) },
+            None => message,
+        }
+    }
+
     /// Sends to homes what may be sent now.
     pub(super) fn dispatch(&mut self, turn: &mut Turn<'_>) {
         if self.is_deferred {

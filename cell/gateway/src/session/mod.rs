@@ -65,7 +65,7 @@ pub struct Session {
     /// When something was last said to the client.
     said_ms: u64,
     /// When the close that a `goaway` announced is due.
-    goaway_at_ms: Option<u64>,
+    goaway_at_ms: Option<std::num::NonZeroU64>,
     watching: Option<Box<Watching>>,
     /// When the client last said that its user types.
     typed_ms: Option<u64>,

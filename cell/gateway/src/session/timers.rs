@@ -1,5 +1,6 @@
 //! What a session does when time passes.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use cell_protocol::{CloseCode, ServerFrame};
@@ -15,7 +16,7 @@ impl Session {
         if self.is_closed() {
             return;
         }
-        if self.goaway_at_ms.is_some_and(|at| at <= now) {
+        if self.goaway_at_ms.is_some_and(|at| at.get() <= now.max(1)) {
             return self.close(turn, CloseCode::GoAway);
         }
         if self.peer.as_ref().is_some_and(|peer| peer.bearer.ends_at <= turn.now.wall) {
@@ -78,12 +79,19 @@ impl Session {
             token_end,
             self.heartbeat_at_ms(),
             self.open_at_ms,
-            self.goaway_at_ms,
+            self.goaway_at_ms.map(NonZeroU64::get),
             self.pending.next_wake_ms(self.manner.stranded_max()),
             self.watch_deadline_ms(),
             self.visit_deadline_ms(),
         ];
         Some(others.into_iter().flatten().fold(phase, u64::min))
+    }
+
+    /// Ends the session within this time, unless the key that admitted it is still valid.
+    pub fn check_key(&mut self, turn: &mut Turn<'_>, within: Duration) {
+        if self.peer.as_ref().is_some_and(|peer| !turn.environment.verifier.honours(&peer.bearer)) {
+            self.drain(turn, within, "move");
+        }
     }
 
     /// Announces a planned end at a moment within `within`, at random so that not all clients come back at once, and
@@ -94,7 +102,7 @@ impl Session {
         }
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
         let after_ms = turn.random() % within_ms.saturating_add(1).max(1);
-        self.goaway_at_ms = Some(turn.ms() + after_ms);
+        self.goaway_at_ms = NonZeroU64::new((turn.ms() + after_ms).max(1));
         if matches!(self.phase, Phase::Open(_)) {
             self.say(turn, ServerFrame::GoAway { after_ms, url: None, why: Some(why.to_owned()) });
         }

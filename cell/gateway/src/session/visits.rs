@@ -73,7 +73,7 @@ impl Session {
         match turn.environment.verifier.verify(token, device, turn.now.wall) {
             // The home judges by the first token whether the session's was revoked.
             Verdict::Valid(bearer) if bearer.user == peer.bearer.user && bearer.issued_at >= peer.bearer.issued_at => {
-                peer.bearer.ends_at = bearer.ends_at;
+                (peer.bearer.ends_at, peer.bearer.key) = (bearer.ends_at, bearer.key);
             }
             _ => return Err(poll),
         }

@@ -56,6 +56,8 @@ pub enum Cause {
     ResumeExpired,
     #[error("the resume token was issued before the cluster's shared key was revoked")]
     ResumeKeyRevoked,
+    #[error("the key that signed the original token is no longer valid")]
+    ResumeKeyWithdrawn,
 }
 
 impl Cause {

@@ -56,7 +56,7 @@ impl ClaimRules {
         if now > expires.plus(CLOCK_SKEW_MAX) {
             return Err(Cause::Expired { seconds: seconds_between(expires, now) });
         }
-        Ok(Bearer { user, ends_at: expires.plus(grace), issued_at })
+        Ok(Bearer { user, ends_at: expires.plus(grace), issued_at, key: None })
     }
 
     fn check_issuer(&self, claims: &Fields) -> Result<(), Cause> {

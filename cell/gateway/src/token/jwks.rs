@@ -1,6 +1,7 @@
 //! The keys of the operator's identity provider: a secret that it shares, or public keys that it publishes as a JSON Web Key Set
 //! (RFC 7517) and replaces now and then.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
@@ -9,6 +10,7 @@ use cell_types::Timestamp;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey};
 use serde::Deserialize;
+use sha2::{Digest, Sha256};
 use tokio::sync::Notify;
 
 use super::cause::{KeyName, Quoted};
@@ -25,6 +27,20 @@ const RSA_MODULUS_LEN_MIN: usize = 342;
 /// Characters of 32 bytes in base64url. The library takes a shorter key, and panics when it is used.
 const ED25519_KEY_LEN: usize = 43;
 
+/// Withdrawn keys that are remembered. A token of an earlier one is refused only after the key set has been fetched again.
+const WITHDRAWN_MAX: usize = 256;
+
+/// Identifies a key by its material, so that a provider may rename it. Resume tokens carry it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, Deserialize)]
+pub struct KeyTag(std::num::NonZeroU64);
+
+impl KeyTag {
+    fn of(material: &[u8]) -> Self {
+        let hash = Sha256::new_with_prefix("chatcells key tag").chain_update(material).finalize();
+        Self(std::num::NonZeroU64::MIN | u64::from_be_bytes(*hash.first_chunk().expect("a SHA-256 has 32 bytes")))
+    }
+}
+
 /// A key and the algorithms that it may be used with.
 pub struct JwtKey {
     /// `kid`. A key without one may have signed any token.
@@ -32,6 +48,7 @@ pub struct JwtKey {
     /// All of one family. Only an RSA key without `alg` has more than one.
     pub(super) algorithms: Vec<Algorithm>,
     pub(super) key: DecodingKey,
+    pub(super) tag: KeyTag,
 }
 
 impl fmt::Debug for JwtKey {
@@ -44,7 +61,12 @@ impl fmt::Debug for JwtKey {
 impl JwtKey {
     /// HS256 with a secret that the identity provider shares.
     pub fn shared_secret(secret: &[u8]) -> Self {
-        Self { id: None, algorithms: vec![Algorithm::HS256], key: DecodingKey::from_secret(secret) }
+        Self {
+            id: None,
+            algorithms: vec![Algorithm::HS256],
+            key: DecodingKey::from_secret(secret),
+            tag: KeyTag::of(secret),
+        }
     }
 
     pub(super) fn may_have_signed(&self, key_id: Option<&str>) -> bool {
@@ -62,16 +84,20 @@ impl JwtKey {
 
     /// `None` for a key that is weak, symmetric, of an unsupported type, or not for signatures.
     fn published(key: &Jwk) -> Option<Self> {
-        let mut algorithms = match &key.algorithm {
+        let (mut algorithms, material) = match &key.algorithm {
             AlgorithmParameters::RSA(rsa) if rsa.n.len() >= RSA_MODULUS_LEN_MIN => {
-                AlgorithmFamily::Rsa.algorithms().to_vec()
+                (AlgorithmFamily::Rsa.algorithms().to_vec(), &rsa.n)
             }
-            AlgorithmParameters::EllipticCurve(key) if key.curve == EllipticCurve::P256 => vec![Algorithm::ES256],
-            AlgorithmParameters::EllipticCurve(key) if key.curve == EllipticCurve::P384 => vec![Algorithm::ES384],
+            AlgorithmParameters::EllipticCurve(key) if key.curve == EllipticCurve::P256 => {
+                (vec![Algorithm::ES256], &key.x)
+            }
+            AlgorithmParameters::EllipticCurve(key) if key.curve == EllipticCurve::P384 => {
+                (vec![Algorithm::ES384], &key.x)
+            }
             AlgorithmParameters::OctetKeyPair(key)
                 if key.curve == EllipticCurve::Ed25519 && key.x.len() == ED25519_KEY_LEN =>
             {
-                vec![Algorithm::EdDSA]
+                (vec![Algorithm::EdDSA], &key.x)
             }
             _ => return None,
         };
@@ -80,7 +106,7 @@ impl JwtKey {
         let signs = key.common.public_key_use.as_ref().is_none_or(|use_| *use_ == PublicKeyUse::Signature);
         let id = key.common.key_id.clone();
         (signs && !algorithms.is_empty()).then_some(())?;
-        Some(Self { id, algorithms, key: DecodingKey::from_jwk(key).ok()? })
+        Some(Self { id, algorithms, key: DecodingKey::from_jwk(key).ok()?, tag: KeyTag::of(material.as_bytes()) })
     }
 }
 
@@ -128,6 +154,7 @@ pub fn read_jwks(text: &[u8]) -> Result<Vec<JwtKey>, JwksError> {
 pub struct JwtKeys {
     known: Arc<RwLock<Arc<Known>>>,
     missed: Arc<Notify>,
+    narrowed: Arc<Notify>,
 }
 
 #[derive(Debug)]
@@ -137,6 +164,21 @@ pub(super) struct Known {
     doubtful_from: Timestamp,
     /// Grows whenever a shared key is revoked. Resume tokens of an earlier generation are not accepted.
     pub(super) generation: u64,
+    /// The keys that this process has seen go, oldest first. `None` until it has loaded any.
+    withdrawn: Option<VecDeque<KeyTag>>,
+}
+
+impl Known {
+    /// Whether what this key has admitted may go on. It may while the keys could not be fetched yet. A resume token of release
+    /// 0.2.0 names no key, so any withdrawal ends it.
+    pub(super) fn honours(&self, key: Option<KeyTag>) -> bool {
+        let is_here = |tag| self.keys.iter().any(|key| key.tag == tag);
+        self.withdrawn.as_ref().is_none_or(|withdrawn| key.map_or(withdrawn.is_empty(), is_here))
+    }
+
+    pub(super) fn has_seen_go(&self, key: Option<KeyTag>) -> bool {
+        self.withdrawn.iter().flatten().any(|gone| key.is_none_or(|key| key == *gone))
+    }
 }
 
 impl JwtKeys {
@@ -151,28 +193,46 @@ impl JwtKeys {
     }
 
     fn with(keys: Vec<JwtKey>, doubtful_from: Timestamp) -> Self {
-        let known = Arc::new(Known { keys, doubtful_from, generation: 0 });
-        Self { known: Arc::new(RwLock::new(known)), missed: Arc::default() }
+        let withdrawn = (!keys.is_empty()).then(VecDeque::new);
+        let known = Arc::new(Known { keys, doubtful_from, generation: 0, withdrawn });
+        Self { known: Arc::new(RwLock::new(known)), missed: Arc::default(), narrowed: Arc::default() }
+    }
+
+    fn set(&self, keys: Vec<JwtKey>, doubtful_from: Timestamp, generation: u64) {
+        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let gone: Vec<_> =
+            known.keys.iter().map(|old| old.tag).filter(|old| keys.iter().all(|key| key.tag != *old)).collect();
+        let is_narrower = known.withdrawn.is_none() || !gone.is_empty();
+        let mut withdrawn = known.withdrawn.clone().unwrap_or_default();
+        withdrawn.extend(gone);
+        withdrawn.drain(..withdrawn.len().saturating_sub(WITHDRAWN_MAX));
+        *known = Arc::new(Known { keys, doubtful_from, generation, withdrawn: Some(withdrawn) });
+        if is_narrower {
+            self.narrowed.notify_one();
+        }
+    }
+
+    /// Returns when a key that may have admitted sessions is gone. For one caller.
+    pub(crate) async fn narrowed(&self) {
+        self.narrowed.notified().await;
     }
 
     /// What the identity provider has published, as of `now`.
     pub fn replace(&self, keys: Vec<JwtKey>, now: Timestamp) {
-        let known = Arc::new(Known { keys, doubtful_from: now.plus(FRESH_FOR), generation: 0 });
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
+        self.set(keys, now.plus(FRESH_FOR), 0);
     }
 
     /// Accepts exactly these shared secrets. A higher `generation` invalidates the resume tokens issued so far, because
     /// whoever had a leaked key could obtain one for any user.
     pub fn replace_shared<'a>(&self, secrets: impl IntoIterator<Item = &'a str>, generation: u64) {
         let keys = secrets.into_iter().map(|secret| JwtKey::shared_secret(secret.as_bytes())).collect();
-        let known = Arc::new(Known { keys, doubtful_from: Timestamp::from_millis(u64::MAX), generation });
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
+        self.set(keys, Timestamp::MAX, generation);
     }
 
     /// The identity provider has published no key that is of use. Tokens cannot be judged until it does, as at the beginning: it may
     /// be a slip, for which no client should give up.
     pub fn withdraw(&self) {
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = Self::published().known();
+        self.set(Vec::new(), Timestamp::default(), 0);
     }
 
     /// Returns when a token came whose key may have been published since the last [`Self::replace`].
@@ -232,9 +292,12 @@ mod tests {
             user: "alice".parse().unwrap(),
             ends_at: Timestamp::from_millis(1_800_000_060_000),
             issued_at: Timestamp::default(),
+            key: None,
         };
         for algorithm in ["RS256", "ES256", "ES384", "EdDSA"] {
-            assert_eq!(verify(&keys(), algorithm, NOW), Verdict::Valid(bearer.clone()), "{algorithm}");
+            let Verdict::Valid(found) = verify(&keys(), algorithm, NOW) else { panic!("{algorithm} is refused") };
+            assert!(found.key.is_some() && keys().known().honours(found.key));
+            assert_eq!(Bearer { key: None, ..found }, bearer, "{algorithm}");
         }
     }
 

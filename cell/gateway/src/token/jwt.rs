@@ -13,6 +13,7 @@ use super::Verdict;
 use super::cause::{Cause, Quoted};
 use super::claims::{ClaimRules, Fields};
 use super::jwks::{JwtKey, JwtKeys};
+use super::{Bearer, KeyTag};
 
 /// Which JWTs are good.
 #[derive(Debug)]
@@ -41,7 +42,8 @@ impl JwtRules {
         let known = self.keys.known();
         // The signature comes first, so that a forged token is never called expired.
         let claims = Jwt::parse(token).and_then(|jwt| jwt.verified_claims(&known.keys));
-        match claims.and_then(|claims| self.claims.check(&claims, now, grace)) {
+        let admit = |(claims, key)| Ok(Bearer { key: Some(key), ..self.claims.check(&claims, now, grace)? });
+        match claims.and_then(admit) {
             Ok(bearer) => Verdict::Valid(bearer),
             Err(cause @ Cause::Expired { .. }) => Verdict::Expired(cause),
             Err(cause @ (Cause::UnknownKey(_) | Cause::NoKeys)) if self.keys.may_miss_one(&known, now) => {
@@ -85,7 +87,7 @@ impl<'a> Jwt<'a> {
         Ok(Self { algorithm, key_id, message, payload, signature })
     }
 
-    fn verified_claims(&self, keys: &[JwtKey]) -> Result<Fields, Cause> {
+    fn verified_claims(&self, keys: &[JwtKey]) -> Result<(Fields, KeyTag), Cause> {
         let key_id = self.key_id.as_deref();
         let candidates = || keys.iter().filter(|key| key.may_have_signed(key_id));
         let Some(first) = candidates().next() else {
@@ -97,10 +99,11 @@ impl<'a> Jwt<'a> {
             let algorithm = Quoted::new(&format!("{:?}", self.algorithm));
             return Err(Cause::WrongAlgorithm { algorithm, key: first.name(key_id) });
         }
-        if !allowed().any(|key| self.is_signed_by(key)) {
-            return Err(Cause::Signature(first.name(key_id)));
-        }
-        Fields::decode(self.payload).ok_or(Cause::Malformed("the payload is not a JSON object in base64url"))
+        let signer =
+            allowed().find(|key| self.is_signed_by(key)).ok_or_else(|| Cause::Signature(first.name(key_id)))?;
+        let claims =
+            Fields::decode(self.payload).ok_or(Cause::Malformed("the payload is not a JSON object in base64url"))?;
+        Ok((claims, signer.tag))
     }
 
     /// A signature that is not base64url, or a key that is not on its curve, matches nothing.
@@ -165,7 +168,8 @@ mod tests {
 
     #[test]
     fn the_bearer_is_sub_and_its_sessions_end_a_grace_after_exp() {
-        let bearer = |issued_at| Bearer { user: "alice".parse().unwrap(), ends_at: at(EXP + 60), issued_at };
+        let key = Some(shared().known().keys[0].tag);
+        let bearer = |issued_at| Bearer { user: "alice".parse().unwrap(), ends_at: at(EXP + 60), issued_at, key };
         assert_eq!(
             verify(&alice(), EXP - 1),
             Verdict::Valid(bearer(Timestamp::default())),

@@ -1,6 +1,6 @@
 //! Who a client is: JWTs made by the operator's identity provider, and resume tokens made by the cluster.
 //!
-//! Pure: the time is an argument. A token is judged once, at `hello`.
+//! Pure: the time is an argument. A token is judged at `hello`, and its session ends when the key behind it is withdrawn.
 
 mod cause;
 mod claims;
@@ -17,7 +17,7 @@ use cell_types::{DeviceId, HistoryEpoch, Timestamp, UserId};
 
 pub use cause::{Cause, KeyName, Quoted};
 pub use claims::ClaimRules;
-pub use jwks::{JwksError, JwtKey, JwtKeys, read_jwks};
+pub use jwks::{JwksError, JwtKey, JwtKeys, KeyTag, read_jwks};
 pub use jwt::JwtRules;
 pub use keyring::{Keyring, SigningKey, VerifyingKey};
 use log_limit::LogLimit;
@@ -52,6 +52,8 @@ pub struct Bearer {
     /// When the identity provider made the first token of this chain: its `iat`, corrected for backdating, or the
     /// beginning of time without one. What was revoked later than this is refused.
     pub issued_at: Timestamp,
+    /// The key that signed that token. A resume token of release 0.2.0 does not name it.
+    pub key: Option<KeyTag>,
 }
 
 /// Judges tokens and makes resume tokens.
@@ -75,9 +77,18 @@ impl Verifier {
             return Verdict::Refused(Cause::TooLong);
         }
         match token.strip_prefix(resume::PREFIX) {
-            Some(_) => resume::verify(token, device, now, &self.keyring, self.jwt.keys().known().generation),
+            Some(_) => resume::verify(token, device, now, &self.keyring, self.jwt.keys()),
             None => self.jwt.verify(token, now, self.grace),
         }
+    }
+
+    /// Whether the key that admitted this bearer is still valid.
+    pub fn honours(&self, bearer: &Bearer) -> bool {
+        self.jwt.keys().known().honours(bearer.key)
+    }
+
+    pub(crate) fn keys(&self) -> &JwtKeys {
+        self.jwt.keys()
     }
 
     /// Logs why a token was rejected, unless this kind of cause has been logged too often.
@@ -162,15 +173,17 @@ mod tests {
     }
 
     #[test]
-    fn both_keys_are_valid_during_a_rotation_and_resume_tokens_outlast_it() {
+    fn both_keys_are_valid_during_a_rotation_and_resume_tokens_end_with_theirs() {
         let rig = Rig::with_key("old");
         rig.keys.replace_shared(["new", "old"], 0);
         let resume = rig.resume_token(&jwt("old"));
-        assert_eq!(rig.bearer(&jwt("new")), rig.bearer(&jwt("old")));
+        let bearers = ["new", "old"].map(|secret| rig.bearer(&jwt(secret)));
+        assert_eq!(rig.resume_token(&resume), resume);
 
         rig.keys.replace_shared(["new"], 0);
         assert_eq!(rig.verify(&jwt("old")), Verdict::Refused(Cause::Signature(KeyName::Shared)));
-        assert_eq!(rig.resume_token(&resume), resume);
+        assert_eq!(rig.verify(&resume), Verdict::Expired(Cause::ResumeKeyWithdrawn));
+        assert_eq!(bearers.map(|bearer| rig.verifier.honours(&bearer)), [true, false]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ use cell_types::{DeviceId, HistoryEpoch, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::{Bearer, CLOCK_SKEW_MAX, Cause, Keyring, Verdict};
+use super::{JwtKeys, KeyTag};
 
 /// How a resume token starts. No JWT does: its first characters are base64 of `{"`.
 pub(super) const PREFIX: &str = "rt1.";
@@ -33,6 +34,9 @@ struct Payload {
     /// Of the shared key, when the JWT behind it was verified.
     #[serde(rename = "g", default, skip_serializing_if = "Option::is_none")]
     generation: Option<NonZeroU64>,
+    /// The key that signed the JWT.
+    #[serde(rename = "s", default, skip_serializing_if = "Option::is_none")]
+    signer: Option<KeyTag>,
 }
 
 /// What a resume token is issued for.
@@ -46,8 +50,17 @@ pub(super) struct Grant<'a> {
 
 impl Payload {
     fn new(Grant { bearer, device, ep, generation }: Grant<'_>, key: u32) -> Self {
-        let Bearer { user, ends_at, issued_at } = bearer.clone();
-        Self { user, device: device.clone(), ep, ends_at, key, issued_at, generation: NonZeroU64::new(generation) }
+        let Bearer { user, ends_at, issued_at, key: signer } = bearer.clone();
+        Self {
+            user,
+            device: device.clone(),
+            ep,
+            ends_at,
+            key,
+            issued_at,
+            generation: NonZeroU64::new(generation),
+            signer,
+        }
     }
 
     fn generation(&self) -> u64 {
@@ -79,7 +92,7 @@ pub(super) fn generation(token: &str) -> Option<u64> {
     parse(token).map(|(_, payload, _)| payload.generation())
 }
 
-pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &Keyring, generation: u64) -> Verdict {
+pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &Keyring, keys: &JwtKeys) -> Verdict {
     let Some((signed, payload, signature)) = parse(token) else {
         return Verdict::Refused(Cause::ResumeMalformed);
     };
@@ -100,11 +113,23 @@ pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &K
     if now > payload.ends_at.plus(CLOCK_SKEW_MAX) {
         return Verdict::Expired(Cause::ResumeExpired);
     }
+    let known = keys.known();
     // A later one comes from a replica that has loaded a revocation sooner.
-    if payload.generation() < generation {
+    if payload.generation() < known.generation {
         return Verdict::Expired(Cause::ResumeKeyRevoked);
     }
-    Verdict::Valid(Bearer { user: payload.user, ends_at: payload.ends_at, issued_at: payload.issued_at })
+    if !known.honours(payload.signer) {
+        // Another replica may have fetched a newer key set.
+        let may_be_new = !known.has_seen_go(payload.signer) && keys.may_miss_one(&known, now);
+        let cause = Cause::ResumeKeyWithdrawn;
+        return if may_be_new { Verdict::Unsure(cause) } else { Verdict::Expired(cause) };
+    }
+    Verdict::Valid(Bearer {
+        user: payload.user,
+        ends_at: payload.ends_at,
+        issued_at: payload.issued_at,
+        key: payload.signer,
+    })
 }
 
 fn parse(token: &str) -> Option<(&str, Payload, [u8; 64])> {
@@ -140,7 +165,7 @@ mod tests {
     }
 
     fn alice() -> Bearer {
-        Bearer { user: "alice".parse().unwrap(), ends_at: END, issued_at: BEFORE }
+        Bearer { user: "alice".parse().unwrap(), ends_at: END, issued_at: BEFORE, key: None }
     }
 
     fn grant<'a>(bearer: &'a Bearer, device: &'a DeviceId) -> Grant<'a> {
@@ -152,7 +177,25 @@ mod tests {
     }
 
     fn verify_at(token: &str, device: &DeviceId, now: Timestamp, keyring: &Keyring) -> Verdict {
-        verify(token, device, now, keyring, 0)
+        verify(token, device, now, keyring, &JwtKeys::published())
+    }
+
+    #[test]
+    fn a_token_ends_with_the_key_behind_it_but_not_for_lack_of_a_key_set() {
+        let (keyring, keys, phone) = (keyring(1), JwtKeys::published(), device("phone"));
+        let key = |secret: &str| super::super::JwtKey::shared_secret(secret.as_bytes());
+        let bearer = Bearer { key: Some(key("old").tag), ..alice() };
+        let (named, unnamed) = (issue(grant(&bearer, &phone), &keyring).unwrap(), token(&keyring));
+        let verdict = |token: &str, now| verify(token, &phone, now, &keyring, &keys);
+        assert_eq!(verdict(&named, BEFORE), Verdict::Valid(bearer.clone()), "no key set was fetched");
+        keys.replace(vec![key("other")], Timestamp::default());
+        assert_eq!(verdict(&named, END), Verdict::Unsure(Cause::ResumeKeyWithdrawn), "the key may be newer");
+        keys.replace(vec![key("old"), key("other")], BEFORE);
+        assert_eq!((verdict(&named, END), verdict(&unnamed, END)), (Verdict::Valid(bearer), Verdict::Valid(alice())));
+        keys.replace(vec![key("other")], Timestamp::default());
+        for token in [named, unnamed] {
+            assert_eq!(verdict(&token, END), Verdict::Expired(Cause::ResumeKeyWithdrawn));
+        }
     }
 
     #[test]

@@ -116,6 +116,7 @@ impl Talk {
                 Signal::Reset(affected) => session.reset(turn, &*affected),
                 Signal::SentAway(is_there) => session.sent_away(turn, &*is_there),
                 Signal::AskAgain => session.ask_again(turn),
+                Signal::KeyWithdrawn(within) => session.check_key(turn, within),
                 Signal::Drain { within, why } => session.drain(turn, within, why),
                 Signal::Close(code) => session.close(turn, code),
             }
@@ -135,7 +136,7 @@ impl Talk {
     pub(super) fn tell_homes(&mut self, shared: &Shared) {
         // Taken, so that an idle connection keeps no room for messages.
         for (key, message) in std::mem::take(&mut self.outputs.to_home) {
-            shared.send_home(self.session.id(), key, message);
+            shared.send_home(self.session.id(), key, self.session.dated(message, &shared.environment));
         }
     }
 

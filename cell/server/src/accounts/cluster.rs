@@ -7,6 +7,7 @@ use cell_api::Failure;
 use cell_api::op::{Request, UserOp, UserStep};
 use cell_protocol::ErrorCode;
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
+use futures_util::future::try_join_all;
 use serde::de::DeserializeOwned;
 
 use crate::rpc::Router;
@@ -47,23 +48,24 @@ impl Leaders for Cluster {
         self.ask(user, UserStep::Members { of, after }).await
     }
 
-    async fn erase_conversation(
+    async fn erase_conversations(
         &mut self,
         user: &UserId,
-        of: ConversationId,
-        after: Cseq,
-    ) -> Result<ErasedPart, Failure> {
-        self.ask(user, UserStep::EraseConversation { of, after }).await
+        parts: &[(ConversationId, Cseq)],
+    ) -> Result<Vec<ErasedPart>, Failure> {
+        let steps: Vec<_> =
+            parts.iter().map(|&(of, after)| self.ask(user, UserStep::EraseConversation { of, after })).collect();
+        try_join_all(steps).await
     }
 
-    async fn erase_user(&mut self, user: &UserId, of: Option<ErasedConversation>) -> Result<BackupNote, Failure> {
-        let step = match of {
-            Some(ErasedConversation { conversation, incarnation, eseq, cseq }) => {
-                UserStep::Forget { conversation, incarnation, eseq, cseq }
-            }
-            None => UserStep::EraseUser,
+    async fn erase_user(&mut self, user: &UserId, of: &[ErasedConversation]) -> Result<BackupNote, Failure> {
+        if of.is_empty() {
+            return self.ask(user, UserStep::EraseUser).await;
+        }
+        let forget = |&ErasedConversation { conversation, incarnation, eseq, cseq }| {
+            self.ask::<BackupNote>(user, UserStep::Forget { conversation, incarnation, eseq, cseq })
         };
-        self.ask(user, step).await
+        try_join_all(of.iter().map(forget).collect::<Vec<_>>()).await.map(|_| BackupNote::Stored)
     }
 }
 

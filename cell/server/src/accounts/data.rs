@@ -9,17 +9,20 @@ use cell_admin::users::{
 };
 use cell_api::model;
 use cell_backup::{Note, NoteKind};
+use cell_core::record::ErasureCommand;
 use cell_core::record::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, ReplayPushes, RevokeTokens};
 use cell_core::stored::{Message, Profile, ProfileFields};
-use cell_core::view::{HistoryPage, OwnSettings, With};
+use cell_core::view::{OwnSettings, With};
 use cell_core::{Attachment, Command, Erased, Rejection, Reply, Said, State};
 use cell_gateway::home::HomePage;
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
+use cell_types::Level;
 use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, PlacementKey, Timestamp, UserId};
 use serde_json::{Value, json};
 
 use crate::backup::{Backups, Refused};
+use crate::home::Home;
 use crate::home::convert;
 
 /// Messages of a page, as clients get them.
@@ -39,6 +42,8 @@ pub(crate) enum Error {
     /// `chatctl` recognizes this by its first four words.
     #[error("the change took effect, but a restore could undo it, because its note is not in the backup store ({0})")]
     NoteMissing(Refused),
+    #[error("the user's home cell did not answer: {0}")]
+    Home(cell_api::Failure),
     #[error("unexpected reply from the cell: {0:?}")]
     Unexpected(Box<Reply>),
 }
@@ -48,13 +53,14 @@ impl Error {
 }
 
 pub(crate) struct UserData {
+    home: Arc<Home>,
     replica: Replica,
     backups: Arc<Backups>,
 }
 
 impl UserData {
-    pub(crate) fn new(replica: Replica, backups: Arc<Backups>) -> Self {
-        Self { replica, backups }
+    pub(crate) fn new(home: Arc<Home>, backups: Arc<Backups>) -> Self {
+        Self { replica: home.replica.clone(), home, backups }
     }
 
     pub(crate) async fn revoke_tokens(&self, user: UserId, device: Option<DeviceId>) -> Result<Timestamp, Error> {
@@ -79,8 +85,34 @@ impl UserData {
     }
 
     pub(crate) async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Error> {
-        let (conversations, next) = self.read(|state| Ok(state.undelivered(&user, from))).await?;
+        // First, so that nothing is written behind the list.
+        let is_fenced = self.fence(&user).await?;
+        let (conversations, next) = self.read(|state| state.undelivered(&user, from)).await?;
+        if is_fenced {
+            self.home.sweep_soon().await;
+        }
         Ok(Undelivered { conversations, next })
+    }
+
+    /// Has this cell refuse the user's revoked tokens. False if none was revoked recently.
+    async fn fence(&self, user: &UserId) -> Result<bool, Error> {
+        if self.read(|state| Ok(Ok(state.level()))).await? < Level::SEVENTH {
+            return Ok(false);
+        }
+        let asked = self.home.router.ask_record(user, cell_api::op::RecordOp::RevokedBefore);
+        let before: Timestamp = asked.await.map_err(Error::Home)?;
+        let is_recent = before > self.replica.time().minus(cell_core::FENCE_LIFETIME);
+        let last_revoked = before.minus(std::time::Duration::from_millis(1));
+        if is_recent && self.replica.read(|state| state.is_fenced(user, last_revoked)) != Some(true) {
+            self.ask(ErasureCommand::Fence(user.clone(), before).into()).await?;
+        }
+        Ok(is_recent)
+    }
+
+    /// Below feature level 7, a repeated erasure takes everything.
+    async fn repeats(&self, before: Option<Timestamp>) -> Result<Option<Timestamp>, Error> {
+        let Some(before) = before else { return Ok(None) };
+        self.read(|state| Ok(Ok((state.level() >= Level::SEVENTH).then_some(before)))).await
     }
 
     pub(crate) async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<Found, Error> {
@@ -104,7 +136,7 @@ impl UserData {
         of: ConversationId,
         after: Option<u64>,
     ) -> Result<Page, Error> {
-        let members = self.read(|state| Ok(if_there(state.members(&user, of, after)?))).await?;
+        let members = self.read(|state| Ok(if_there(state.exported_members(&user, of, after)?))).await?;
         let members = members.unwrap_or(cell_core::Page { items: Vec::new(), next: None });
         let next = members.next;
         Ok(Page { frame: convert::frame(convert::members(of, members)), next })
@@ -115,9 +147,14 @@ impl UserData {
         user: UserId,
         of: ConversationId,
         after: Cseq,
+        before: Option<Timestamp>,
     ) -> Result<ErasedPart, Error> {
         let erase = EraseConversation { user, conversation: of, after };
-        match self.ask(Command::EraseConversation(erase)).await? {
+        let command = match self.repeats(before).await? {
+            Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
+            None => Command::EraseConversation(erase),
+        };
+        match self.ask(command).await? {
             Reply::Erased(Erased { next, messages, reactions, upto }) => {
                 let ErasedUpto { incarnation, eseq, cseq } = upto;
                 let erased = ErasedConversation { conversation: of, incarnation, eseq, cseq };
@@ -127,7 +164,12 @@ impl UserData {
         }
     }
 
-    pub(crate) async fn erase_user(&self, user: UserId, conversations: Vec<ErasedConversation>) -> Result<(), Error> {
+    pub(crate) async fn erase_user(
+        &self,
+        user: UserId,
+        conversations: Vec<ErasedConversation>,
+        before: Option<Timestamp>,
+    ) -> Result<(), Error> {
         // An erasure ends with a call that names no conversation.
         let is_last_step = conversations.is_empty();
         let forget = |ErasedConversation { conversation, incarnation, eseq, cseq }| {
@@ -137,10 +179,21 @@ impl UserData {
         for forgotten in self.replica.propose_many(conversations.into_iter().map(forget).collect()).await {
             done(forgotten)?;
         }
-        while self.ask(Command::EraseUser(EraseUser { user: user.clone() })).await? == Reply::GoesOn {}
+        let (erase, before) = (EraseUser { user: user.clone() }, self.repeats(before).await?);
+        let command = match before {
+            Some(before) => ErasureCommand::RepeatAtHome(erase, before).into(),
+            None => Command::EraseUser(erase),
+        };
+        while self.ask(command.clone()).await? == Reply::GoesOn {}
         if is_last_step {
-            let time = self.replica.read(State::log_time).ok_or(Error::NOT_LEADER)?;
-            self.store_note(Note { time, user, kind: NoteKind::Erasure }).await?;
+            let read = |state: &State| Ok(state.erased_before(&user)?.map(|recorded| (state.log_time(), recorded)));
+            let (now, recorded) = self.replica.query(read).ok_or(Error::NOT_LEADER)??;
+            // A repetition compares the note's time with the recorded one. Below level 7, none is recorded.
+            let (time, kind) = match before {
+                Some(before) => (now, NoteKind::RepeatedErasure(before)),
+                None => (if recorded == Timestamp::default() { now } else { recorded }, NoteKind::Erasure),
+            };
+            self.store_note(Note { time, user, kind }).await?;
         }
         Ok(())
     }
@@ -239,7 +292,7 @@ fn page_of_messages(
     if let Some(said) = state.said_before_joining(user, of, after, PAGE_BYTES_MAX)?.transpose() {
         return Ok(said.map(page));
     }
-    let visible = state.history(user, of, HistoryPage::After(after), PAGE_LEN, PAGE_BYTES_MAX)?;
+    let visible = state.stored_history(user, of, after, PAGE_LEN, PAGE_BYTES_MAX)?;
     if let Some(history) = if_there(visible).transpose() {
         return Ok(history.map(|history| {
             let next = history.messages.last().filter(|_| history.more_after).map(|last| last.cseq.get());

@@ -8,6 +8,7 @@ mod cluster;
 pub(crate) mod data;
 mod erasures;
 mod export;
+mod records;
 mod serve;
 mod tokens;
 
@@ -50,7 +51,7 @@ impl Accounts {
     pub(crate) fn start(parts: Parts) -> Arc<Self> {
         let Parts { replica, home, router, backups, cluster, token_signer } = parts;
         vital::spawn(erasures::run(replica.clone(), router.clone()));
-        let data = UserData::new(replica.clone(), backups);
+        let data = UserData::new(home.clone(), backups);
         Arc::new(Self { replica, home, router, data, cluster, token_signer })
     }
 

@@ -45,10 +45,11 @@ impl Accounts {
             UserOp::Erasure => self.erasure(&user).await,
             UserOp::Search(search) => self.home.search_user_for_backend(&user, search).await,
             UserOp::Step(step) => Ok(self.step(user, step).await?),
+            UserOp::Record(op) => self.serve_record(&user, op).await,
         }
     }
 
-    async fn change(&self, user: &UserId, change: AccountChange) -> Result<(), Failure> {
+    pub(super) async fn change(&self, user: &UserId, change: AccountChange) -> Result<(), Failure> {
         self.home.commit(Command::Account(Account { user: user.clone(), change })).await.map(drop)
     }
 
@@ -102,11 +103,13 @@ impl Accounts {
             UserStep::Undelivered { from } => Json::of(&data.list_undelivered(user, from).await?),
             UserStep::Messages { of, after } => Json::of(&data.list_messages(user, of, after).await?),
             UserStep::Members { of, after } => Json::of(&data.list_members(user, of, after).await?),
-            UserStep::EraseConversation { of, after } => Json::of(&data.erase_conversation(user, of, after).await?),
-            UserStep::Forget { conversation, incarnation, eseq, cseq } => {
-                noted(data.erase_user(user, vec![ErasedConversation { conversation, incarnation, eseq, cseq }]).await)?
+            UserStep::EraseConversation { of, after } => {
+                Json::of(&data.erase_conversation(user, of, after, None).await?)
             }
-            UserStep::EraseUser => noted(data.erase_user(user, Vec::new()).await)?,
+            UserStep::Forget { conversation, incarnation, eseq, cseq } => noted(
+                data.erase_user(user, vec![ErasedConversation { conversation, incarnation, eseq, cseq }], None).await,
+            )?,
+            UserStep::EraseUser => noted(data.erase_user(user, Vec::new(), None).await)?,
         })
     }
 }
@@ -124,6 +127,7 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match error {
             Error::Rejected(rejection) => refusal(rejection),
+            Error::Home(failure) => Self { elsewhere: false, ..failure },
             Error::Unavailable(Unavailable::Overloaded) => Self::of(ErrorCode::SlowDown, error.to_string()),
             Error::Unavailable(_) | Error::Stopped => Self::elsewhere(error.to_string()),
             Error::NoteMissing(_) | Error::Unexpected(_) => {

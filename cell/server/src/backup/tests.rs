@@ -261,12 +261,14 @@ async fn erasures_and_revocations_succeed_only_with_their_notes() {
     let cell = Cell::backed_up().await;
     let (users, alice) = (ReplicaUsers::new(IDENTITY.clone(), &cell.assembly), || "alice".parse().unwrap());
     cell.store.set_fault(Some(Fault::Full));
-    for outcome in [users.revoke_tokens(alice(), None).await.map(drop), users.erase_user(alice(), Vec::new()).await] {
+    for outcome in
+        [users.revoke_tokens(alice(), None).await.map(drop), users.erase_user(alice(), Vec::new(), None).await]
+    {
         assert!(matches!(outcome, Err(Refusal::Conflict(why)) if why.starts_with("the change took effect")));
     }
 
     cell.store.set_fault(None);
     users.revoke_tokens(alice(), None).await.unwrap();
-    users.erase_user(alice(), Vec::new()).await.unwrap();
+    users.erase_user(alice(), Vec::new(), None).await.unwrap();
     assert_eq!(cell.store.list(NOTES_PREFIX).await.unwrap().len(), 2);
 }

@@ -79,6 +79,7 @@ impl Home {
                 Effect::KeyringChanged => self.keyring_changed.send_modify(|changes| *changes += 1),
                 Effect::CellChanged => {
                     self.may_be_frozen.store(true, Ordering::Relaxed);
+                    self.may_have_fences.store(true, Ordering::Relaxed);
                     self.cell_changed.send_modify(|changes| *changes += 1);
                 }
                 Effect::RangeCame { range, load } => {

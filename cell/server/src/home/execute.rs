@@ -12,13 +12,13 @@ use cell_core::record::{
 use cell_core::view::HistoryPage;
 use cell_core::{Admission, Command, INLINE_MEMBERS_MAX, Rejection, Reply, State};
 use cell_gateway::home::{FromHome, HomeCommand, HomeError, HomeTarget, RequestId, SessionId, TraceId};
+use cell_protocol::Answer;
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
-use cell_protocol::{Answer, ErrorCode};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_traces::{Parent, Span};
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Body, ConversationId, Cseq, MemberChange, PushRegistration, UserId};
+use cell_types::{Body, ConversationId, Cseq, MemberChange, UserId};
 use tokio::time::timeout;
 
 use super::convert;
@@ -171,7 +171,7 @@ impl Home {
                 answer(self.tell_connection(&user, &device, Word { acked: None, watched: Some(users) }));
             }
             HomeCommand::RegisterPush { device, registration } => {
-                self.register_push(RegisterPush { user, device, registration }, answer);
+                self.register_push((outlet, session), RegisterPush { user, device, registration }, answer);
             }
             HomeCommand::History { conversation, page, limit } => self.read(outlet, answer, move |state| {
                 let history =
@@ -240,6 +240,9 @@ impl Home {
             // These are answered from memory, and gateways take a cell that answers for one that is up.
             return self.replica.status().borrow().is_cut_off.then(|| elsewhere("the cell has no quorum"));
         }
+        if self.awaits_settings() {
+            return Some(elsewhere(super::settings::AWAITED));
+        }
         if matches!(command, HomeCommand::SendFiles { .. })
             && let Err(unconfigured) = self.store()
         {
@@ -265,28 +268,6 @@ impl Home {
         self.may_be_frozen.store(false, Ordering::Relaxed);
     }
 
-    fn register_push(&self, register: RegisterPush, answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static) {
-        if let Some(Err(why)) = register.registration.as_ref().map(|new| self.check_push(new)) {
-            return answer(Err(why));
-        }
-        let (pushes, user) = (self.pushes().cloned(), register.user.key());
-        self.write(Command::RegisterPush(register), move |result| {
-            // What waits for the old token's next try, or for the end of the old quiet hours, need not wait any more.
-            if let Some(pushes) = pushes {
-                pushes.note([user]);
-            }
-            answer(result);
-        });
-    }
-
-    fn check_push(&self, registration: &PushRegistration) -> Result<(), HomeError> {
-        let checked = match self.pushes() {
-            Some(pushes) => pushes.check(registration),
-            None => Err("push notifications are not configured on this cluster".to_owned()),
-        };
-        checked.map_err(|message| HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false })
-    }
-
     /// Hands a command to the log at once: one connection's sends keep their order.
     pub(super) fn write(&self, command: Command, answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static) {
         let commit = self.meters.commit_begins();
@@ -304,6 +285,11 @@ impl Home {
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let Some(cost) = cost else { return self.write(command, answer) };
+        // The last room on a nearly full volume goes to the users who have added little.
+        let room =
+            self.replica.space().filter(|space| space.is_nearly_full()).map_or(u64::MAX, cell_types::Space::room_bytes);
+        let (writer, bytes) = cost.stored();
+        let Some(share) = self.disk.take(writer, bytes, room) else { return answer(Err(disk_full())) };
         if let Err(too_fast) = self.pacing.take(cost, self.replica.time()) {
             return answer(Err(too_fast));
         }
@@ -312,6 +298,8 @@ impl Home {
             // Nothing was written. Those who send again, as gateways and clients do by themselves, would use up every token.
             if matches!(result, Err(_) | Ok(Answer::Sent { again: true, .. })) {
                 home.pacing.give_back(cost);
+            } else {
+                share.keep();
             }
             answer(result);
         });

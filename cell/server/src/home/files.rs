@@ -15,6 +15,7 @@ use cell_core::{Rejection, Reply, State};
 use cell_gateway::home::HomeError;
 use cell_protocol::{Answer, ErrorCode};
 use cell_types::{ConversationId, FileId, FileInfo, FileName, MessageId, Timestamp, UserId};
+use cell_types::{Level, PlacementKey};
 use serde::{Deserialize, Serialize};
 
 use super::backend::failure;
@@ -56,6 +57,7 @@ impl Home {
             Ok(files) => files,
             Err(refusal) => return answer(Err(refusal)),
         };
+        let share = self.share_of(&uploader);
         let by = Requester::Client { may_start_direct: self.application.permissions.start_direct };
         let reserve = ReserveFile { uploader, to, request, name, size, by };
         let key = FileKey { conversation: reserve.conversation(), file: reserve.file() };
@@ -68,7 +70,7 @@ impl Home {
             answer(match outcome {
                 Ok(Reply::Rejected(rejection)) => Err(rejected(rejection)),
                 Ok(_) => {
-                    let signed = files.urls.upload(key, home.replica.time());
+                    let signed = files.urls.upload(key, share, home.replica.time());
                     Ok(Answer::Upload {
                         conversation: key.conversation,
                         file: key.file,
@@ -92,11 +94,11 @@ impl Home {
             Ok(files) => files.clone(),
             Err(refusal) => return answer(Err(refusal)),
         };
-        let now = self.replica.time();
+        let (now, share) = (self.replica.time(), self.share_of(&user));
         self.read(outlet, answer, move |state| {
             let link = state
                 .visible_file(&user, key.conversation, key.file, now)?
-                .and_then(|info| link(&files, key, info, now));
+                .and_then(|info| link(&files, key, share, info, now));
             Ok(link.map_err(rejected).map(|model::FileLink { file, name, size, r#type, url, exp }| Answer::File {
                 file,
                 name,
@@ -129,7 +131,8 @@ impl Home {
             }
             FileOp::Link(file) => {
                 let key = FileKey { conversation: id, file };
-                let find = |state: &State| Ok(state.file(id, file, now)?.and_then(|info| link(files, key, info, now)));
+                let find =
+                    |state: &State| Ok(state.file(id, file, now)?.and_then(|info| link(files, key, None, info, now)));
                 Ok(Json::of(&self.read_confirmed(find).await?))
             }
             FileOp::Inspect(file) => self.inspect(id, file, now).await,
@@ -161,6 +164,11 @@ impl Home {
         files.ok_or_else(|| refusal(ErrorCode::BadRequest, "attachments are not configured on this cluster".into()))
     }
 
+    /// Older programs cannot read a URL that names a user.
+    fn share_of(&self, user: &UserId) -> Option<PlacementKey> {
+        (self.replica.level() >= Level::SEVENTH).then(|| user.placement())
+    }
+
     fn store_for(&self, size: u64) -> Result<&Files, HomeError> {
         let files = self.store()?;
         if size > files.size_max {
@@ -175,9 +183,9 @@ impl Home {
     async fn reserve_for_backend(&self, reserve: ReserveFile) -> Outcome {
         let files = self.store_for(reserve.size).map_err(failure)?;
         self.check_room()?;
-        let (conv, file) = (reserve.conversation(), reserve.file());
+        let (conv, file, share) = (reserve.conversation(), reserve.file(), self.share_of(&reserve.uploader));
         self.commit(FileCommand::Reserve(reserve).into()).await?;
-        let signed = files.urls.upload(FileKey { conversation: conv, file }, self.replica.time());
+        let signed = files.urls.upload(FileKey { conversation: conv, file }, share, self.replica.time());
         Ok(Json::of(&model::Reservation { conv, file, url: signed.url, exp: signed.exp }))
     }
 
@@ -187,8 +195,14 @@ impl Home {
 }
 
 /// A file that is not uploaded yet has none.
-fn link(files: &Files, key: FileKey, info: FileInfo, now: Timestamp) -> Result<model::FileLink, Rejection> {
-    let (content, signed) = (info.content.ok_or(Rejection::NoSuchFile)?, files.urls.download(key, now));
+fn link(
+    files: &Files,
+    key: FileKey,
+    by: Option<PlacementKey>,
+    info: FileInfo,
+    now: Timestamp,
+) -> Result<model::FileLink, Rejection> {
+    let (content, signed) = (info.content.ok_or(Rejection::NoSuchFile)?, files.urls.download(key, by, now));
     let FileInfo { name, size, .. } = info;
     Ok(model::FileLink { file: key.file, name, size, r#type: content.media_type, url: signed.url, exp: signed.exp })
 }

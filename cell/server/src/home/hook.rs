@@ -54,6 +54,7 @@ const NOT_LEADING: &str = "the cell is electing a leader";
 /// The state of this module in one process.
 pub(super) struct Moderation {
     waiting: Arc<Semaphore>,
+    shares: crate::shares::Shares,
     lanes: Lanes,
     verdicts: Verdicts,
     failures: Seldom,
@@ -62,7 +63,13 @@ pub(super) struct Moderation {
 impl Default for Moderation {
     fn default() -> Self {
         let waiting = Arc::new(Semaphore::new(WAITING_MAX));
-        Self { waiting, lanes: Lanes::default(), verdicts: Verdicts::default(), failures: Seldom::default() }
+        Self {
+            waiting,
+            shares: crate::shares::Shares::default(),
+            lanes: Lanes::default(),
+            verdicts: Verdicts::default(),
+            failures: Seldom::default(),
+        }
     }
 }
 
@@ -157,7 +164,9 @@ impl Home {
         check: Option<(Screened, Screening)>,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
-        let Ok(permit) = self.moderation.waiting.clone().try_acquire_owned() else {
+        let Moderation { waiting, shares, .. } = &self.moderation;
+        let share = shares.take(job.user.placement(), 1, waiting.available_permits() as u64);
+        let Some(permit) = share.zip(waiting.clone().try_acquire_owned().ok()) else {
             self.meters.hook_overflowed();
             let why = "too many commands are waiting for the before-send hook; retry later";
             return answer(Err(too_fast(OVERLOADED_RETRY_MS, why)));

@@ -48,6 +48,13 @@ pub(super) struct Cost {
     bytes: u64,
 }
 
+impl Cost {
+    /// The writer, and the bytes that the cell stores.
+    pub(super) fn stored(self) -> (cell_types::PlacementKey, u64) {
+        (self.writer.placement, self.bytes)
+    }
+}
+
 impl Pacing {
     pub(super) fn new(limits: Limits) -> Self {
         Self {

@@ -1,6 +1,7 @@
 //! Sessions of banned users and of revoked tokens: none is opened, and those that are open end.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use cell_core::Admission;
 use cell_gateway::home::{FromHome, Open, SessionId};
@@ -17,6 +18,16 @@ impl Home {
     pub(super) fn admission(&self, open: &Open) -> Option<Admission> {
         let now = self.replica.time();
         self.replica.query(|state| state.admission(&open.user, &open.device, open.issued_at, now))?.ok()
+    }
+
+    /// Whether an erasure has revoked the tokens that this user got at this time.
+    pub(super) fn is_fenced(&self, user: &cell_types::UserId, issued_at: Timestamp) -> bool {
+        // Cleared under the state's lock, so before a later fence sets it.
+        let check = |state: &cell_core::State| {
+            self.may_have_fences.store(state.has_fences(), Ordering::Relaxed);
+            state.is_fenced(user, issued_at)
+        };
+        self.may_have_fences.load(Ordering::Relaxed) && self.replica.read(check) == Some(true)
     }
 
     /// Refuses a session on what a quorum has, because a ban or an erasure may be over. In that case the gateway asks again. The

@@ -49,9 +49,9 @@ const NOT_AT_HOME: &str = "this replica does not lead the user's home cell";
 
 /// The leader-side service of a cell. Every replica has one; only the leader's holds sessions.
 pub struct Home {
-    pub(super) replica: Replica,
+    pub(crate) replica: Replica,
     pub(crate) meters: Arc<Meters>,
-    pub(super) router: Arc<Router>,
+    pub(crate) router: Arc<Router>,
     pub(super) application: Application,
     inner: Mutex<Inner>,
     pub(super) keyring_changed: watch::Sender<u64>,
@@ -70,6 +70,13 @@ pub struct Home {
     pub(super) scheduler: Arc<Scheduler>,
     /// Spares commands a look at the state while no range is frozen.
     pub(super) may_be_frozen: AtomicBool,
+    /// The same while no user is fenced.
+    pub(super) may_have_fences: AtomicBool,
+    /// The cell's replicated settings are not those of this process yet.
+    pub(super) awaits_settings: AtomicBool,
+    pub(super) sweeps: super::sweeping::Sweeps,
+    /// The bytes that each user has added to the volume through this process.
+    pub(super) disk: crate::shares::Shares,
 }
 
 /// What a home uses of its process.
@@ -156,6 +163,10 @@ impl Home {
             moderation: Moderation::default(),
             scheduler: Scheduler::start(),
             may_be_frozen: AtomicBool::new(true),
+            may_have_fences: AtomicBool::new(true),
+            awaits_settings: AtomicBool::new(false),
+            sweeps: super::sweeping::Sweeps::default(),
+            disk: crate::shares::Shares::default(),
         });
         slot.fill(&home);
         home
@@ -213,6 +224,12 @@ impl Home {
                 let asked = Asked { trace, session, request };
                 self.execute(outlet, asked, user, command);
             }
+            ToHome::Dated { issued_at, command } => match *command {
+                ToHome::Command { session, request, user, .. } if self.is_fenced(&user, issued_at) => {
+                    outlet.push(FromHome::Answered { session, request, result: Err(super::refusal::revoked()) });
+                }
+                command => self.take(link, outlet, command),
+            },
             ToHome::Close { session } => {
                 let mut inner = self.lock();
                 if let Some(gone) = inner.table.remove((link, session)).filter(|gone| gone.stay == Stay::Poll) {

@@ -2,37 +2,63 @@
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cell_core::Command;
 use cell_core::stored::{Setting, Settings};
 use cell_types::{KeepDays, Level};
-use tokio::time::{MissedTickBehavior, interval};
 
 use super::service::Home;
 
-/// Sweeps come by every ten minutes.
-const LOOK_PERIOD: Duration = Duration::from_secs(10);
+/// Between two comparisons of the cell's settings with this process's, and while requests wait for the result.
+const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const AWAITED_PERIOD: Duration = Duration::from_millis(20);
+
+pub(crate) const AWAITED: &str = "the cell is applying its settings";
 
 impl Home {
-    /// Sets the retention periods and the limit of the backlog while this replica leads. Runs until the process ends.
-    pub async fn replicate_settings(self: Arc<Self>, direct: KeepDays, group: KeepDays, backlog_rows: NonZeroU32) {
-        let mut ticks = interval(LOOK_PERIOD);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            ticks.tick().await;
-            if !self.leads() {
-                continue;
-            }
-            let Some(settings) = self.replica.read(|state| state.settings()) else { continue };
-            for setting in changes(&settings, direct, group) {
-                match self.replica.propose(Command::ChangeSetting(setting)).await {
-                    Ok(_) => tracing::info!(?setting, "changed the message retention period"),
-                    Err(error) => tracing::debug!(%error, "failed to change the retention period; will retry"),
+    /// Sets the retention periods and the limit of the backlog while this replica leads. From this call on, it serves no request
+    /// before the cell has these periods and records the events of all subscriptions. The future runs until the process ends.
+    pub fn replicate_settings(
+        self: Arc<Self>,
+        direct: KeepDays,
+        group: KeepDays,
+        backlog_rows: NonZeroU32,
+    ) -> impl Future<Output = ()> {
+        self.awaits_settings.store(true, Ordering::Relaxed);
+        let differs = move |home: &Self, state: &cell_core::State| {
+            let lacks_subscription =
+                state.level() >= Level::FIFTH && !crate::calls::records_all(state, &home.application.subscriptions);
+            lacks_subscription || changes(&state.settings(), direct, group).next().is_some()
+        };
+        async move {
+            loop {
+                if let Some(settings) = self
+                    .replica
+                    .read(|state| state.identity().map(|_| state.settings()))
+                    .flatten()
+                    .filter(|_| self.leads())
+                {
+                    for setting in changes(&settings, direct, group) {
+                        match self.replica.propose(Command::ChangeSetting(setting)).await {
+                            Ok(_) => tracing::info!(?setting, "changed the message retention period"),
+                            Err(error) => tracing::debug!(%error, "failed to change the retention period; will retry"),
+                        }
+                    }
+                    self.limit_backlog(backlog_rows).await;
                 }
+                let is_awaited =
+                    self.replica.read(|state| state.identity().is_none() || differs(&self, state)) != Some(false);
+                self.awaits_settings.store(is_awaited, Ordering::Relaxed);
+                tokio::time::sleep(if is_awaited { AWAITED_PERIOD } else { LOOK_PERIOD }).await;
             }
-            self.limit_backlog(backlog_rows).await;
         }
+    }
+
+    /// Whether this replica leads a cell whose settings are not in force yet.
+    pub(crate) fn awaits_settings(&self) -> bool {
+        self.awaits_settings.load(Ordering::Relaxed) && self.leads()
     }
 
     async fn limit_backlog(&self, rows: NonZeroU32) {

@@ -19,7 +19,28 @@ const ENTITIES_MAX: u32 = 256;
 /// After each entry, which changes up to 1,000 rows: checkpoints have to write those, too. Five million entities fit a period.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 
+/// A requested sweep waits so many times as long as the last one took, and a caller waits only for one that is this short.
+const REST_MULTIPLE: u32 = 2;
+const AWAITED_MAX: Duration = Duration::from_secs(1);
+
+/// Lets an erasure ask for a sweep before it is due.
+#[derive(Default)]
+pub(super) struct Sweeps {
+    requested: tokio::sync::Notify,
+    /// When the last whole sweep began, and how long it took.
+    last: tokio::sync::watch::Sender<Option<(Instant, Duration)>>,
+}
+
 impl Home {
+    /// Starts a sweep, which removes deleted bodies from all mailboxes. In a small cell it has ended when this returns.
+    pub(crate) async fn sweep_soon(&self) {
+        let (asked_at, mut last) = (Instant::now(), self.sweeps.last.subscribe());
+        self.sweeps.requested.notify_one();
+        let is_over = last.wait_for(|last| last.is_some_and(|(began, took)| began >= asked_at || took > AWAITED_MAX));
+        // After the timeout, the sweep continues by itself.
+        drop(tokio::time::timeout(AWAITED_MAX * (REST_MULTIPLE + 1), is_over).await);
+    }
+
     pub(super) async fn sweep(self: Arc<Self>) {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -28,12 +49,25 @@ impl Home {
         // Kept when a sweep ends early: else the last keys of a large cell might never have their turn.
         let mut from = Vec::new();
         loop {
-            ticks.tick().await;
+            let requested = async {
+                let last = *self.sweeps.last.borrow();
+                sleep(last.map_or(Duration::ZERO, |(_, took)| took * REST_MULTIPLE)).await;
+                self.sweeps.requested.notified().await;
+            };
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => {}
+                () = requested => {}
+            }
+            let began = Instant::now();
             if !self.leads() {
                 continue;
             }
             match walk(&mut from, |sweep| self.replica.propose(Command::Sweep(sweep))).await {
-                Ok(()) => self.meters.swept(),
+                Ok(()) => {
+                    self.meters.swept();
+                    self.sweeps.last.send_replace(Some((began, began.elapsed())));
+                }
                 Err(error) => tracing::debug!(%error, "retention sweep interrupted"),
             }
         }

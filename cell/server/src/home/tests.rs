@@ -447,3 +447,25 @@ fn more_sessions_than_may_wait_for_a_read_all_open_at_once() {
         assert_eq!(process.home.stats().sessions as u64, SESSIONS);
     });
 }
+
+#[test]
+fn a_write_with_a_token_from_before_an_erasure_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    Process::lives(folder.path(), async |process| {
+        process.found().await;
+        let replica = process.home.replica.clone();
+        let (now, level) = (replica.time(), cell_types::Level::NEWEST);
+        replica.propose(Command::Activate(cell_core::record::Activate { level })).await.unwrap();
+        let mut is_written = async |issued_at| {
+            let (session, request) = (SessionId(1), RequestId(1));
+            let (trace, command) = (TraceId(7, request), HomeCommand::Block { user: user("bob"), on: true });
+            let command = Box::new(ToHome::Command { session, trace, request, user: user("alice"), command });
+            process.home.take(LinkId(1), &process.outlet, ToHome::Dated { issued_at, command });
+            matches!(process.told.recv().await, Some(FromHome::Answered { result: Ok(_), .. }))
+        };
+        let old = now.minus(std::time::Duration::from_secs(1));
+        assert!(is_written(old).await);
+        replica.propose(cell_core::record::ErasureCommand::Fence(user("alice"), now).into()).await.unwrap();
+        assert!(!is_written(old).await && is_written(now).await);
+    });
+}

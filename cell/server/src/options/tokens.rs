@@ -30,7 +30,7 @@ pub struct TokenOptions {
     /// Required `iss` claim of user tokens.
     #[arg(long)]
     pub token_issuer: Option<String>,
-    /// Required `aud` claim of user tokens.
+    /// Required `aud` claim of user tokens, or `*` for any. A key set needs it.
     #[arg(long)]
     pub token_audience: Option<String>,
     /// Accepted audiences in addition to --token-audience, as a JSON array of strings.
@@ -63,17 +63,15 @@ impl FromStr for Audiences {
 }
 
 impl TokenOptions {
-    /// The rules start without keys if those come from a [key set](Self::key_set). Logs a warning for unsafe settings.
+    /// The rules start without keys if those come from a [key set](Self::key_set).
     /// Otherwise they follow the shared key, which is returned too.
     pub(crate) fn rules(&self, files: &KeyFiles) -> anyhow::Result<(JwtRules, Option<TokenKey>)> {
         let keys = JwtKeys::published();
         let shared = if self.key_set()?.is_some() {
-            if let Some(unset) = self.unchecked_claims() {
-                tracing::warn!(
-                    "the key set is used without {unset}, so tokens made for other applications may be accepted; set \
-                     spec.tokens.issuer and spec.tokens.audience"
-                );
-            }
+            ensure!(
+                self.audiences().next().is_some(),
+                "a key set requires spec.tokens.audience; \"*\" accepts every audience"
+            );
             None
         } else {
             let file = self.token_key.as_ref().context("either --token-key or --token-jwks is required")?;
@@ -81,7 +79,11 @@ impl TokenOptions {
         };
         let claims = ClaimRules {
             issuer: self.token_issuer.clone(),
-            audiences: self.audiences().cloned().collect(),
+            audiences: self
+                .audiences()
+                .filter(|_| !self.audiences().any(|audience| audience == "*"))
+                .cloned()
+                .collect(),
             user_claim: self.token_user_claim.clone(),
             backdate: Duration::from_secs(self.token_issued_at_backdate_s),
         };
@@ -112,15 +114,6 @@ impl TokenOptions {
     fn audiences(&self) -> impl Iterator<Item = &String> {
         self.token_audience.iter().chain(&self.token_audiences.0)
     }
-
-    fn unchecked_claims(&self) -> Option<&'static str> {
-        match (&self.token_issuer, self.audiences().next()) {
-            (None, None) => Some("an issuer and an audience"),
-            (None, Some(_)) => Some("an issuer"),
-            (Some(_), None) => Some("an audience"),
-            (Some(_), Some(_)) => None,
-        }
-    }
 }
 
 #[cfg(test)]
@@ -142,7 +135,7 @@ mod tests {
 
     #[test]
     fn discovery_uses_neither_the_shared_key_nor_the_sign_in() {
-        let options = options("--sign-in --token-discovery=true --token-issuer=https://id.example");
+        let options = options("--sign-in --token-discovery=true --token-issuer=https://id.example --token-audience=*");
         let (rules, key) = options.rules(&KeyFiles::default()).unwrap();
         assert!(rules.keys().is_empty());
         assert!(options.sign_in(key.as_ref()).is_none());
@@ -164,9 +157,10 @@ mod tests {
     }
 
     #[test]
-    fn either_audience_setting_counts_as_a_checked_audience() {
-        assert_eq!(options("--token-issuer=me").unchecked_claims(), Some("an audience"));
-        assert_eq!(options("--token-audience=chat").unchecked_claims(), Some("an issuer"));
-        assert_eq!(options(r#"--token-issuer=me --token-audiences=["chat"]"#).unchecked_claims(), None);
+    fn a_key_set_needs_either_audience_setting() {
+        let starts =
+            |flags: &str| options(&format!("--token-jwks=keys.json {flags}")).rules(&KeyFiles::default()).is_ok();
+        assert!(!starts("--token-issuer=me"));
+        assert!(starts("--token-audience=chat") && starts(r#"--token-audiences=["chat"]"#));
     }
 }

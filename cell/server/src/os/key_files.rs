@@ -74,7 +74,9 @@ impl KeyFiles {
         let load = move |files: &Files, now: Timestamp, loaded: &mut LoadedKeys| {
             group.load(files, |desired, state| {
                 let mut next = follower.clone();
-                if let Some(rotation) = next.update(desired, state, now.as_millis() / 1000)? {
+                if let Some(rotation) =
+                    next.update(desired, state, (now.as_millis() / 1000).saturating_sub(which.grace_s()))?
+                {
                     apply(rotation)?;
                     *which.fingerprint_in(loaded) = Some(rotation.fingerprint());
                 }
@@ -163,6 +165,14 @@ impl fmt::Debug for KeyFiles {
 }
 
 impl Key {
+    /// A peer that has not loaded the last step still sends the previous token, and must not be cut off.
+    fn grace_s(self) -> u64 {
+        match self {
+            Self::PeerToken => rotation::SILENCE_S_MAX,
+            Self::TokenKey => 0,
+        }
+    }
+
     fn fingerprint_in(self, loaded: &mut LoadedKeys) -> &mut Option<String> {
         match self {
             Self::PeerToken => &mut loaded.peer_token,

@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use cell_backup::files::space;
 use cell_raft::seams::{FileIdentity, Volume};
 use cell_types::Space;
 use redb::StorageBackend;
@@ -138,13 +139,6 @@ pub fn pod_identity() -> Option<String> {
 fn identity(file: &fs::Metadata) -> String {
     let created = file.created().ok().and_then(|created| created.duration_since(std::time::UNIX_EPOCH).ok());
     format!("{}@{}", file.ino(), created.unwrap_or_default().as_nanos())
-}
-
-/// Of the file system that a folder is in, or would be made in.
-pub fn space(folder: &Path) -> Option<Space> {
-    let found = folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok())?;
-    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-    Some(Space { used_bytes: bytes(found.f_blocks.saturating_sub(found.f_bavail)), size_bytes: bytes(found.f_blocks) })
 }
 
 #[cfg(test)]

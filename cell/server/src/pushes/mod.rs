@@ -7,6 +7,7 @@
 mod badges;
 mod carrier;
 mod mentions;
+mod pace;
 mod plan;
 mod retry;
 mod scans;

@@ -33,6 +33,11 @@ impl Retry {
         Self { failures: failures + 1, at, token: device.registration.token, told: device.told }
     }
 
+    /// A push that was not attempted, and so has not failed once more.
+    pub(super) fn postponed(device: PushDevice, failures: u32, at: Instant) -> Self {
+        Self { failures, at, token: device.registration.token, told: device.told }
+    }
+
     /// Whether that push is still the device's next. Not if it has another token since, its user has acked, or it was told by another
     /// cell while its range was there.
     pub(super) fn is_for(&self, device: &PushDevice) -> bool {

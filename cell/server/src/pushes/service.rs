@@ -44,6 +44,7 @@ pub(crate) struct Pushes {
     carrier: Arc<dyn Carrier>,
     meters: Arc<Meters>,
     senders: Senders,
+    router: Arc<Router>,
     mentions: MentionFinder,
     inner: Mutex<Inner>,
     given_up: Seldom,
@@ -54,6 +55,7 @@ struct Inner {
     waiting: Waiting,
     scans: Scans,
     badges: Badges,
+    pace: super::pace::Pace,
     /// Devices that are being told, and those that are told again later.
     devices: HashMap<UserKey, HashMap<DeviceId, Trying>>,
     /// By provider.
@@ -104,9 +106,9 @@ impl Pushes {
         meters: Arc<Meters>,
         router: Arc<Router>,
     ) -> Arc<Self> {
-        let (senders, mentions) = (Senders::new(router.clone()), MentionFinder::new(replica.clone(), router));
+        let (senders, mentions) = (Senders::new(router.clone()), MentionFinder::new(replica.clone(), router.clone()));
         let (inner, given_up) = (Mutex::default(), Seldom::default());
-        let pushes = Arc::new(Self { replica, carrier, meters, senders, mentions, inner, given_up });
+        let pushes = Arc::new(Self { replica, carrier, meters, senders, router, mentions, inner, given_up });
         vital::spawn(pushes.clone().run());
         pushes
     }
@@ -200,7 +202,10 @@ impl Pushes {
     }
 
     async fn send_badge(self: Arc<Self>, user: cell_types::UserId, to: PushDevice, badge: Badge) {
-        let outcome = self.carrier.send_badge(&to.registration, badge, self.replica.time()).await;
+        let outcome = match self.owns(&user, &to.device, &to.registration).await {
+            Some(true) => self.carrier.send_badge(&to.registration, badge, self.replica.time()).await,
+            Some(false) | None => None,
+        };
         tracing::debug!(?outcome, "sent a badge update");
         let mut inner = self.lock();
         inner.badges.end_lowering();
@@ -210,6 +215,23 @@ impl Pushes {
                 .settled
                 .push_back((SettledPush { user, device: to.device, upto: to.told, gone, dead: Vec::new() }, false));
         }
+    }
+
+    /// Whether no other user has registered the device's address since. `None` if the cell that knows does not answer.
+    async fn owns(
+        &self,
+        user: &cell_types::UserId,
+        device: &DeviceId,
+        registration: &PushRegistration,
+    ) -> Option<bool> {
+        if self.replica.query(|state| state.is_push_confirmed(user.key(), device))? {
+            return Some(true);
+        }
+        let address = registration.account();
+        let owner = self.router.ask_record::<Option<cell_types::UserId>>(&address, cell_api::op::RecordOp::PushOwner);
+        let owner =
+            owner.await.inspect_err(|error| tracing::debug!(%error, "failed to find the owner of a push address"));
+        Some(owner.ok()?.is_none_or(|owner| owner == *user))
     }
 
     /// Whom to look at now.
@@ -322,7 +344,15 @@ impl Pushes {
         let mut settled =
             SettledPush { user: name, device: device.clone(), upto: before, gone: None, dead: Vec::new() };
         let mut retry = None;
-        for (news, mut notification) in news {
+        let owns = self.owns(&settled.user, &device, &registration).await;
+        for (news, mut notification) in news.into_iter().filter(|_| owns != Some(false)) {
+            let now = Instant::now();
+            if let Err(at) = owns.map_or(Err(now + SKIPPED_FOR), |_| self.lock().pace.take(&registration, now)) {
+                let device =
+                    PushDevice { device: device.clone(), registration: registration.clone(), told: settled.upto };
+                retry = Some(Retry::postponed(device, failures, at));
+                break;
+            }
             if let Some(user) = sender(&news).filter(|_| notification.text.is_some())
                 && let Some(profile) = self.senders.get(user).await
             {

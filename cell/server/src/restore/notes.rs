@@ -1,6 +1,5 @@
 //! Reads the erasures and revocations that a restored state may lack.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cell_backup::{NOTES_PREFIX, Note, NoteKind};
@@ -24,12 +23,13 @@ pub(super) async fn add_notes(reader: &Reader, loaded: &mut Loaded) -> Result<()
     let since = loaded.until.map_or(Timestamp::from_millis(0), |until| until.minus(CLOCK_SKEW_MAX));
     let names = reader.catalog(NOTES_PREFIX).await?.notes_since(since).to_vec();
     let mut notes = reader.read_ahead(names, NOTES_AHEAD, |key, name, sealed| Ok(Note::open(key, name, &sealed)?));
-    let mut erased = BTreeSet::new();
+
     while let Some((_, note)) = notes.next().await {
         let Note { time, user, kind } = note?;
         match kind {
-            NoteKind::Erasure if is_planted(Planted::ErasureNotRepeated) || !erased.insert(user.clone()) => {}
-            NoteKind::Erasure => loaded.erasures.push(user),
+            NoteKind::Erasure | NoteKind::RepeatedErasure(_) if is_planted(Planted::ErasureNotRepeated) => {}
+            NoteKind::Erasure => add_erasure(loaded, user, time),
+            NoteKind::RepeatedErasure(ended) => add_erasure(loaded, user, ended),
             NoteKind::Revocation { device, skew_millis } => {
                 let before = time.plus(Duration::from_millis(skew_millis));
                 loaded.revocations.push(Revocation { user, device, before });
@@ -37,4 +37,12 @@ pub(super) async fn add_notes(reader: &Reader, loaded: &mut Loaded) -> Result<()
         }
     }
     Ok(())
+}
+
+fn add_erasure(loaded: &mut Loaded, user: cell_types::UserId, ended: Timestamp) {
+    if !loaded.erased_at.contains_key(&user) {
+        loaded.erasures.push(user.clone());
+    }
+    let last = loaded.erased_at.entry(user).or_default();
+    *last = ended.max(*last);
 }

@@ -67,7 +67,7 @@ impl Restorer {
             }
         };
         let loaded = self.complete(source, loaded, Duration::ZERO).await;
-        Ok(Loaded { revocations: Vec::new(), erasures: Vec::new(), ..loaded })
+        Ok(Loaded { revocations: Vec::new(), erasures: Vec::new(), erased_at: Default::default(), ..loaded })
     }
 
     /// The cells in the store of `spec.restore`.

@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
 use cell_api::op::Request;
+use cell_api::op::{RecordOp, UserOp};
 use cell_api::{Failure, Outcome};
 use cell_protocol::ErrorCode;
 use cell_raft::Replica;
+use cell_types::UserId;
 use cell_types::{CellName, Incarnation, Level, PlacementKey, ReplicaName};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -76,6 +78,20 @@ impl Router {
     /// Asks the leader of the cell that owns the key.
     pub(crate) async fn ask(&self, key: PlacementKey, request: Request) -> Outcome {
         self.repeat(Some(key), &request, || self.board.owner(key)).await
+    }
+
+    /// Asks the home of an account.
+    pub(crate) async fn ask_record<T: serde::de::DeserializeOwned>(
+        &self,
+        account: &UserId,
+        op: RecordOp,
+    ) -> Result<T, Failure> {
+        self.ask(account.placement(), Request::User(account.clone(), UserOp::Record(op))).await?.parse()
+    }
+
+    /// The same for an operation without an answer.
+    pub(crate) async fn tell_record(&self, account: &UserId, op: RecordOp) -> Result<(), Failure> {
+        self.ask_record::<serde::de::IgnoredAny>(account, op).await.map(drop)
     }
 
     /// Asks the leader of a cell.

@@ -123,6 +123,7 @@ impl<'a> Common<'a> {
         if let Some(transfers) = transfers {
             scrape = scrape.with(transfers.metrics());
         }
+        vital::spawn(gateway.clone().end_sessions_of_withdrawn_keys());
         if let Some(key) = self.token_key {
             vital::spawn(key.disconnect_on_revocation(gateway.clone()));
         }

@@ -34,8 +34,13 @@ const REDIRECT_LIFETIME: Duration = Duration::from_secs(60);
 const PAUSE_MAX: Duration = Duration::from_secs(120);
 
 impl Transfers {
-    pub(super) async fn download(self: Arc<Self>, key: FileKey, head: &Parts) -> Result<Response, Failure> {
-        let slot = self.slot().await?;
+    pub(super) async fn download(
+        self: Arc<Self>,
+        key: FileKey,
+        by: cell_types::PlacementKey,
+        head: &Parts,
+    ) -> Result<Response, Failure> {
+        let slot = self.slot(by).await?;
         let info = self.ask(key, FileOp::Inspect(key.file)).await?;
         let content = info.content.ok_or_else(|| Failure::of(ErrorCode::NotFound, "the file is not uploaded"))?;
         let (object, content_type) = (Object { key, upload: content.upload }, content.media_type.as_str());

@@ -27,6 +27,7 @@ use cell_backup::files::FileKey;
 use cell_protocol::ErrorCode;
 use cell_raft::seams::Entropy;
 use cell_types::FileInfo;
+use cell_types::PlacementKey;
 use http::header::CONNECTION;
 use http::{HeaderValue, Method, Request};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -38,6 +39,7 @@ use crate::application::Files;
 use crate::cell_view::CellView;
 use crate::log_limit::Seldom;
 use crate::rpc::Router;
+use crate::shares::{Share, Shares};
 
 /// Per process. Each holds up to about 1 MiB of buffers, and a file or a connection to the store.
 const TRANSFERS_MAX: usize = 256;
@@ -45,6 +47,8 @@ const TRANSFERS_MAX: usize = 256;
 /// All members of a large group fetch a new image at once, and each takes milliseconds.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Between two attempts of a user who has a full share of the transfers.
+const SHARE_PERIOD: Duration = Duration::from_millis(20);
 /// For the store to accept or produce more bytes, and to confirm an upload.
 const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -63,6 +67,11 @@ pub(crate) struct Transfers {
     view: Arc<dyn CellView>,
     entropy: Arc<dyn Entropy>,
     slots: Arc<Semaphore>,
+    slot_shares: Shares,
+    /// The bytes that each user has uploaded through this process or is uploading, if the store is a folder.
+    disk: Shares,
+    /// The uploads in progress, by file.
+    uploads: Shares,
     metrics: Metrics,
     store_failures: Seldom,
 }
@@ -78,6 +87,9 @@ impl Transfers {
             view,
             entropy,
             slots,
+            slot_shares: Shares::default(),
+            disk: Shares::default(),
+            uploads: Shares::default(),
             metrics,
             store_failures,
         })
@@ -109,14 +121,14 @@ impl Transfers {
         let url = head.uri.path_and_query().and_then(|url| url.as_str().get(prefix_len..)).unwrap_or_default();
         let method = if head.method == Method::HEAD { Method::GET } else { head.method.clone() };
         let key = self.files.urls.verify(&method, url, self.view.time());
-        let key = key.map_err(|error| Failure::of(ErrorCode::Denied, error.to_string()))?;
+        let (key, by) = key.map_err(|error| Failure::of(ErrorCode::Denied, error.to_string()))?;
         // The API port evicts connections that have proved nothing.
         if let Some(peer) = head.extensions.get::<Peer>() {
             peer.authenticate();
         }
         match direction {
-            Direction::Upload => self.upload(key, body).await,
-            Direction::Download => self.download(key, &head).await,
+            Direction::Upload => self.upload(key, by, body).await,
+            Direction::Download => self.download(key, by, &head).await,
         }
     }
 
@@ -124,11 +136,23 @@ impl Transfers {
         self.router.ask(key.conversation.home(), op::Request::File(key.conversation, op)).await?.parse()
     }
 
-    async fn slot(&self) -> Result<OwnedSemaphorePermit, Failure> {
-        let busy =
-            |_| Failure::of(ErrorCode::SlowDown, format!("this process has {TRANSFERS_MAX} concurrent transfers"));
-        let slot = timeout(SLOT_TIMEOUT, self.slots.clone().acquire_owned()).await.map_err(busy)?;
-        Ok(slot.expect("the semaphore is never closed"))
+    /// A user without a transfer queues for the next free slot, and others wait until they are within their share.
+    async fn slot(&self, by: PlacementKey) -> Result<(Share, OwnedSemaphorePermit), Failure> {
+        let acquire = async {
+            loop {
+                if let Some(share) = self.slot_shares.take(by, 1, self.slots.available_permits().max(1) as u64) {
+                    return (share, self.slots.clone().acquire_owned().await.expect("the semaphore is never closed"));
+                }
+                tokio::time::sleep(SHARE_PERIOD).await;
+            }
+        };
+        let busy = |_| {
+            Failure::of(
+                ErrorCode::SlowDown,
+                format!("this user's share of {TRANSFERS_MAX} concurrent transfers is in use"),
+            )
+        };
+        timeout(SLOT_TIMEOUT, acquire).await.map_err(busy)
     }
 
     /// Only the log gets the cause, which may name hosts, paths and the bucket.

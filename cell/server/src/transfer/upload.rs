@@ -11,6 +11,7 @@ use cell_backup::files::{FileKey, Object};
 use cell_protocol::ErrorCode;
 use cell_raft::runtime::spawn;
 use cell_types::FileContent;
+use cell_types::PlacementKey;
 use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use serde_json::json;
@@ -24,24 +25,53 @@ use super::{STORE_TIMEOUT, Transfers};
 /// Lets the client's connection and the store work at the same time.
 const QUEUED_CHUNKS_MAX: usize = 4;
 
+/// Of one file in one process. A client may start again before its broken connection has timed out.
+const ATTEMPTS_MAX: u64 = 2;
+
 impl Transfers {
-    pub(super) async fn upload(self: Arc<Self>, key: FileKey, body: Body) -> Result<Response, Failure> {
+    pub(super) async fn upload(
+        self: Arc<Self>,
+        key: FileKey,
+        by: PlacementKey,
+        body: Body,
+    ) -> Result<Response, Failure> {
         // The server drops this future when the client disconnects, but a partial object must still be deleted.
-        let uploading = spawn(async move { self.run_upload(key, body).await });
+        let uploading = spawn(async move { self.run_upload(key, by, body).await });
         uploading.await.map_err(|error| Failure::of(ErrorCode::Unavailable, format!("the upload failed: {error}")))?
     }
 
-    async fn run_upload(&self, key: FileKey, body: Body) -> Result<Response, Failure> {
-        let _slot = self.slot().await?;
+    async fn run_upload(&self, key: FileKey, by: PlacementKey, body: Body) -> Result<Response, Failure> {
+        let _slot = self.slot(by).await?;
         let info = self.ask(key, FileOp::Inspect(key.file)).await?;
         let receiver = Receiver::new(body, info.size)?;
         let content = match info.content {
             Some(first) => compare(receiver, first).await?,
-            None => self.store_and_record(Object { key, upload: self.entropy.u64() }, info.size, receiver).await?,
+            None => {
+                let (_attempt, bytes) = self.admit(key, by, info.size)?;
+                let content =
+                    self.store_and_record(Object { key, upload: self.entropy.u64() }, info.size, receiver).await?;
+                bytes.keep();
+                content
+            }
         };
         let (media_type, sha256) = (content.media_type, HEXLOWER.encode(&content.sha256));
         Ok(axum::Json(json!({ "file": key.file, "size": info.size, "type": media_type, "sha256": sha256 }))
             .into_response())
+    }
+
+    fn admit(&self, key: FileKey, by: PlacementKey, size: u64) -> Result<(super::Share, super::Share), Failure> {
+        let file =
+            PlacementKey::new(u64::from_be_bytes(*key.file.to_bytes().first_chunk().expect("a file ID has 16 bytes")));
+        let attempt = self.uploads.take(file, 1, ATTEMPTS_MAX);
+        let attempt = attempt.ok_or_else(|| Failure::of(ErrorCode::SlowDown, "this file is being uploaded already"))?;
+        let bytes = self.disk.take(by, size, self.room_bytes()).ok_or_else(disk_full)?;
+        Ok((attempt, bytes))
+    }
+
+    /// Files get none of a volume's reserve, which is for messages. A bucket has no limit.
+    fn room_bytes(&self) -> u64 {
+        let space = self.files.store.space();
+        space.map_or(u64::MAX, cell_types::Space::spare_bytes)
     }
 
     async fn store_and_record(&self, object: Object, size: u64, receiver: Receiver) -> Result<FileContent, Failure> {
@@ -71,6 +101,10 @@ impl Transfers {
             let (chunks, _received) = (chunks, received);
             while let Some(chunk) = receiver.next().await? {
                 self.metrics.count_bytes(Direction::Upload, chunk.len());
+                // Other uploads, also those of other processes, have been admitted to the same room.
+                if self.room_bytes() == 0 {
+                    return Err(disk_full());
+                }
                 // A store that reads no further reports why.
                 drop(timeout(STORE_TIMEOUT, chunks.send(chunk)).await.map_err(|_| self.store_timed_out())?);
             }
@@ -94,6 +128,10 @@ impl Transfers {
             self.store_failed(&error);
         }
     }
+}
+
+fn disk_full() -> Failure {
+    Failure::of(ErrorCode::Unavailable, "the disk has no room for more files of this user; retry later")
 }
 
 /// A repeated upload stores nothing.

@@ -60,7 +60,7 @@ impl Homes for Uplink {
         {
             cell = self.own_cell().clone();
         }
-        if matches!(message, ToHome::Command { .. }) {
+        if matches!(message, ToHome::Command { .. } | ToHome::Dated { .. }) {
             self.arrivals.silences.ask(&cell, key);
         }
         let mut links = self.links();

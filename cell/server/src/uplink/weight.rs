@@ -40,6 +40,7 @@ impl Weigh for ToHome {
                     | HomeCommand::WatchAs { users, .. },
                 ..
             } => names(users),
+            Self::Dated { command, .. } => return command.weight(),
             Self::Open(open) => size_of_val(&open.unacked[..]),
             _ => 0,
         };

@@ -55,8 +55,8 @@ pub struct BeforeSend {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OnFailure {
-    #[default]
     Allow,
+    #[default]
     Deny,
 }
 

@@ -193,6 +193,23 @@ async fn pushes_show_profiles(t: &ApiCluster, pushes: &Receiver) -> anyhow::Resu
             assert_eq!(shown, json!(["Sam S.", "sam", "Sam S.", "https://a.example/s", null]));
         }
     }
+    a_push_token_has_one_owner(t, pushes).await
+}
+
+async fn a_push_token_has_one_owner(t: &ApiCluster, pushes: &Receiver) -> anyhow::Result<()> {
+    let earlier = pushes.received().len();
+    for n in 0..PEERS {
+        let register = json!({"t": "push.reg", "provider": "webhook", "token": format!("phone{n}")});
+        assert_eq!(t.world.open(&format!("next{n}"), "phone", n).await?.ask(register).await?["t"], "ok");
+    }
+    // A push to a previous owner would be due before those that are awaited.
+    for owner in ["away", "next"] {
+        for n in 0..PEERS {
+            send(&t.api, "sam", &format!("{owner}{n}"), "for you alone").await?;
+        }
+    }
+    let all = pushes.wait("the pushes", |it| Some(it.received()).filter(|all| all.len() >= earlier + PEERS)).await?;
+    assert!(all[earlier..].iter().all(|push| push.json["user"].as_str().is_some_and(|user| user.starts_with("next"))));
     Ok(())
 }
 

@@ -230,7 +230,7 @@ impl Replicas for Server {
     fn erase(
         &self,
         _: Vec<Address>,
-        user: UserId,
+        (user, _): (UserId, Option<cell_types::Timestamp>),
         _: Vec<cell_types::KeyRange>,
     ) -> BoxFuture<'static, anyhow::Result<()>> {
         self.way().kubernetes.cells.erased.push(user);

@@ -336,7 +336,7 @@ impl Replicas for Pods {
     fn erase(
         &self,
         _: Vec<Address>,
-        user: UserId,
+        (user, _): (UserId, Option<cell_types::Timestamp>),
         ranges: Vec<cell_types::KeyRange>,
     ) -> BoxFuture<'static, anyhow::Result<()>> {
         let cluster = self.cluster.clone();

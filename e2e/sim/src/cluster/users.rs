@@ -35,22 +35,26 @@ impl Cluster {
             }
             rest = next;
         }
-        self.ask_owner(user.placement(), user, |home, user| async move { home.erase_user(user, Vec::new()).await })
-            .await;
+        self.ask_owner(
+            user.placement(),
+            user,
+            |home, user| async move { home.erase_user(user, Vec::new(), None).await },
+        )
+        .await;
         story::tell(|| format!("{user} is erased"));
     }
 
     async fn erase_conversation(&self, user: &UserId, id: ConversationId) {
         let mut after = Cseq::ZERO;
         let erased = loop {
-            let erase = |home: ReplicaUsers, user| async move { home.erase_conversation(user, id, after).await };
+            let erase = |home: ReplicaUsers, user| async move { home.erase_conversation(user, id, after, None).await };
             let ErasedPart { rest, .. } = self.ask_owner(id.home(), user, erase).await;
             match rest {
                 Rest::After(next) => after = next,
                 Rest::Nothing(erased) => break erased,
             }
         };
-        let forget = |home: ReplicaUsers, user| async move { home.erase_user(user, vec![erased]).await };
+        let forget = |home: ReplicaUsers, user| async move { home.erase_user(user, vec![erased], None).await };
         self.ask_owner(user.placement(), user, forget).await;
     }
 

@@ -57,7 +57,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         replicas: args.replicas,
         gateway: Some(Gateway::of_local(args.gateways)),
         limits: Some(Limits { connections_max, move_rate_mb, ..Limits::default() }),
-        tokens: args.no_sign_in.then(|| Tokens { sign_in: Some(false), ..Tokens::default() }),
+        tokens: (args.sign_in || args.no_sign_in).then(|| Tokens { sign_in: Some(args.sign_in), ..Tokens::default() }),
         origins: args.origins.map(|origins| origins.into_iter().collect()),
         push: args.push.as_deref().map(absolute).transpose()?.map(|file| Push { file: Some(file), secret: None }),
         backup,

@@ -73,7 +73,7 @@ impl Executor {
             Verb::ConfirmEnd { cell } => Ok(founding::confirm_end(&self.dir, cell).map(|()| None)?),
             Verb::ForgetCell { cell } => self.forget_cell(cell).await.map(|()| None),
             Verb::RecordRestore(record) => self.record_restore((**record).clone()).map(|()| None),
-            Verb::RepeatErasure { era, user, ranges } => self.repeat_erasure(*era, user, ranges).await,
+            Verb::RepeatErasure { era, user, ended, ranges } => self.repeat_erasure(*era, user, *ended, ranges).await,
             _ => Ok(None),
         }
     }

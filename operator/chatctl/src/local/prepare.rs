@@ -9,7 +9,7 @@ use crds::ChatCluster;
 use crds::backup::Platform;
 use crds::chat_cluster::Spec;
 use operator_adapter::Look;
-use operator_plan::key_set::{self, SharedKeySet};
+
 use operator_plan::restore::{Origin, Restore, Source};
 use operator_plan::{Desired, Observed, Process, Verb, cells, plan};
 
@@ -44,7 +44,7 @@ pub(crate) enum Error {
     #[error(transparent)]
     Tokens(#[from] crds::tokens::Error),
     #[error(transparent)]
-    SharedKeySet(#[from] SharedKeySet),
+    ShortKey(#[from] sign_in::ShortKey),
     #[error(transparent)]
     Observe(#[from] observe::Error),
     #[error("the data directory holds cluster `{has}`, but the file describes `{asked}`; choose another with --data")]
@@ -99,7 +99,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     let mut desired = wanted(&dir, last.as_ref(), &ask)?;
     let before = last.as_ref().map(ClusterFile::desired).transpose()?;
     crds::tokens::Tokens::from(&desired).check()?;
-    key_set::check_change(before.as_ref(), &desired)?;
+
     // What runs already goes on, also where there are fewer cores than before.
     if before.as_ref() != Some(&desired) {
         capacity::check(desired.cells(), desired.replicas, capacity::cores())?;
@@ -112,6 +112,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     backup::check(&desired).map_err(Error::Backup)?;
     backup::ensure_secrets(&dir, &desired)?;
     let key = Key::TokenKey.prepare(&dir)?;
+    sign_in::check_key(&desired, key.desired())?;
     Key::PeerToken.prepare(&dir)?;
     let token = keys::peer_token(&dir)?;
     backup::write_settings(&dir, &desired)?;
@@ -130,7 +131,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     notes.extend(unknown.map(|cell| format!("{cell} is listed in `offline`, but no such cell exists")));
     let reset = ask.file.iter().zip(&before).flat_map(|(file, before)| file.changed_by_reset(before, &desired));
     notes.extend(reset.map(|field| format!("{field} is empty in the file, so its previous value no longer applies")));
-    notes.extend(sign_in::notes(&desired, key.desired(), cluster.listen.ip()));
+    notes.extend(sign_in::notes(&desired, cluster.listen.ip()));
     let asker = Asker::new(&cluster, &token)?;
     let executor = Executor {
         dir,
@@ -433,16 +434,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_start_beyond_loopback_says_if_anybody_can_sign_in() {
-        let folder = Folder::new();
-        let notes = |ask| folder.start(ask, &[]).unwrap().notes.concat();
-        assert!(notes(Ask { listen: "0.0.0.0:8080".parse().ok(), ..Ask::default() }).contains("under any name"));
-        assert!(notes(Ask::default()).contains("under any name"));
-        let file = yaml("spec: { tokens: { jwksUrl: 'https://id.example/keys', issuer: id, audience: chat } }");
-        assert_eq!(notes(Ask { file, ..Ask::default() }), "");
-    }
-
-    #[tokio::test]
     async fn a_field_that_only_kubernetes_has_is_named() {
         let file = yaml("spec: { cells: 1, storage: { size: 10Gi }, tokens: { signIn: false } }");
         let notes = Folder::new().start(Ask { file, ..Ask::default() }, &[]).unwrap().notes;
@@ -489,7 +480,7 @@ mod tests {
         let folder = Folder::new();
         let start = |file| folder.start(Ask { file, ..Ask::default() }, &[]).unwrap();
         start(yaml(
-            "spec: { cells: 2, tokens: { jwksUrl: 'https://id.example' }, limits: { userRate: 1, userDailyMb: 1 } }",
+            "spec: { cells: 2, tokens: { jwksUrl: 'https://id.example', audience: a }, limits: { userRate: 1, userDailyMb: 1 } }",
         ));
         let notes = start(yaml("spec: { cells: null, tokens: { jwksUrl: null }, limits: {} }")).notes;
         assert!(notes[0].starts_with("spec.cells is empty in the file"), "{notes:?}");
@@ -497,13 +488,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_shared_key_set_without_an_audience_is_refused_unless_the_cluster_already_has_it() {
+    async fn a_key_set_without_an_audience_is_refused() {
         let folder = Folder::new();
         let file = yaml("spec: { tokens: { jwksUrl: 'https://www.googleapis.com/oauth2/v3/certs' } }");
         let start = || folder.start(Ask { file: file.clone(), ..Ask::default() }, &[]);
-        assert!(matches!(start(), Err(Error::SharedKeySet(_))) && !folder.dir().cluster().exists());
-        let desired = Desired::try_from(file.as_ref().unwrap()).unwrap();
-        ClusterFile::new(&desired, 1, LISTEN_DEFAULT, BTreeMap::new()).write(&folder.dir()).unwrap();
-        assert!(start().unwrap().notes.concat().contains("set spec.tokens.issuer and spec.tokens.audience"));
+        assert!(matches!(start(), Err(Error::Tokens(_))) && !folder.dir().cluster().exists());
     }
 }

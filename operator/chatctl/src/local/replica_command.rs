@@ -105,7 +105,7 @@ fn arguments(
         ("--log", log.map(str::to_owned)),
     ];
     flags.extend(optional.into_iter().filter_map(|(flag, value)| Some((flag, value?.into()))));
-    command_line("cell", desired, flags, desired.replica_flags(recovery, files(desired)))
+    command_line("cell", (desired, cluster), flags, desired.replica_flags(recovery, files(desired)))
 }
 
 fn gateway_arguments(
@@ -127,12 +127,17 @@ fn gateway_arguments(
         ("--token-key", dir.token_key().into()),
     ];
     flags.extend(log.map(|filter| ("--log", filter.into())));
-    command_line("gateway", desired, flags, desired.gateway_flags(files(desired)))
+    command_line("gateway", (desired, cluster), flags, desired.gateway_flags(files(desired)))
 }
 
-fn command_line(role: &str, desired: &Desired, flags: Vec<(&str, OsString)>, settings: Vec<String>) -> Vec<OsString> {
+fn command_line(
+    role: &str,
+    (desired, cluster): (&Desired, &ClusterFile),
+    flags: Vec<(&str, OsString)>,
+    settings: Vec<String>,
+) -> Vec<OsString> {
     let mut arguments: Vec<OsString> = vec![role.into(), format!("--die-with-parent={}", std::process::id()).into()];
-    if sign_in::is_enabled(desired) {
+    if sign_in::is_enabled(desired, cluster.listen.ip()) {
         arguments.push("--sign-in".into());
     }
     arguments.extend(flags.into_iter().flat_map(|(flag, value)| [flag.into(), value]));

@@ -23,13 +23,19 @@ impl Executor {
     }
 
     /// The planner asks at every step, until the erasure is in the record. Must be called within a `LocalSet`.
-    pub(super) async fn repeat_erasure(&mut self, era: Era, user: &UserId, ranges: &[KeyRange]) -> Outcome {
+    pub(super) async fn repeat_erasure(
+        &mut self,
+        era: Era,
+        user: &UserId,
+        ended: Option<cell_types::Timestamp>,
+        ranges: &[KeyRange],
+    ) -> Outcome {
         let (key, data, erased) = ((era, user.clone()), self.dir.root().to_owned(), user.clone());
         let task = self.erasures.entry(key.clone()).or_insert_with(|| {
             let ranges = ranges.to_vec();
             spawn_local(async move {
                 let cells = LocalCells::open(&data)?.context("the cluster is shutting down")?;
-                operator_users::repeat_erasure(cells, &erased, &ranges).await
+                operator_users::repeat_erasure(cells, &erased, ended, &ranges).await
             })
         });
         if !task.is_finished() {

@@ -2,66 +2,90 @@
 
 use std::net::IpAddr;
 
+use cell_admin::rotation::TOKEN_KEY_LEN_MIN;
 use crds::chat_cluster::Spec;
 use operator_plan::Desired;
 use operator_plan::key_set::{self, KeySet};
 
-/// RFC 7518, section 3.2: an HS256 key must be at least as long as the hash.
-const KEY_LEN_MIN: usize = 32;
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the HS256 key in token.key has {0} bytes and could be guessed; use at least {TOKEN_KEY_LEN_MIN} random bytes, or delete the \
+     file to get a generated key"
+)]
+pub(crate) struct ShortKey(usize);
 
-/// Whether replicas serve the development sign-in, which issues a token for any name.
-pub(super) fn is_enabled(desired: &Desired) -> bool {
-    KeySet::of(desired).is_none() && Spec::from(desired).tokens.and_then(|tokens| tokens.sign_in) != Some(false)
+pub(super) fn check_key(desired: &Desired, key: &str) -> Result<(), ShortKey> {
+    if KeySet::of(desired).is_none() && key.len() < TOKEN_KEY_LEN_MIN { Err(ShortKey(key.len())) } else { Ok(()) }
 }
 
-/// `key` is the HS256 key, and `listen` the address of the client ports.
-pub(super) fn notes(desired: &Desired, key: &str, listen: IpAddr) -> Vec<String> {
-    let mut notes = Vec::from_iter(key_set::warning(desired).map(|warning| format!("warning: {warning}")));
-    if KeySet::of(desired).is_none() && key.len() < KEY_LEN_MIN {
-        notes.push(format!(
-            "warning: the HS256 key in token.key is too short ({} bytes) and could be guessed; use at least {KEY_LEN_MIN} random bytes",
-            key.len()
-        ));
-    }
-    if is_enabled(desired) {
-        notes.push(if listen.is_loopback() {
-            "the development sign-in is on: anyone on this machine can sign in as any user; turn it off with --no-sign-in".to_owned()
-        } else {
+/// Whether replicas serve the development sign-in, which issues a token for any name. `listen` is the address of the client ports.
+pub(super) fn is_enabled(desired: &Desired, listen: IpAddr) -> bool {
+    KeySet::of(desired).is_none() && asked(desired).unwrap_or(listen.is_loopback())
+}
+
+fn asked(desired: &Desired) -> Option<bool> {
+    Spec::from(desired).tokens?.sign_in
+}
+
+pub(super) fn notes(desired: &Desired, listen: IpAddr) -> Vec<String> {
+    let note = match (is_enabled(desired, listen), listen.is_loopback()) {
+        (true, true) => Some(
+            "the development sign-in is on: anyone on this machine can sign in as any user; turn it off with --no-sign-in"
+                .to_owned(),
+        ),
+        (true, false) => Some(format!(
+            "warning: the development sign-in is on: anyone who can reach {listen} can sign in under any name and read that \
+             user's chats; use a trusted network, pass --no-sign-in or set spec.tokens.jwksUrl"
+        )),
+        (false, _) => (KeySet::of(desired).is_none() && asked(desired).is_none()).then(|| {
             format!(
-                "warning: the development sign-in is on: anyone who can reach {listen} can sign in under any name and read that user's chats; use a trusted network, pass --no-sign-in or set spec.tokens.jwksUrl"
+                "the development sign-in is off, because {listen} is not a loopback address; issue tokens with `chatctl token`, \
+                 or pass --sign-in on a trusted network"
             )
-        });
-    }
-    notes
+        }),
+    };
+    key_set::warning(desired).map(|warning| format!("warning: {warning}")).into_iter().chain(note).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn notes_of(tokens: &str, key_len: usize) -> String {
+    const PROVIDER: &str = "{ discovery: true, issuer: 'https://id.example', audiences: [chat] }";
+
+    fn desired(tokens: &str) -> Desired {
         let text = format!(
             "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: {{ name: a }}\nspec: {{ tokens: {tokens} }}"
         );
-        let desired = Desired::try_from(&crds::from_yaml(&text).unwrap()).unwrap();
-        notes(&desired, &"k".repeat(key_len), [127, 0, 0, 1].into()).join("\n")
+        Desired::try_from(&crds::from_yaml(&text).unwrap()).unwrap()
     }
 
     #[test]
-    fn the_development_sign_in_is_announced_unless_it_is_off_or_there_is_a_key_set() {
-        assert!(notes_of("{}", 32).starts_with("the development sign-in is on"));
-        assert_eq!(notes_of("{ signIn: false }", 32), "");
-        assert_eq!(notes_of("{ discovery: true, issuer: 'https://id.example', audiences: [chat] }", 32), "");
+    fn beyond_loopback_the_development_sign_in_must_be_asked_for() {
+        for (tokens, listen, is_on, note) in [
+            ("{}", "127.0.0.1", true, "anyone on this machine"),
+            ("{}", "0.0.0.0", false, "pass --sign-in"),
+            ("{ signIn: true }", "0.0.0.0", true, "under any name"),
+            ("{ signIn: false }", "127.0.0.1", false, ""),
+            (PROVIDER, "127.0.0.1", false, ""),
+        ] {
+            let (desired, listen) = (desired(tokens), listen.parse().unwrap());
+            let said = notes(&desired, listen).concat();
+            assert_eq!(is_enabled(&desired, listen), is_on, "{tokens} on {listen}");
+            assert!(said.contains(note) && said.is_empty() == note.is_empty(), "{said}");
+        }
     }
 
     #[test]
-    fn a_short_key_is_a_warning_only_if_it_is_used() {
-        assert!(notes_of("{ signIn: false }", 31).contains("too short (31 bytes)"));
-        assert_eq!(notes_of("{ jwksUrl: 'https://id.example', issuer: id, audience: chat }", 31), "");
+    fn a_short_key_is_refused_only_if_it_is_used() {
+        assert!(check_key(&desired("{}"), &"k".repeat(31)).is_err());
+        assert!(check_key(&desired("{}"), &"k".repeat(32)).is_ok() && check_key(&desired(PROVIDER), "k").is_ok());
     }
 
     #[test]
-    fn a_key_set_without_an_audience_is_a_warning() {
-        assert!(notes_of("{ jwksUrl: 'https://id.example', issuer: id }", 32).ends_with("set spec.tokens.audience"));
+    fn a_key_set_needs_an_audience() {
+        let check = |tokens| crds::tokens::Tokens::from(&desired(tokens)).check();
+        assert_eq!(check("{ jwksUrl: 'https://id.example', issuer: id }"), Err(crds::tokens::Error::NoAudience));
+        assert_eq!((check("{ jwksUrl: 'https://id.example', audience: '*' }"), check(PROVIDER)), (Ok(()), Ok(())));
     }
 }

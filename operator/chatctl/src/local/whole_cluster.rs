@@ -41,7 +41,8 @@ pub(crate) fn spec(dir: &DataDir, stored: &ClusterSettings) -> anyhow::Result<Sp
     let cautious = || serde_json::from_value(json!({ "retention": { "directDays": 36_500, "groupDays": 36_500 } }));
     let mut spec: Spec = backup_settings::restored_spec(stored)?.map_or_else(cautious, Ok)?;
     let tokens = spec.tokens.get_or_insert_default();
-    tokens.sign_in.get_or_insert(false);
+    // The restored cluster may listen elsewhere, so `true` becomes the default for its address.
+    tokens.sign_in = (tokens.sign_in != Some(true)).then_some(false);
     let is_here = |file: &Option<String>| file.as_ref().is_some_and(|file| Path::new(file).exists());
     spec.push.take_if(|push| !is_here(&push.file));
     if let Some(s3) = spec.files.as_mut().and_then(|files| files.s3.as_mut()) {

@@ -33,23 +33,28 @@ pub(crate) fn succeeded(scope: Scope<'_>) -> BTreeSet<Erasure> {
 /// Starts the planned erasures that are not running, and forgets those that have finished and are no longer planned.
 pub(crate) fn start_planned(scope: Scope<'_>, actions: &[Action], addresses: &Addresses) {
     let planned = actions.iter().filter_map(|action| match &action.verb {
-        Verb::RepeatErasure { era, user, ranges } => Some(((*era, user.clone()), ranges)),
+        Verb::RepeatErasure { era, user, ended, ranges } => Some(((*era, user.clone()), (*ended, ranges))),
         _ => None,
     });
-    let planned: BTreeMap<Erasure, &Vec<KeyRange>> = planned.collect();
+    let planned: BTreeMap<Erasure, _> = planned.collect();
     let mut table = table(scope);
     let mut started = table.remove(scope.uid()).unwrap_or_default();
     started.retain(|erasure, finished| finished.get().is_none_or(|success| *success && planned.contains_key(erasure)));
-    for (erasure, ranges) in planned {
-        started.entry(erasure).or_insert_with_key(|(_, user)| start(scope, user, ranges, addresses));
+    for (erasure, (ended, ranges)) in planned {
+        started.entry(erasure).or_insert_with_key(|(_, user)| start(scope, (user.clone(), ended), ranges, addresses));
     }
     if !started.is_empty() {
         table.insert(scope.uid().to_owned(), started);
     }
 }
 
-fn start(scope: Scope<'_>, user: &UserId, ranges: &[KeyRange], addresses: &Addresses) -> Finished {
-    let erasure = scope.context.replicas.erase(addresses.values().cloned().collect(), user.clone(), ranges.to_vec());
+fn start(
+    scope: Scope<'_>,
+    erased: (UserId, Option<cell_types::Timestamp>),
+    ranges: &[KeyRange],
+    addresses: &Addresses,
+) -> Finished {
+    let erasure = scope.context.replicas.erase(addresses.values().cloned().collect(), erased, ranges.to_vec());
     let (finished, cluster) = (Finished::default(), scope.name().to_owned());
     let result = Arc::clone(&finished);
     tokio::spawn(async move {

@@ -116,6 +116,7 @@ fn take_over(restore: &mut Restore, replaced: &Restore) {
     restore.since = replaced.since;
     restore.revocations.clone_from(&replaced.revocations);
     restore.erasures.clone_from(&replaced.erasures);
+    restore.erased_at.clone_from(&replaced.erased_at);
     restore.warnings.clone_from(&replaced.warnings);
     restore.next_cell = restore.next_cell.max(replaced.next_cell);
     for (name, source) in &mut restore.order.cells {

@@ -255,7 +255,12 @@ impl<'a> Run<'a> {
         let restored: Vec<_> =
             eras.iter().filter(|(_, era)| *era >= self.restore.since).map(|(range, _)| *range).collect();
         let erase = |user: &cell_types::UserId| Action {
-            verb: Verb::RepeatErasure { era: self.restore.era, user: user.clone(), ranges: restored.clone() },
+            verb: Verb::RepeatErasure {
+                era: self.restore.era,
+                user: user.clone(),
+                ended: self.restore.erased_at.get(user).copied(),
+                ranges: restored.clone(),
+            },
             why: "the user was erased after the restore point".to_owned(),
         };
         require(self.restore.erasures.iter().take(ERASURES_AT_ONCE).map(erase).collect())?;
@@ -317,6 +322,10 @@ fn note_what_to_repeat(restore: &mut Restore, loaded: &BTreeMap<CellName, Loaded
     });
     if !is_planted(Planted::ErasureNotRepeated) {
         restore.erasures.extend(loaded.values().flat_map(|loaded| loaded.erasures.clone()));
+        for (user, ended) in loaded.values().flat_map(|loaded| &loaded.erased_at) {
+            let last = restore.erased_at.entry(user.clone()).or_default();
+            *last = (*ended).max(*last);
+        }
     }
 }
 

@@ -38,6 +38,9 @@ pub struct Restore {
     pub revocations: Vec<Revocation>,
     /// The users whose erasure is still to be repeated.
     pub erasures: BTreeSet<UserId>,
+    /// When each of those erasures ended, if its source has said so.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub erased_at: BTreeMap<UserId, cell_types::Timestamp>,
     /// Every later order keeps it.
     #[serde(default)]
     pub origin: Origin,
@@ -129,6 +132,7 @@ impl Restore {
             empty: Vec::new(),
             revocations: Vec::new(),
             erasures: BTreeSet::new(),
+            erased_at: BTreeMap::new(),
             origin,
             warnings: Vec::new(),
         }
@@ -143,6 +147,7 @@ impl Restore {
     pub fn note_erased(&mut self, era: Era, user: &UserId) {
         if era == self.era {
             self.erasures.remove(user);
+            self.erased_at.remove(user);
         }
     }
 

@@ -27,15 +27,16 @@ pub(in crate::command) fn import(
     effects: &mut Vec<Effect>,
     import: &Import,
 ) -> Result<Reply, Error> {
-    import_with(tables, effects, import, &[])
+    import_with(tables, effects, import, &[], &[])
 }
 
-/// `files` has a list for each message, or is empty.
+/// `files` has a list for each message, or is empty. The messages at the indexes in `erased`, which ascend, are stored as deleted.
 pub(in crate::command) fn import_with(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     import: &Import,
     files: &[Vec<FileId>],
+    erased: &[usize],
 ) -> Result<Reply, Error> {
     let id = import.conversation;
     if let Err(rejection) = tables.check_owner(id.home()) {
@@ -62,7 +63,7 @@ pub(in crate::command) fn import_with(
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let (prev, lineage) = (before.eseq, before.lineage);
-    let conversation = append(tables, import, Arc::unwrap_or_clone(before), hashes)?;
+    let conversation = append(tables, import, Arc::unwrap_or_clone(before), hashes, erased)?;
     let (cseq, eseq) = (conversation.head, conversation.eseq);
     match tables.conversations.get_mut(&id)? {
         Some(row) => *row = conversation,
@@ -138,9 +139,10 @@ fn append(
     import: &Import,
     mut conversation: Conversation,
     hashes: Vec<BodyHash>,
+    erased: &[usize],
 ) -> Result<Conversation, Error> {
     let id = import.conversation;
-    for (message, hash) in import.messages.iter().zip(hashes) {
+    for (index, (message, hash)) in import.messages.iter().zip(hashes).enumerate() {
         let (cseq, eseq) = (conversation.head.next(), conversation.eseq.next());
         (conversation.head, conversation.eseq) = (cseq, eseq);
         // The sweep expects a place for every sender.
@@ -149,7 +151,11 @@ fn append(
         if MessageBlockKey::begins_with(cseq) {
             tables.messages.insert_new(key, MessageBlock::default());
         }
-        expect_row(tables.messages.get_mut(&key)?, "message")?.push(Arc::new(stored(message, cseq, eseq)), hash);
+        let mut message = stored(message, cseq, eseq);
+        if erased.binary_search(&index).is_ok() {
+            message.amend(1, &crate::stored::Amendment::Deleted);
+        }
+        expect_row(tables.messages.get_mut(&key)?, "message")?.push(Arc::new(message), hash);
         // Not by `push_event`: subscriptions do not receive imported messages.
         let key = EventBlockKey::of(id, eseq);
         if EventBlockKey::begins_with(eseq) {

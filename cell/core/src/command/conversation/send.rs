@@ -14,6 +14,7 @@ use crate::command::removal::remove_ended::append_expiring;
 use crate::dedupe::{self, Lookup};
 use crate::record::{Recipient, SendMessage};
 use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage};
+use crate::row::{Outsider, OutsiderKey};
 use crate::stored::{Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -84,6 +85,15 @@ pub(super) fn send_as(
     }
     let stored = store(tables, id, (send, author), replacement.unwrap_or(&send.body), hash)?;
     tables.attach(id, stored.message.cseq, files)?;
+    if author == Author::System
+        && tables.level() >= cell_types::Level::SEVENTH
+        && tables.visible(&send.sender, id)?.is_none()
+    {
+        let key = OutsiderKey { conversation: id, member: send.sender.key() };
+        if tables.outsiders.get(&key)?.is_none() {
+            tables.outsiders.get_mut_or(&key, || Outsider)?;
+        }
+    }
     let reply = Reply::Sent { conversation: id, cseq: stored.message.cseq, ts: stored.message.ts, again: false };
     fan_out(tables, effects, id, stored)?;
     Ok(reply)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cell_types::ConversationId;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cseq, Level, Useq, UserKey};
 
@@ -18,6 +19,8 @@ pub(crate) const WITHDRAWN_MAX: usize = 64;
 /// And up to so many more, by the user's key: members of a group get the same deletions, and would all be read in one entry.
 const WITHDRAWN_SPREAD: u64 = 128;
 
+/// And one more for so many rows of the mailbox.
+const BLOCKS_PER_WITHDRAWN: u64 = 4;
 /// Rows of that part. The longest mailbox takes some hundred of them, and the list grows by twice as many at most.
 const STEP_ROWS: u32 = 32;
 
@@ -117,9 +120,13 @@ pub(in crate::command) fn withdraw(
     {
         member.uncounted.note_deleted(cseq);
     }
+    let level = tables.level();
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.push((at.conversation, cseq, withdrawn));
-    if user.withdrawn.len() > WITHDRAWN_MAX + (at.user.placement.get() % WITHDRAWN_SPREAD) as usize {
+    // A walk reads the whole mailbox. With a list that may grow in proportion, each deletion pays for a few rows, however many there are.
+    let blocks = MailboxBlockKey::of(at.user, user.head).block.saturating_sub(user.first_block);
+    let more = if level >= Level::SEVENTH { blocks / BLOCKS_PER_WITHDRAWN } else { 0 };
+    if user.withdrawn.len() > WITHDRAWN_MAX + (more + at.user.placement.get() % WITHDRAWN_SPREAD) as usize {
         let mut user = User::clone(user);
         scrub(tables, at.user, &mut user, &mut Budget(STEP_ROWS))?;
         *expect_row(tables.users.get_mut(&at.user)?, "user")? = user;
@@ -139,6 +146,14 @@ pub(in crate::command) fn scrub(
     }
     let Scrub { covers, next_block } =
         user.scrub.take().unwrap_or(Scrub { covers: user.withdrawn.len(), next_block: 0 });
+    // Most entries are not on the list, which this finds out without reading all of it.
+    let mut sorted = user.withdrawn.clone();
+    sorted.sort_unstable();
+    let cleared = sorted.iter().filter(|(.., how)| *how == Withdrawn::Cleared).map(|(id, ..)| *id).collect::<Vec<_>>();
+    let may_be_listed = |(id, cseq): (ConversationId, Cseq)| {
+        cleared.binary_search(&id).is_ok()
+            || sorted.binary_search_by_key(&(id, cseq), |(id, cseq, _)| (*id, *cseq)).is_ok()
+    };
     let last = MailboxBlockKey::of(key, user.head).block;
     for block in next_block.max(user.first_block)..=last {
         if !budget.spend() {
@@ -148,12 +163,14 @@ pub(in crate::command) fn scrub(
         let at = MailboxBlockKey { user: key, block };
         let row = expect_row(tables.mailboxes.get(&at)?, "mailbox")?;
         budget.charge(row.content_len());
-        if row.entries.iter().all(|entry| user.withdrawn(&entry.kind).is_none()) {
+        let withdrawn =
+            |kind: &MailboxKind| body_of(kind).filter(|body| may_be_listed(*body)).and_then(|_| user.withdrawn(kind));
+        if row.entries.iter().all(|entry| withdrawn(&entry.kind).is_none()) {
             continue;
         }
         tables.change_mailbox(at, |row| {
             for entry in &mut row.entries {
-                if let Some(withdrawn) = user.withdrawn(&entry.kind) {
+                if let Some(withdrawn) = withdrawn(&entry.kind) {
                     withhold(&mut Arc::make_mut(entry).kind, withdrawn);
                 }
             }
@@ -186,14 +203,21 @@ pub(crate) fn end_body(kind: &mut MailboxKind) {
     withhold(kind, Withdrawn::ForAll);
 }
 
+/// The message whose body an entry may hold.
+fn body_of(kind: &MailboxKind) -> Option<(ConversationId, Cseq)> {
+    match kind {
+        MailboxKind::Message { conversation, message } if !message.flags.hidden => Some((*conversation, message.cseq)),
+        MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(_), .. } => {
+            Some((*conversation, *cseq))
+        }
+        _ => None,
+    }
+}
+
 impl User {
     /// Whether an entry holds the body of a message that was deleted or hidden since.
     pub(crate) fn withdrawn(&self, kind: &MailboxKind) -> Option<Withdrawn> {
-        let (conversation, cseq) = match kind {
-            MailboxKind::Message { conversation, message } if !message.flags.hidden => (*conversation, message.cseq),
-            MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(_), .. } => (*conversation, *cseq),
-            _ => return None,
-        };
+        let (conversation, cseq) = body_of(kind)?;
         let of_this = self.withdrawn.iter().filter(|(in_, of, withdrawn)| {
             *in_ == conversation && (cseq == *of || (cseq < *of && *withdrawn == Withdrawn::Cleared))
         });

@@ -1,6 +1,7 @@
 //! Taking a user's data out of a conversation, at its home: what the user said and the reactions, some messages at a time; at the end
 //! the user leaves a group, or sees nothing of what two had said any more.
 
+use cell_types::Timestamp;
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Reaction, UserId};
 
 use crate::command::conversation::amend;
@@ -10,6 +11,7 @@ use crate::command::mailbox::fan_out::adds_to_backlog;
 use crate::command::user::personal::{decide, tell};
 use crate::record::{Amend, AmendKind, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
+use crate::row::{ChangeKey, OutsiderKey};
 use crate::row::{GroupKey, MessageBlockKey, PersonalKey};
 use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
@@ -25,10 +27,13 @@ const DELIVERIES_MAX: usize = 512;
 const CHANGES_MAX: usize = 64;
 
 /// May be repeated: what is gone already is no event, so that a run that broke off goes on where there is something left.
+///
+/// With `before`, what is newer stays. If the ID's next owner takes part in the conversation, the answer's `upto` is the default.
 pub(in crate::command) fn erase_conversation(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     erase: &EraseConversation,
+    before: Option<Timestamp>,
 ) -> Result<Reply, Error> {
     let EraseConversation { user, conversation: id, after } = erase;
     if let Err(rejection) = tables.check_owner(id.home()) {
@@ -40,7 +45,11 @@ pub(in crate::command) fn erase_conversation(
     if tables.due.is_full() && adds_to_backlog(tables, *id)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
-    let (head, place) = (conversation.head, conversation.place_of(user));
+    let newest = conversation.head;
+    let head =
+        before.map_or(Ok(newest), |before| last_before(tables, *id, (conversation.floor.cseq, newest), before))?;
+    let is_taken_over = before.map_or(Ok(false), |before| is_taken_over(tables, *id, user, (head, newest), before))?;
+    let place = conversation.place_of(user);
     let since = place.map_or(Cseq::ZERO, |place| conversation.participants[place].since).max(conversation.floor.cseq);
     // The deletion of a group removes all its bodies, and stays its last event.
     let from = if conversation.is_deleted { head } else { since.max(*after) };
@@ -50,7 +59,11 @@ pub(in crate::command) fn erase_conversation(
     let last = Cseq::new(from.get().saturating_add(LOOKED_AT_MAX)).min(head);
     let mut cseq = from;
     while cseq < last {
-        let changes = changes_of(tables, *id, cseq.next(), user)?;
+        let mut changes = changes_of(tables, *id, cseq.next(), user)?;
+        // Reactions have no time, and a new member of a group may have placed them.
+        changes.retain(|(change, _)| {
+            !is_taken_over || id.kind() == ConversationKind::Direct || *change == AmendKind::Delete
+        });
         if changes.len() > changes_left && changes_left < changes_max {
             break;
         }
@@ -67,10 +80,47 @@ pub(in crate::command) fn erase_conversation(
     }
     if cseq < head {
         erased.next = Some(cseq);
-    } else {
-        erased.upto = leave(tables, effects, *id, user)?;
+    } else if !is_taken_over {
+        erased.upto = leave(tables, effects, *id, user, head == newest)?;
+    } else if let Some(place) = place.filter(|_| id.kind() == ConversationKind::Direct) {
+        let own = &mut expect_row(tables.conversations.get_mut(id)?, "conversation")?.participants[place];
+        own.since = own.since.max(head);
     }
     Ok(Reply::Erased(erased))
+}
+
+/// The last message after `older` and up to `newest` that is from before a time, or else `older`.
+fn last_before(
+    tables: &Tables,
+    id: ConversationId,
+    (mut older, newest): (Cseq, Cseq),
+    before: Timestamp,
+) -> Result<Cseq, Error> {
+    let mut newer = newest.next();
+    while older.next() < newer {
+        let middle = Cseq::new(older.get().midpoint(newer.get()));
+        let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, middle))?, "message")?;
+        *if expect_row(block.get(middle), "message")?.ts < before { &mut older } else { &mut newer } = middle;
+    }
+    Ok(older)
+}
+
+/// Whether the ID has taken part since `before`. `last_old` is the last message from before then.
+fn is_taken_over(
+    tables: &Tables,
+    id: ConversationId,
+    user: &UserId,
+    (last_old, newest): (Cseq, Cseq),
+    before: Timestamp,
+) -> Result<bool, Error> {
+    let Some(group) = tables.group(id)? else {
+        let decided = tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
+        return Ok(last_old < newest || decided.is_some_and(|decided| decided.changed >= before));
+    };
+    let Some((joined, _)) = group.member(user.key()).and_then(|member| member.stays.last()) else { return Ok(false) };
+    // A group's creation has no time, but its first message has.
+    let change = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq: *joined })?;
+    Ok(change.map_or(last_old == Cseq::ZERO && last_old < newest, |change| change.ts >= before))
 }
 
 /// For the messages from this one on. Who has left counts, too, and so do the members of a big group for what it said before it grew.
@@ -136,8 +186,13 @@ fn leave(
     effects: &mut Vec<Effect>,
     id: ConversationId,
     user: &UserId,
+    is_complete: bool,
 ) -> Result<ErasedUpto, Error> {
     let key = user.key();
+    let outsider = OutsiderKey { conversation: id, member: key };
+    if is_complete && tables.outsiders.get(&outsider)?.is_some() {
+        tables.outsiders.remove(&outsider);
+    }
     if tables.group(id)?.is_some_and(|group| group.member(key).is_some()) {
         let (by, users) = (user.clone(), vec![user.clone()]);
         let change = MemberChange::Leave;

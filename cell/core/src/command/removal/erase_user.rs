@@ -1,6 +1,7 @@
 //! Taking a user's data out of the user's own rows.
 
 use cell_types::{Audience, UserKey};
+use cell_types::{Level, Timestamp};
 
 use super::budget::Budget;
 use crate::command::user::account::set_profile;
@@ -9,6 +10,7 @@ use crate::row::{
     ActivityKey, DeliveredMarkKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, PersonalView, PersonalViewKey,
     PushKey,
 };
+use crate::row::{Erasure, ErasureKey};
 use crate::stored::ProfileFields;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
@@ -49,35 +51,60 @@ pub(in crate::command) fn forget_conversation(
 
 /// Empties the mailbox and the profile, and forgets the devices. The row stays, with another `ep`, so that no cursor from before fits,
 /// and with what was revoked. A ban stays too, or a user could lift it by requesting an erasure.
+///
+/// The repetition of an erasure that `ended` earlier empties only the mailbox of the ID's next owner, whose devices load a snapshot.
 pub(in crate::command) fn erase_user(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     erase: &EraseUser,
+    ended: Option<Timestamp>,
 ) -> Result<Reply, Error> {
     let key = erase.user.key();
     if let Err(rejection) = tables.check_owner(key.placement) {
         return Ok(Reply::Rejected(rejection));
     }
-    tables.pushes.remove(&PushKey(key));
-    // Below level 5 no user has a profile, so this changes nothing there.
-    set_profile(tables, &erase.user, &ProfileFields::default())?;
+    let is_new = record(tables, &erase.user, ended)?;
+    // A restore has repeated the revocation, which removes the old registrations.
+    if ended.is_none() {
+        tables.pushes.remove(&PushKey(key));
+    }
+    if is_new {
+        // Below level 5 no user has a profile, so this changes nothing there.
+        set_profile(tables, &erase.user, &ProfileFields::default())?;
+    }
     let Some(before) = tables.users.get(&key)? else { return Ok(Reply::Done) };
     // Of a mailbox that was trimmed to its end the last row is left.
     let has_entries = before.head > before.floor || before.head != MailboxBlockKey::end_of(before.head);
-    if has_entries || !before.devices.is_empty() || before.shown_to != Audience::default() {
+    let is_old = |device: &crate::row::Device| ended.is_none_or(|ended| device.seen < ended);
+    if has_entries || before.devices.iter().any(is_old) || (is_new && before.shown_to != Audience::default()) {
         drop(before);
         let user = expect_row(tables.users.get_mut(&key)?, "user")?;
         // The next entry begins a new row: the last one goes with all others.
         let end = MailboxBlockKey::end_of(user.head);
         (user.head, user.floor, user.acked, user.receipted) = (end, end, end, end);
-        user.devices.clear();
+        user.devices.retain(|device| !is_old(device));
         (user.withdrawn, user.scrub) = (Vec::new(), None);
-        user.shown_to = Audience::default();
+        if is_new {
+            user.shown_to = Audience::default();
+        }
         user.ep = user.ep.next();
         tables.decisions.push(end.get());
         effects.push(Effect::Rewound { user: key });
     }
     remove_blocks(tables, key)
+}
+
+/// Stores the time of the erasure. False if the user's rows have been through it already.
+fn record(tables: &mut Tables, user: &cell_types::UserId, ended: Option<Timestamp>) -> Result<bool, Error> {
+    if tables.level() < Level::SEVENTH {
+        return Ok(true);
+    }
+    let before = ended.unwrap_or(tables.position.log_time);
+    tables.user_mut(user.key(), user)?;
+    let erasure = tables.erasures.get_mut_or(&ErasureKey(user.key()), Erasure::default)?;
+    let is_new = ended.is_none() || erasure.before < before;
+    erasure.before = erasure.before.max(before);
+    Ok(is_new)
 }
 
 fn remove_blocks(tables: &mut Tables, key: UserKey) -> Result<Reply, Error> {

@@ -20,6 +20,9 @@ const ROWS_MAX: u32 = 1_000;
 /// An entity with more to do than the budget allows is looked at again by the next sweep.
 pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, sweep: &Sweep) -> Result<Reply, Error> {
     let mut last = Entity::of_key(&sweep.from).unwrap_or(Entity::CLUSTER);
+    if sweep.from.is_empty() {
+        tables.expire_fences();
+    }
     let mut budget = Budget(ROWS_MAX);
     for _ in 0..sweep.entities_max.min(ENTITIES_MAX) {
         let Some(entity) = next_served(tables, last)? else { return Ok(Reply::Swept { next: Vec::new() }) };

@@ -62,6 +62,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         Command::Import(import) => import.conversation,
         Command::Conversation(command) => command.conversation(),
         Command::File(command) => command.conversation()?,
+        Command::Erasure(command) => command.conversation()?,
         Command::Found(..)
         | Command::Acknowledge(..)
         | Command::Sweep(..)

@@ -22,6 +22,9 @@ pub(in crate::command) fn change(
         AccountChange::Ban { until } => ban(tables, effects, user, *until)?,
         AccountChange::RequestErasure => request_erasure(tables, effects, user)?,
         AccountChange::FinishErasure { requests } => finish_erasure(tables, key, *requests)?,
+        AccountChange::OwnPush { expected, owner } => super::push::own(tables, user, expected.as_ref(), owner)?,
+        AccountChange::ReleasePush { address } => super::push::release(tables, key, address)?,
+        AccountChange::ConfirmPush { device, address } => super::push::confirm(tables, key, device, address)?,
     }
     Ok(Reply::Done)
 }

@@ -1,9 +1,11 @@
 //! Which devices are told by push, how far they have been told, and what was given up.
 
+use cell_types::UserId;
 use cell_types::{DeviceId, PushRegistration, Useq, UserKey};
 
 use crate::record::{RegisterPush, ReplayPushes, SettlePushes};
 use crate::row::{PushKey, Pushes};
+use crate::row::{PushOwner, PushOwnerKey};
 use crate::stored::{DeadPush, PushDevice};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
@@ -34,6 +36,12 @@ pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush)
         // An app that was installed anew is another device at the same address.
         known.device == *device || registration.as_ref().is_some_and(|new| is_same_address(new, &known.registration))
     };
+    let is_kept = |known: &PushDevice| {
+        known.device == *device && registration.as_ref().is_some_and(|new| is_same_address(new, &known.registration))
+    };
+    if !pushes.devices.iter().any(is_kept) {
+        pushes.confirmed.retain(|confirmed| confirmed != device);
+    }
     pushes.devices.retain(|known| !is_replaced(known));
     if let Some(registration) = registration.clone() {
         if pushes.devices.len() == DEVICES_MAX {
@@ -100,7 +108,43 @@ pub(in crate::command) fn unregister(
     tidy(tables, user)
 }
 
+/// The proposer has released the address at the expected owner's home, and reads afterwards whether it has won.
+pub(super) fn own(
+    tables: &mut Tables,
+    address: &UserId,
+    expected: Option<&UserId>,
+    owner: &UserId,
+) -> Result<(), Error> {
+    let key = PushOwnerKey(address.key());
+    if tables.push_owners.get(&key)?.as_ref().map(|known| &known.0) == expected {
+        // Sweeps and moves find an account's rows by the user row.
+        tables.user_mut(key.0, address)?;
+        tables.push_owners.get_mut_or(&key, || PushOwner(owner.clone()))?.0 = owner.clone();
+    }
+    Ok(())
+}
+
+pub(super) fn release(tables: &mut Tables, user: UserKey, address: &UserId) -> Result<(), Error> {
+    if let Some(pushes) = tables.pushes.get_mut(&PushKey(user))? {
+        pushes.devices.retain(|known| known.registration.account() != *address);
+    }
+    tidy(tables, user)
+}
+
+pub(super) fn confirm(tables: &mut Tables, user: UserKey, device: &DeviceId, address: &UserId) -> Result<(), Error> {
+    if let Some(pushes) = tables.pushes.get_mut(&PushKey(user))?
+        && pushes.devices.iter().any(|known| known.device == *device && known.registration.account() == *address)
+        && !pushes.confirmed.contains(device)
+    {
+        pushes.confirmed.push(device.clone());
+    }
+    Ok(())
+}
+
 fn tidy(tables: &mut Tables, user: UserKey) -> Result<(), Error> {
+    if let Some(Pushes { devices, confirmed, .. }) = tables.pushes.get_mut(&PushKey(user))? {
+        confirmed.retain(|device| devices.iter().any(|known| known.device == *device));
+    }
     let is_empty = |pushes: &Pushes| pushes.devices.is_empty() && pushes.dead.is_empty();
     if tables.pushes.get(&PushKey(user))?.is_some_and(|pushes| is_empty(&pushes)) {
         tables.pushes.remove(&PushKey(user));

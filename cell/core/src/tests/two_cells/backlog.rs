@@ -17,7 +17,7 @@ fn a_backlog_is_searched_for_a_user_in_parts() {
     all.sort();
     let (mut parts, mut from) = (Vec::new(), PlacementKey::new(0));
     while cell.state.owns(from) {
-        let (part, next) = cell.state.undelivered(&user(&away), from).unwrap();
+        let (part, next) = cell.state.undelivered(&user(&away), from).unwrap().unwrap();
         parts.push(part);
         from = next.unwrap();
     }

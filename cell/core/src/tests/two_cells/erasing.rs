@@ -9,7 +9,7 @@ pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
     let (mut conversations, mut next) = (Vec::new(), Some(PlacementKey::new(0)));
     while let Some(from) = next {
         let undelivered;
-        (undelivered, next) = two.home(from).state.undelivered(&id, from).unwrap();
+        (undelivered, next) = two.home(from).state.undelivered(&id, from).unwrap().unwrap();
         conversations.extend(undelivered);
     }
     conversations.extend(person(two, who).conversations.iter().map(|known| known.id));

@@ -41,6 +41,7 @@ impl Homes for FakeHome {
     }
 
     fn send(&self, _: PlacementKey, message: ToHome) {
+        let message = if let ToHome::Dated { command, .. } = message { *command } else { message };
         self.heard.lock().unwrap().push(message.clone());
         let gateway = self.gateway.get().and_then(Weak::upgrade).unwrap();
         match message {
@@ -62,6 +63,7 @@ impl Homes for FakeHome {
                 };
                 gateway.deliver(FromHome::Answered { session, request, result: Ok(answer) });
             }
+            ToHome::Dated { .. } => unreachable!("only commands are dated"),
             ToHome::Typing { session, user: from, conversation } => {
                 let to = vec!["bob".parse().unwrap()];
                 gateway.deliver(FromHome::TellTyping { session, from, conversation, to });

@@ -6,13 +6,18 @@ use cell_core::record::{FileCommand, Import, ImportOutcome, ImportedMessage, Vio
 use cell_core::{Command, Reply};
 use cell_protocol::ErrorCode;
 use cell_types::{Cseq, FileId};
+use cell_types::{Level, Timestamp, UserId};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::failure;
 use crate::home::service::Home;
 
+const ASKED_AT_ONCE: usize = 64;
+
 impl Home {
     /// `files` has a list for each message, or is empty.
-    pub(crate) async fn serve_import(&self, import: op::Import, files: Vec<Vec<FileId>>) -> Outcome {
+    pub(crate) async fn serve_import(&self, import: op::Import, mut files: Vec<Vec<FileId>>) -> Outcome {
         if !files.is_empty() {
             self.store().map_err(failure)?;
         }
@@ -21,13 +26,20 @@ impl Home {
             return Err(Failure::of(ErrorCode::BadRequest, "msgs must have at least one message"));
         };
         self.check_room()?;
+        let erased_before = self.erased_before(&messages).await?;
         // A batch counts as one message for `conversationRate`, because the members receive one event for it.
         let cost = self.pacing.cost(first.from.key(), Some(conv), 0, 0);
         self.pacing.take(cost, self.replica.time()).map_err(failure)?;
-        let messages = messages.into_iter().map(record).collect();
+        let mut messages: Vec<_> = messages.into_iter().map(record).collect();
+        let erased = leave_out(&erased_before, &mut messages, &mut files);
         let import = Import { conversation: conv, users, after, messages };
-        let command =
-            if files.is_empty() { Command::Import(import) } else { FileCommand::Import(import, files).into() };
+        let command = if !erased.is_empty() {
+            cell_core::record::ErasureCommand::Import(import, files, erased).into()
+        } else if files.is_empty() {
+            Command::Import(import)
+        } else {
+            FileCommand::Import(import, files).into()
+        };
         let reply = self.commit(command).await;
         if !matches!(reply, Ok(Reply::Import(ImportOutcome::Appended { .. }))) {
             self.pacing.give_back(cost);
@@ -47,6 +59,39 @@ impl Home {
             }
         }
     }
+
+    /// Asks the homes of all senders, and of those who have reacted.
+    async fn erased_before(&self, messages: &[op::ImportedMessage]) -> Result<BTreeMap<UserId, Timestamp>, Failure> {
+        if self.read_confirmed(|state| Ok(Ok(state.level()))).await? < Level::SEVENTH {
+            return Ok(BTreeMap::new());
+        }
+        let users: BTreeSet<UserId> =
+            messages.iter().flat_map(|it| it.reactions.iter().map(|(by, _)| by).chain([&it.from])).cloned().collect();
+        let ask = |user: UserId| async move {
+            let before = self.router.ask_record(&user, op::RecordOp::ErasedBefore).await;
+            before.map(|before| (user, before))
+        };
+        stream::iter(users).map(ask).buffer_unordered(ASKED_AT_ONCE).try_collect().await
+    }
+}
+
+/// Removes what was erased, so that it does not even enter the log. Returns the indexes of the messages that have lost their body.
+fn leave_out(
+    erased_before: &BTreeMap<UserId, Timestamp>,
+    messages: &mut [ImportedMessage],
+    files: &mut [Vec<FileId>],
+) -> Vec<usize> {
+    let mut erased = Vec::new();
+    for (index, message) in messages.iter_mut().enumerate() {
+        let is_erased = |user: &UserId| erased_before.get(user).is_some_and(|before| message.ts < *before);
+        message.reactions.retain(|(by, _)| !is_erased(by));
+        if is_erased(&message.sender) {
+            message.body = cell_types::Body::from_checked("0".into());
+            files.get_mut(index).into_iter().for_each(Vec::clear);
+            erased.push(index);
+        }
+    }
+    erased
 }
 
 fn record(message: op::ImportedMessage) -> ImportedMessage {

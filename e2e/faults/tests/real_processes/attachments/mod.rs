@@ -2,6 +2,7 @@
 
 mod benchmark;
 mod disaster;
+mod erasure;
 mod rig;
 
 use e2e_faults::{BackupStore, HEAL_LIMIT, Options, Poller, await_condition, metrics};

@@ -71,7 +71,7 @@ impl Cluster {
             // The next plan starts it again.
             Verb::RestartReplica { replica, .. } => self.switch_off(planner, replica).await,
             Verb::RecordRestore(record) => self.record(Restore::clone(record)),
-            Verb::RepeatErasure { era, user, ranges } => {
+            Verb::RepeatErasure { era, user, ranges, .. } => {
                 if planner.inner().restores.erasures.insert((*era, user.clone())) {
                     tokio::spawn(self.clone().repeat_erasure(*era, user.clone(), ranges.clone()));
                 }

@@ -1,0 +1,36 @@
+//! Who has a system message in a conversation without being a member. That user's home never hears of the conversation.
+
+use cell_types::{ConversationId, UserKey};
+use serde::{Deserialize, Serialize};
+
+use super::Uploading;
+use crate::store::IndexKey;
+use crate::store::codec::postcard_row;
+use crate::store::key::per_member_key;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Outsider;
+postcard_row!(Outsider, "outsider");
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct OutsiderKey {
+    pub(crate) conversation: ConversationId,
+    pub(crate) member: UserKey,
+}
+per_member_key!(OutsiderKey, kind: 38, is_due: false, is_indexed: true);
+
+/// The same rows, by user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct OutsiderIn(pub(crate) UserKey, pub(crate) ConversationId);
+
+impl IndexKey for OutsiderIn {
+    const PREFIX: &'static [u8] = b"outsider/";
+
+    fn write(&self) -> Vec<u8> {
+        Uploading(self.0, self.1).write()
+    }
+
+    fn read(bytes: &[u8]) -> Option<Self> {
+        Uploading::read(bytes).map(|Uploading(user, conversation)| Self(user, conversation))
+    }
+}

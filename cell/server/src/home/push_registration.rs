@@ -1,0 +1,74 @@
+//! `push.reg` and `push.unreg`. A push address has one owner: the user who registered it last.
+//!
+//! The registration is written first, which keeps the order of a connection's commands. It then claims the address, which takes it
+//! from its previous owner, and is confirmed. Before each push to an unconfirmed device, the leader asks who owns its address.
+
+use std::sync::Arc;
+
+use cell_api::Failure;
+use cell_api::op::RecordOp;
+use cell_core::record::{Account, AccountChange, Command, RegisterPush};
+use cell_gateway::home::HomeError;
+use cell_protocol::{Answer, ErrorCode};
+use cell_raft::runtime::spawn;
+use cell_types::{DeviceId, Level, PushRegistration, UserId};
+
+use super::Home;
+
+const RETRY_MS: u64 = 1_000;
+
+impl Home {
+    pub(super) fn register_push(
+        self: &Arc<Self>,
+        (outlet, session): (&Arc<dyn super::Outlet>, cell_gateway::home::SessionId),
+        register: RegisterPush,
+        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+    ) {
+        if let Some(Err(why)) = register.registration.as_ref().map(|new| self.check_push(new)) {
+            return answer(Err(why));
+        }
+        let (home, outlet, RegisterPush { user, device, registration }) =
+            (self.clone(), outlet.clone(), register.clone());
+        let (tell, written) = tokio::sync::oneshot::channel();
+        self.write(Command::RegisterPush(register), move |result| drop(tell.send(result)));
+        spawn(async move {
+            let mut result = written.await.unwrap_or_else(|_| Err(super::refusal::elsewhere(super::execute::STOPPED)));
+            if let Some(registration) =
+                registration.filter(|_| result.is_ok() && home.replica.level() >= Level::SEVENTH)
+                && let Err(failure) =
+                    home.showing_life(&*outlet, session, home.claim_push(&user, device, registration.account())).await
+            {
+                let message =
+                    format!("failed to take the push address from its previous owner; retry later: {failure}");
+                result = Err(HomeError {
+                    code: ErrorCode::Unavailable,
+                    retry_ms: Some(RETRY_MS),
+                    message,
+                    elsewhere: false,
+                });
+            }
+            // What waits for the old token's next try, or for the end of the old quiet hours, need not wait any more.
+            if let Some(pushes) = home.pushes() {
+                pushes.note([user.key()]);
+            }
+            answer(result);
+        });
+    }
+
+    async fn claim_push(&self, user: &UserId, device: DeviceId, address: UserId) -> Result<(), Failure> {
+        self.router.tell_record(&address, RecordOp::ClaimPush(user.clone())).await?;
+        if self.replica.query(|state| state.is_push_confirmed(user.key(), &device)) != Some(true) {
+            let change = AccountChange::ConfirmPush { device, address };
+            self.commit(Command::Account(Account { user: user.clone(), change })).await?;
+        }
+        Ok(())
+    }
+
+    fn check_push(&self, registration: &PushRegistration) -> Result<(), HomeError> {
+        let checked = match self.pushes() {
+            Some(pushes) => pushes.check(registration),
+            None => Err("push notifications are not configured on this cluster".to_owned()),
+        };
+        checked.map_err(|message| HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false })
+    }
+}
