@@ -128,3 +128,9 @@ mod tests {
         assert_eq!(fs::read_dir(&here).unwrap().count(), 0);
     }
 }
+
+/// Puts a copy's bytes into a volume's existing files, as a block-level snapshot does. Its replica cannot tell it from the original.
+pub fn roll_back(volume: &Path, earlier: &Path) -> anyhow::Result<()> {
+    fs::remove_file(earlier.join("lock"))?;
+    copy(earlier, volume)
+}

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 async fn a_cluster_with_the_keys_of_others_says_who_makes_tokens() {
     let (folder, file) = (Folder::new(), tempfile::NamedTempFile::new().unwrap());
     let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
-        spec: { tokens: { jwksUrl: 'http://127.0.0.1:1/keys' } }\n";
+        spec: { tokens: { jwksUrl: 'http://127.0.0.1:1/keys', audience: chat } }\n";
     std::fs::write(file.path(), text).unwrap();
     let mut up = folder.start(&[&["-f", file.path().to_str().unwrap()], ONE_REPLICA].concat());
     up.line_with("one of the keys at http://127.0.0.1:1/keys").await;

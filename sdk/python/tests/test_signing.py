@@ -47,7 +47,7 @@ def test_an_unusable_secret_is_refused(secrets):
 
 
 def test_a_token_has_the_claims_that_the_cluster_checks():
-    token = sign_token(TOKEN_KEY + "\n", "zoë", ttl_ms=60_000, issuer="shop", audience="chat", user_claim="uid")
+    token = sign_token(f"\ufeff{TOKEN_KEY}\n", "zoë", ttl_ms=60_000, issuer="shop", audience="chat", user_claim="uid")
     claims = jwt.decode(token, jwt.Key.load(TOKEN_KEY, "HS256"), algorithms=["HS256"], audience="chat", issuer="shop")
     assert (claims["uid"], claims["exp"] - claims["iat"]) == ("zoë", 60)
     for secret, user, ttl_ms in [(" ", "a", 1000), ("k", "", 1000), ("k", "a\n", 1000), ("k", "é" * 65, 1000), ("k", "a", 60)]:

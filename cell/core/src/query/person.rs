@@ -20,6 +20,9 @@ const PAGE_LEN: usize = 200;
 /// Names of due rows that one search looks at, and the rest of the last one's key: nothing is applied meanwhile, and a backlog has millions.
 const NAMES_MAX: usize = if cfg!(test) { 8 } else { 10_000 };
 
+/// Conversations, and the key at which to go on.
+type Undelivered = (Vec<ConversationId>, Option<PlacementKey>);
+
 /// Devices, and some of the conversations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Person {
@@ -100,11 +103,7 @@ impl State {
 
     /// The user's conversations that the user's home may not know, from a key on and at most to the end of its range; and where to
     /// go on. They have events or decisions that it has not taken, unattached files, or system messages from outside.
-    pub fn undelivered(
-        &self,
-        user: &UserId,
-        from: PlacementKey,
-    ) -> Result<Result<(Vec<ConversationId>, Option<PlacementKey>), Rejection>, Error> {
+    pub fn undelivered(&self, user: &UserId, from: PlacementKey) -> Result<Result<Undelivered, Rejection>, Error> {
         let range = match self.served_range(from) {
             Ok(range) => range,
             Err(rejection) => return Ok(Err(rejection)),

@@ -124,7 +124,7 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
                 compactor.end(compacted);
             }
             Err(error) if compactor.is_requested() => compactor.end(Err(error)),
-            Err(error @ Error::NoRoom(_)) if is_stale => {
+            Err(error) if is_stale => {
                 paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
                 compactor.end(Err(error));
             }

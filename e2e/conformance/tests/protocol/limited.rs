@@ -12,7 +12,8 @@ async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_non
     let (key, keys) = (SigningKey::new("one")?, tempfile::NamedTempFile::new()?);
     std::fs::write(&keys, json!({"keys": [key.public]}).to_string())?;
     let keys_file = keys.path().to_string_lossy();
-    let flags = ["--token-jwks", &keys_file, "--token-issuer", ISSUER, "--conversation-rate", "1"];
+    let flags =
+        ["--token-jwks", &keys_file, "--token-issuer", ISSUER, "--token-audience", "*", "--conversation-rate", "1"];
     let replica = LoneReplica::start(&flags).await?;
     let token = key.token("alice");
     let welcome = async || {

@@ -25,7 +25,7 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     let provider = Provider::start().await?;
     let [certificate_file, key_file] = [&certificate, &key].map(|file| file.to_string_lossy().into_owned());
     let tls = ["--tls-certificate", &certificate_file, "--tls-key", &key_file];
-    let tokens = ["--token-jwks", &provider.url, "--token-issuer", ISSUER];
+    let tokens = ["--token-jwks", &provider.url, "--token-issuer", ISSUER, "--token-audience", "*"];
     let replica = LoneReplica::start(&[&tls[..], &tokens[..]].concat()).await?;
     let welcomed = async |trusted: &Certificate, key: &SigningKey| {
         await_condition("alice is welcome", NOTICED_WITHIN, async || {
@@ -52,6 +52,9 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     provider.publish(Some(vec![one.public.clone(), two.public.clone()]));
     welcomed(&first, &two).await?;
 
+    let mut open = Client::connect_trusting(replica.client, &first).await?;
+    assert_eq!(open.greet(&two.token("bob"), "phone").await?["t"], "welcome");
+
     // While there is no answer, what was known stays good, and what is not known stays in doubt.
     provider.publish(None);
     let three = SigningKey::new("three")?.token("alice");
@@ -75,6 +78,8 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     assert!(hello(&replica, &first, &one.token("alice")).await.is_err(), "the first certificate is still there");
 
     // One that has expired is no renewal. And a set without keys is an answer: they are all withdrawn.
+    let sessions = async || metrics::value(&replica.metrics, "chatcells_connections").await;
+    assert!(sessions().await? >= 1, "a failed fetch ends no session");
     put_certificate(&certificate, &key, 2000)?;
     provider.publish(Some(Vec::new()));
     await_condition("it says why it keeps its certificate", NOTICED_WITHIN, async || {
@@ -88,6 +93,7 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     })
     .await?;
     assert_eq!((lacks_keys().await?, expires().await?), (1, 4_133_980_800));
+    assert_eq!(open.closed().await?, 4001, "a session ends with the key that admitted it");
     replica.finish();
     Ok(())
 }

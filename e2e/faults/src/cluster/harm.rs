@@ -71,10 +71,9 @@ impl LocalCluster {
         copied
     }
 
-    /// Puts a copy's bytes into the existing files, as a block-level snapshot does. The replica cannot tell it from the original.
+    /// See [`folder::roll_back`].
     pub async fn roll_back(&mut self, replica: &str, copy: &Path) -> anyhow::Result<()> {
-        std::fs::remove_file(copy.join("lock"))?;
-        self.crash_with(replica, |folder| folder::copy(copy, folder)).await
+        self.crash_with(replica, |folder| folder::roll_back(folder, copy)).await
     }
 
     /// Puts a copy where a replica's folder was.

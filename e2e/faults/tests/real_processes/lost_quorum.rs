@@ -143,8 +143,8 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     cluster.scale(2).await?;
 
     // Now c1 is the only one that knows of the round trip, and only of its first two moves.
-    cluster.roll_back("c0-0", copy.path()).await?;
     cluster.down().await?;
+    folder::roll_back(&cluster.folder_of("c0-0"), copy.path())?;
     cluster.up_again().await?;
     let leader = cluster.leader_of("c0").await?;
     await_condition("c0 hears of a later owner", HEAL_LIMIT, async || {
@@ -178,8 +178,7 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
     bring(&mut cluster, [(contested, "c0")]).await?;
     cluster.down().await?;
     for (volume, copy) in &folders {
-        folder::empty(volume)?;
-        folder::copy(copy, volume)?;
+        folder::roll_back(volume, copy)?;
     }
     let status = cluster.up_again().await?;
 

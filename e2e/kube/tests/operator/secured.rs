@@ -17,7 +17,7 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
     publish(cluster, &first, &one).await?;
     let spec = json!({
         "gateway": { "tlsSecret": "chat-tls" },
-        "tokens": { "jwksConfigMap": "chat-keys", "issuer": ISSUER },
+        "tokens": { "jwksConfigMap": "chat-keys", "issuer": ISSUER, "audience": "*" },
         "push": { "secret": "chat-push" },
         // Every namespace has it.
         "authoritiesConfigMap": "kube-root-ca.crt",

@@ -39,7 +39,7 @@ fn a_nearly_full_volume_and_an_unchecked_audience_are_reported_and_the_cluster_s
             let cluster = operator.server.way().kubernetes.api.get("chatclusters", "demo").unwrap().clone();
             ["Ready", "StorageLow", "TokenWarning"].map(|kind| says(&cluster, kind, "True"))
         };
-        operator.wish(r#"{"cells":1,"tokens":{"jwksConfigMap":"keys"}}"#);
+        operator.wish(r#"{"cells":1,"tokens":{"jwksConfigMap":"keys","audience":"chat"}}"#);
         sizes_at(operator, 450, 500).await;
         assert_eq!(conditions(operator), [true, false, true]);
         sizes_at(operator, 500, 500).await;

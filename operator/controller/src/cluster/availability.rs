@@ -42,7 +42,7 @@ pub(crate) async fn survey(scope: Scope<'_>, found: &Found) -> Option<Plan> {
     let cluster: Guarded = serde_json::from_value(json!({ "metadata": scope.cluster.meta(), "spec": spec })).ok()?;
     let scope = Scope { cluster: &cluster, ..scope };
     let validated = validate::validate(scope, found).ok()?;
-    let statuses = survey::statuses(scope, &validated, &found).await;
+    let statuses = survey::statuses(scope, &validated, found).await;
     (!statuses.is_empty()).then(|| build::build(scope, validated, found, statuses, &BTreeSet::new()))
 }
 

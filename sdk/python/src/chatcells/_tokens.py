@@ -19,7 +19,7 @@ def sign_token(
 
     `secret` is the text of the cluster's token key. Pass `issuer`, `audience` and `user_claim` if `spec.tokens` sets them.
     """
-    key = secret.strip().encode()
+    key = secret.lstrip("\ufeff").strip().encode()
     if not key:
         raise ValueError("secret must not be empty")
     if not 1 <= len(user.encode()) <= USER_LEN_MAX or any(unicodedata.category(char) == "Cc" for char in user):

@@ -29,7 +29,7 @@ async fn erased_text_is_in_no_file_and_no_import_brings_it_back() -> anyhow::Res
     }
 
     rig.cluster.run("compact").await?;
-    for file in folder::files(rig.cluster.data())? {
+    for file in folder::files(rig.cluster.data())?.into_iter().filter(|file| file.is_file()) {
         let holds = std::fs::read(&file)?.windows(TEXT.len()).any(|part| part == TEXT.as_bytes());
         assert!(!holds, "{}", file.display());
     }
