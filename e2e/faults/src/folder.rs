@@ -106,6 +106,12 @@ fn open(path: &Path) -> anyhow::Result<File> {
     OpenOptions::new().read(true).write(true).open(path).with_context(|| format!("failed to open {}", path.display()))
 }
 
+/// Puts a copy's bytes into a volume's existing files, as a block-level snapshot does. Its replica cannot tell it from the original.
+pub fn roll_back(volume: &Path, earlier: &Path) -> anyhow::Result<()> {
+    fs::remove_file(earlier.join("lock"))?;
+    copy(earlier, volume)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,10 +133,4 @@ mod tests {
         empty(&here).unwrap();
         assert_eq!(fs::read_dir(&here).unwrap().count(), 0);
     }
-}
-
-/// Puts a copy's bytes into a volume's existing files, as a block-level snapshot does. Its replica cannot tell it from the original.
-pub fn roll_back(volume: &Path, earlier: &Path) -> anyhow::Result<()> {
-    fs::remove_file(earlier.join("lock"))?;
-    copy(earlier, volume)
 }

@@ -126,7 +126,7 @@ fn an_import_stores_erased_messages_as_deleted() {
 }
 
 #[test]
-fn an_address_changes_its_owner_only_from_the_expected_one_and_a_release_removes_the_registration() {
+fn an_address_changes_its_owner_only_from_the_expected_one_and_a_release_or_a_ban_removes_the_registration() {
     let mut cell = TestCell::at_newest_level();
     let registration = PushRegistration { provider: "fcm".into(), token: "t".into(), shows_text: true, quiet: None };
     let (address, device) = (registration.account(), "phone".parse::<cell_types::DeviceId>().unwrap());
@@ -141,8 +141,10 @@ fn an_address_changes_its_owner_only_from_the_expected_one_and_a_release_removes
     for (command, is_registered, is_confirmed) in [
         (Command::RegisterPush(register.clone()), true, false),
         (confirm, true, true),
-        (Command::RegisterPush(register), true, true),
+        (Command::RegisterPush(register.clone()), true, true),
         (of_alice(AccountChange::ReleasePush { address }), false, false),
+        (Command::RegisterPush(register), true, false),
+        (of_alice(AccountChange::Ban { until: Timestamp::MAX }), false, false),
     ] {
         cell.apply(command);
         let (state, alice) = (&cell.state, user("alice").key());

@@ -50,7 +50,10 @@ impl Subscriptions {
             return Ok(());
         }
         let (current, removed) = self.home.read_confirmed(|state| read(state).map(Ok)).await?;
-        for subscription in removed {
+        // The cell serves nothing until the list is complete, so only a backlog that is in the way comes first.
+        let (readded, removed): (Vec<_>, Vec<_>) =
+            removed.into_iter().partition(|key| own.iter().any(|it| SubscriptionKey::of(&it.name) == *key));
+        for subscription in readded {
             self.discard(subscription).await?;
         }
         let mut desired = union(own.iter().chain(&current));
@@ -64,6 +67,9 @@ impl Subscriptions {
             let names: Vec<_> = desired.iter().map(|subscribed| subscribed.name.to_string()).collect();
             self.home.commit(Command::Subscription(SubscriptionCommand::Set(desired))).await?;
             tracing::info!(subscriptions = ?names, "changed the subscriptions for which this cell records events");
+        }
+        for subscription in removed {
+            self.discard(subscription).await?;
         }
         Ok(())
     }

@@ -52,6 +52,10 @@ fn ban(tables: &mut Tables, effects: &mut Vec<Effect>, user: &UserId, until: Tim
     tables.user_mut(key, user)?;
     tables.bans.get_mut_or(&BanKey(key), || Ban { until })?.until = until;
     effects.push(Effect::Banned { user: key });
+    // Clients sign out on a ban, and cannot unregister any more.
+    if tables.level() >= cell_types::Level::SEVENTH {
+        super::push::unregister(tables, key, None)?;
+    }
     Ok(())
 }
 
@@ -132,17 +136,21 @@ mod tests {
     }
 
     #[test]
-    fn a_banned_user_gets_no_pushes_and_keeps_the_registration() {
+    fn a_banned_user_gets_no_pushes_until_the_device_registers_again() {
         let mut cell = TestCell::at_newest_level();
         let registration =
             Some(PushRegistration { provider: "fcm".into(), token: "x".into(), shows_text: true, quiet: None });
-        cell.apply(RegisterPush { user: user("alice"), device: "phone".parse().unwrap(), registration });
+        let register = RegisterPush { user: user("alice"), device: "phone".parse().unwrap(), registration };
+        cell.apply(register.clone());
         let is_due = |cell: &TestCell| cell.state.pushes_due(user("alice").key()).unwrap().is_some();
         apply(&mut cell, AccountChange::Ban { until: START.plus(DAY) });
         cell.send("bob", "alice", "during the ban");
         assert!(!is_due(&cell));
         cell.wait(DAY);
         cell.send("bob", "alice", "after the ban");
+        assert!(!is_due(&cell));
+        cell.apply(register);
+        cell.send("bob", "alice", "after the next sign-in");
         assert!(is_due(&cell));
     }
 
