@@ -482,7 +482,7 @@ mod tests {
         start(yaml(
             "spec: { cells: 2, tokens: { jwksUrl: 'https://id.example', audience: a }, limits: { userRate: 1, userDailyMb: 1 } }",
         ));
-        let notes = start(yaml("spec: { cells: null, tokens: { jwksUrl: null }, limits: {} }")).notes;
+        let notes = start(yaml("spec: { cells: null, tokens: { jwksUrl: null, audience: null }, limits: {} }")).notes;
         assert!(notes[0].starts_with("spec.cells is empty in the file"), "{notes:?}");
         assert_eq!(start(None).executor.desired, Desired::default_of("local".parse().unwrap()));
     }
