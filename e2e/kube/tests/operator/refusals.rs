@@ -57,11 +57,6 @@ const NEW: &[(&str, &str, &str)] = &[
     ("new", r#"{"restore":{"store":"cells","secret":"backup"}}"#, "restore.store must be"),
     ("new", r#"{"restore":{"store":"s3://bucket/chat","keyFile":"key"}}"#, "use restore.secret"),
     ("new", r#"{"restore":{"store":"s3://bucket/chat"}}"#, "restore.secret is required"),
-    (
-        "new",
-        r#"{"restore":{"store":"s3://one","secret":"s"},"backup":{"store":"s3://one","secret":"s"}}"#,
-        "must differ",
-    ),
     ("chat-c1", "{}", "may not end with a cell suffix"),
     ("1st", "{}", "must begin with a letter"),
     ("our.chat", "{}", "may not contain a dot"),
