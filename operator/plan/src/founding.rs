@@ -112,7 +112,7 @@ fn start_on_another_volume(replica: ReplicaName) -> Action {
     Action { verb: Verb::RestartReplica { replica, restart: Restart::Now }, why }
 }
 
-pub(crate) fn start_as_wished(replica: ReplicaName) -> Action {
+fn start_as_wished(replica: ReplicaName) -> Action {
     let why = format!(
         "{replica} is empty and has outdated settings, so it may not know all initial members or leave room to \
          schedule them"

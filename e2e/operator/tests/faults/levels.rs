@@ -12,8 +12,9 @@ use crate::life::{NOW, Operator, in_its_time};
 const PERIOD_S: i64 = 100;
 
 fn spec(cells: u32, image: &str, finalize: &str) -> String {
-    json!({ "cells": cells, "image": image, "upgrade": { "finalize": finalize, "finalizeAfterS": PERIOD_S } })
-        .to_string()
+    let upgrade = json!({ "finalize": finalize, "finalizeAfterS": PERIOD_S });
+    // The image of level 1 has no mutual TLS.
+    json!({ "cells": cells, "image": image, "upgrade": upgrade, "mutualTls": { "enabled": false } }).to_string()
 }
 
 const NEWEST: u32 = Level::NEWEST.get();

@@ -93,17 +93,17 @@ fn a_cluster_from_an_earlier_operator_stays_as_it_is() {
 #[test]
 fn an_image_change_never_lowers_the_mode() {
     in_its_time(async {
-        let mut operator = Operator::settled(DEFAULT).await;
-        operator.wish(&json!({ "cells": 2, "image": LEVEL_1_IMAGE, "upgrade": { "finalize": "manual" } }).to_string());
+        let spec = |image| json!({ "cells": 2, "image": image, "upgrade": { "finalize": "manual" } });
+        let mut operator = Operator::settled(&spec(LEVEL_1_IMAGE).to_string()).await;
+        change(&mut operator, spec("next")).await;
+        operator.wish(&spec(LEVEL_1_IMAGE).to_string());
         for _ in 0..100 {
             operator.look().await;
             assert_eq!(status(&operator)["mode"], "Required", "a replica without TLS is not reached");
         }
-        operator.wish(r#"{"cells":2,"image":"later"}"#);
-        for _ in 0..100 {
-            operator.look().await;
-            assert_eq!(status(&operator)["mode"], "Required");
-        }
+        let mut without_tls = spec(LEVEL_1_IMAGE);
+        without_tls["mutualTls"] = json!({ "enabled": false });
+        change(&mut operator, without_tls).await;
         operator.check().await.unwrap();
     });
 }

@@ -69,13 +69,13 @@ fn awaits_order(desired: &Desired, observed: &Observed) -> bool {
 pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, levels: Levels) -> Option<Vec<Action>> {
     if awaits_order(desired, observed) {
         let first = cells.all.first()?;
-        let retained = cells.all.iter().skip(1).filter(|cell| !cell.seen.is_all_heard()).flat_map(prepare).collect();
+        // The store is listed only once every volume has answered, and every replica has the settings of `spec.restore`.
+        let is_awaited =
+            |cell: &&Cell<'_>| !cell.seen.is_all_heard() || cell.seen.slots.values().any(|slot| slot.outdated);
+        let retained = cells.all.iter().skip(1).filter(is_awaited).flat_map(prepare).collect();
         let why = "the cluster is restored from `spec.restore`, whose cells must be listed first".to_owned();
         let wait = Action { verb: Verb::Wait { object: Object::Cell(first.name.clone()) }, why };
-        // Replicas that started before `spec.restore` was set cannot read its store.
-        let outdated = first.answers().filter(|(replica, _)| first.slot(replica).outdated);
-        let restarts = outdated.map(|(replica, _)| founding::start_as_wished(replica.clone())).collect();
-        return Some([prepare(first), retained, restarts, vec![wait]].concat());
+        return Some([prepare(first), retained, vec![wait]].concat());
     }
     let restore = observed.open_restore()?;
     let mut actions = phases::next(restore, observed);
