@@ -1,4 +1,4 @@
-//! Asking a replica as its operator would.
+//! Admin-port clients with the planner's credentials.
 
 use std::path::Path;
 
@@ -6,12 +6,12 @@ use anyhow::Context;
 use cell_admin::{CellIdentity, Client, Fence, OperatorTerm};
 use cell_types::Incarnation;
 
-/// For a replica of a cell that was never recovered; `data` is the folder of its cluster.
+/// A client for a replica of a cell that was never recovered. `data` is the cluster's data directory.
 pub(crate) fn client(data: &Path, (cluster, cell): (&str, &str), address: &str) -> anyhow::Result<Client> {
     client_in(Incarnation::new(1), data, (cluster, cell), address)
 }
 
-/// For a cell that may have been restored.
+/// A client for a cell that may have been restored.
 pub(crate) fn client_in(
     incarnation: Incarnation,
     data: &Path,
@@ -20,6 +20,6 @@ pub(crate) fn client_in(
 ) -> anyhow::Result<Client> {
     let identity = CellIdentity { cluster: cluster.parse()?, cell: cell.parse()?, incarnation };
     let token = std::fs::read_to_string(data.join("peer.token")).context("failed to read the peers' token")?;
-    // That of the first `up`: a higher one would lock it out.
+    // The operator term of the first `up`. A higher term would fence that process out.
     Ok(Client::new(address, &token.parse()?, Fence { identity, term: OperatorTerm::new(1) })?)
 }

@@ -1,4 +1,4 @@
-//! The chat that goes on while something breaks, with the checker on.
+//! Chat load that runs during a fault, with the checker on.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -17,22 +17,22 @@ use crate::process::Pid;
 /// Pairs of users, both of which send; each user has two devices.
 const PAIRS: u32 = 40;
 
-/// 240 messages a second in all: on two cores, three clusters at a time have room for what the tests do to them.
+/// 240 messages a second in total, so that three clusters on two cores have capacity left for the tests' operations.
 const PER_SENDER_PER_S: f64 = 3.0;
 
-/// Sends of one user on their way: an outage leaves some pipelined ones behind, which is where order is lost.
+/// Sends in flight per user. An outage interrupts pipelined sends, which is when reordering can happen.
 const INFLIGHT: usize = 8;
 
-/// Longer than any test; the chat is stopped by its test.
+/// Longer than any test. The test stops the chat.
 const SECONDS_MAX: f64 = 600.0;
 
-/// A second's worth, and then some: what a cluster that serves again acks while a person blinks.
+/// The number of new acks which show that a cluster serves.
 const PROOF: u64 = 1_000;
 
-/// For [`PROOF`]: an election, a restart with its longest back-off, and the messages themselves.
+/// The timeout for [`PROGRESS_ACKS`]: an election, a restart with the longest backoff, and the messages themselves.
 const PROOF_LIMIT: Duration = Duration::from_secs(30);
 
-/// Gaps that a verdict names: half of the least limit of a test.
+/// A verdict prints gaps of at least this length, which is half of the lowest limit in any test.
 const GAP_SHOWN_MS: u64 = 500;
 
 /// A chat on a cluster.
@@ -43,31 +43,32 @@ pub struct Chat {
     probe: StallProbe,
 }
 
-/// What the checker found.
+/// The checker's results.
 #[derive(Debug)]
 pub struct Verdict {
     pub report: Report,
-    /// When the machine itself stood still.
+    /// The periods in which the machine itself stalled.
     pub stalls: Vec<Gap>,
 }
 
 impl Chat {
-    /// Connects everybody, and returns when messages flow.
+    /// Connects all clients, and returns when messages flow.
     pub async fn start(cluster: &mut LocalCluster) -> anyhow::Result<Self> {
         Self::start_over(cluster, Transport::WebSocket).await
     }
 
-    /// The same with another transport.
+    /// Like [`Self::start`], with a choice of transport.
     pub async fn start_over(cluster: &mut LocalCluster, transport: Transport) -> anyhow::Result<Self> {
         Self::begin(cluster.target().await?, transport, &cluster.pids().await?).await
     }
 
-    /// Among a few users of one range, which leaves time for a cluster of many processes. Returns without waiting for messages.
+    /// Starts a chat among a few users of one range, which leaves CPU time for a cluster of many processes. Returns
+    /// without waiting for messages.
     pub async fn start_within(target: Target, range: KeyRange) -> anyhow::Result<Self> {
         Self::connect(Config { within: range, pairs: PAIRS / 8, ..Self::config(target) }).await
     }
 
-    /// Stores so many messages of each of the users first, so that there is something to move. Nobody else must be chatting.
+    /// Stores this many messages per user, so that there is data to move. No other chat may be running.
     pub async fn fill(cluster: &mut LocalCluster, messages_per_user: u32) -> anyhow::Result<()> {
         let mut config = Config::new(cluster.target().await?, &format!("fill-{}", std::process::id()), PAIRS);
         config.senders = Senders::Both;
@@ -80,7 +81,7 @@ impl Chat {
         Ok(())
     }
 
-    /// On the servers of these addresses, which are these processes.
+    /// Starts a chat on the target's addresses. `servers` are the processes behind them.
     pub async fn start_on(target: Target, servers: &[Pid]) -> anyhow::Result<Self> {
         Self::begin(target, Transport::WebSocket, servers).await
     }
@@ -115,17 +116,17 @@ impl Chat {
         self.progress.borrow().counters.acked
     }
 
-    /// Clients asked to go so far.
+    /// The number of `goaway` frames received so far.
     pub fn goaways(&self) -> u64 {
         self.progress.borrow().counters.goaways
     }
 
-    /// Many more messages are acked from now on. Broken promises come in the verdict, with their examples.
+    /// Waits for many more acks. Violated guarantees are reported later, in the verdict, with examples.
     pub async fn goes_on(&mut self) -> anyhow::Result<()> {
         self.acks(PROOF, PROOF_LIMIT).await
     }
 
-    /// At least `count` more messages are acked from now on.
+    /// Waits until at least `count` more messages are acked.
     pub async fn acks(&mut self, count: u64, limit: Duration) -> anyhow::Result<()> {
         let goal = self.acked() + count;
         let reached = self.progress.wait_for(|now| now.counters.acked >= goal);
@@ -137,7 +138,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Stops sending, waits until everything arrived, reads the stored histories, and says what was wrong.
+    /// Stops sending, waits for all deliveries, reads the stored histories, and returns the checker's results.
     pub async fn end(self) -> Verdict {
         self.run.stopper().stop();
         let report = self.run.finish().await;
@@ -146,7 +147,7 @@ impl Chat {
 }
 
 impl Verdict {
-    /// Nothing lost, doubled or reordered, and every message that was sent was acked at last.
+    /// Asserts that no message was lost, duplicated or reordered, and that every send was eventually acked.
     #[track_caller]
     pub fn assert_clean(&self) {
         let Report { total, closes, errors, .. } = &self.report;
@@ -162,12 +163,12 @@ impl Verdict {
         assert!(self.report.history.messages >= self.report.total.acked, "the histories hold fewer than were acked");
     }
 
-    /// The longest time in which any one sender got no ack, without stalls of the machine; zero below 100 ms.
+    /// The longest time in which a single sender got no ack, excluding stalls of the machine. Zero if below 100 ms.
     pub fn longest_wait(&self) -> Duration {
         longest_without_stalls(&self.report.waits.at_least(100), &self.stalls)
     }
 
-    /// The longest time in which nobody's send was acked, without stalls of the machine.
+    /// The longest time in which no send at all was acked, excluding stalls of the machine.
     pub fn longest_gap(&self) -> Duration {
         longest_without_stalls(&self.report.gaps, &self.stalls)
     }

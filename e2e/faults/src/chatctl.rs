@@ -1,4 +1,4 @@
-//! The binary under test: where it lies, and its short commands.
+//! Locates the binary under test, and runs its short-lived commands.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -11,16 +11,16 @@ use tokio::time::timeout;
 
 use crate::status::Status;
 
-/// Names the binary where it does not lie beside the tests.
+/// The environment variable with the binary's path, if it is not beside the tests.
 pub const VARIABLE: &str = "CHATCTL";
 
 /// Names the directory with the binaries of the previous release.
 const OLD_VARIABLE: &str = "OLD_BINARIES";
 
-/// `status` asks processes that may be stopped; it must say so within its own time-outs.
+/// `status` queries processes that may be stopped, and must report that within its own timeouts.
 const STATUS_LIMIT: Duration = Duration::from_secs(20);
 
-/// Exit codes of `status`: ready, not ready, nothing runs there.
+/// The exit code of `status` if no cluster runs in the directory.
 const NOTHING_RUNS: i32 = 4;
 
 /// Which binaries a test runs.
@@ -76,14 +76,14 @@ impl Chatctl {
         &self.0
     }
 
-    /// `chatctl scale`: asks only, or waits until it is so.
+    /// Runs `chatctl scale`, and optionally waits for completion.
     pub async fn scale(&self, data: &Path, cells: u32, waits: bool, limit: Duration) -> anyhow::Result<()> {
         let cells = cells.to_string();
         let arguments: &[&str] = if waits { &["scale", &cells] } else { &["scale", &cells, "--no-wait"] };
         self.ask(data, arguments, limit).await
     }
 
-    /// `chatctl move`: asks only, or waits until the range has arrived.
+    /// Runs `chatctl move`, and optionally waits for completion.
     pub async fn move_range(
         &self,
         data: &Path,
@@ -97,7 +97,7 @@ impl Chatctl {
         self.ask(data, arguments, limit).await
     }
 
-    /// `chatctl recover`, and waits until the cell goes on.
+    /// Runs `chatctl recover`, and waits until the cell serves again.
     pub async fn recover(&self, data: &Path, arguments: &str, limit: Duration) -> anyhow::Result<()> {
         let arguments: Vec<_> = ["recover", "--accept-loss"].into_iter().chain(arguments.split(' ')).collect();
         self.ask(data, &arguments, limit).await
@@ -118,12 +118,12 @@ impl Chatctl {
         Ok(())
     }
 
-    /// `chatctl status`, or nothing when nothing runs there.
+    /// The parsed output of `chatctl status`, or `None` if no cluster runs in `data`.
     pub async fn status(&self, data: &Path) -> anyhow::Result<Option<Status>> {
         self.status_text(data, &["-o", "json"]).await?.as_deref().map(Status::parse).transpose()
     }
 
-    /// What `chatctl status` prints with these flags, or nothing when nothing runs there.
+    /// The output of `chatctl status` with these flags, or `None` if no cluster runs in `data`.
     pub async fn status_text(&self, data: &Path, flags: &[&str]) -> anyhow::Result<Option<String>> {
         let mut command = self.command(data, &[&["status"], flags].concat());
         let output = timeout(STATUS_LIMIT, command.output()).await.context("chatctl status did not end")??;

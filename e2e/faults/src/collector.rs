@@ -26,11 +26,11 @@ pub struct Collector {
 #[derive(Debug, Clone)]
 pub struct Span {
     pub name: String,
-    /// Its own and those of its resource.
+    /// The attributes of the span and of its resource.
     pub attributes: BTreeMap<String, String>,
     /// Unix nanoseconds.
     pub time: RangeInclusive<u64>,
-    /// Those that have arrived so far.
+    /// The child spans received so far.
     pub children: Vec<Span>,
 }
 

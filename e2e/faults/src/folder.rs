@@ -1,4 +1,4 @@
-//! A replica's folder: copies of it, and damage to its files.
+//! Copies a replica's folder, and corrupts its files.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-/// A flipped byte every so often: no page of 4 KiB stays whole.
+/// The distance between flipped bytes, short enough to corrupt every 4 KiB page.
 const FLIP_EVERY: u64 = 1021;
 
-/// The files that damage is done to: the names that `docs/dev/storage-format.md` gives them.
+/// The files that tests corrupt, as named in `docs/dev/storage-format.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Store {
     Entries,
@@ -66,7 +66,7 @@ pub fn flip_last_byte(path: &Path) -> anyhow::Result<()> {
     Ok(fs::write(path, bytes)?)
 }
 
-/// Removes what is in a folder and keeps the folder: it may be a mount point.
+/// Removes a folder's contents but keeps the folder, which may be a mount point.
 pub fn empty(folder: &Path) -> anyhow::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -95,7 +95,7 @@ pub fn flip_bytes(path: &Path) -> anyhow::Result<()> {
     file.sync_all().context("failed to sync")
 }
 
-/// Leaves so many bytes of a file.
+/// Truncates a file to `len` bytes.
 pub fn cut_short(path: &Path, len: u64) -> anyhow::Result<()> {
     let file = open(path)?;
     file.set_len(len)?;
@@ -106,7 +106,8 @@ fn open(path: &Path) -> anyhow::Result<File> {
     OpenOptions::new().read(true).write(true).open(path).with_context(|| format!("failed to open {}", path.display()))
 }
 
-/// Puts a copy's bytes into a volume's existing files, as a block-level snapshot does. Its replica cannot tell it from the original.
+/// Writes a copy's bytes into a volume's existing files, as a block-level snapshot does. The replica cannot distinguish
+/// the result from the original.
 pub fn roll_back(volume: &Path, earlier: &Path) -> anyhow::Result<()> {
     fs::remove_file(earlier.join("lock"))?;
     copy(earlier, volume)

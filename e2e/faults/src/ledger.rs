@@ -30,7 +30,7 @@ pub struct Message {
     command: Value,
 }
 
-/// What a restore may have done to a message.
+/// The expected state of a message after a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     Kept,
@@ -48,7 +48,7 @@ impl Ledger {
         self.acknowledged.iter().map(|message| message.ts).max().unwrap_or(0)
     }
 
-    /// The same among the conversations whose key is accepted.
+    /// Like [`Self::newest`], among the conversations whose key `owns` accepts.
     pub fn newest_in(&self, owns: impl Fn(PlacementKey) -> bool) -> u64 {
         self.acknowledged.iter().filter(|message| owns(message.home)).map(|message| message.ts).max().unwrap_or(0)
     }
@@ -66,7 +66,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Writes until `event` is over, or until a send fails, as one may because of it.
+    /// Writes until `event` completes, or until a send fails, which `event` may cause.
     pub async fn write_during<T>(&mut self, target: &Target, event: impl Future<Output = T>) -> T {
         let write = async {
             while self.round(target).await.is_ok() {}
@@ -78,8 +78,9 @@ impl Ledger {
         }
     }
 
-    /// Checks, without storing a new message, that histories are dense, that each message has met its fate, that a repeated send is a
-    /// duplicate, and that both members' lists agree with the history. Then forgets the lost messages, and returns their number.
+    /// Checks, without storing a new message, that histories have no gaps, that each message is kept or lost as
+    /// expected, that a repeated send is a duplicate, and that both members' lists agree with the history. Then forgets
+    /// the lost messages, and returns their number.
     pub async fn check(&mut self, target: &Target, fate: impl Fn(&Message) -> Fate) -> anyhow::Result<usize> {
         let mut kept = Vec::new();
         for sender in 0..USERS {

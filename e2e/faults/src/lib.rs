@@ -1,7 +1,7 @@
-//! A local cluster of real processes, ways to hurt it, and a chat under load that notices what it should not.
+//! A local cluster of real processes, fault injection, and chat load with a checker.
 //!
-//! A test starts a [`LocalCluster`], puts a [`Chat`] on it, breaks something, waits for the cluster to heal, and
-//! asks the chat whether anything was lost, doubled or reordered.
+//! A test starts a [`LocalCluster`] and a [`Chat`] on it, injects a fault, waits for the cluster to recover, and checks
+//! that no message was lost, duplicated or reordered.
 
 mod admin;
 pub mod chat;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-/// Lines of each log that a failed test shows: the last seconds before its end.
+/// How many final lines of each log a failed test prints.
 const TAIL_LINES: usize = 60;
 
 /// All logs below the folders, one after the other.
@@ -39,7 +39,7 @@ fn files(folders: &[&Path]) -> Vec<PathBuf> {
     found
 }
 
-/// Logs lie beside a replica's folder or in it, not deeper.
+/// Logs are beside a replica's folder or in it, never deeper.
 const DEPTH_MAX: u32 = 3;
 
 fn below(folder: &Path, depth: u32) -> Vec<PathBuf> {

@@ -1,5 +1,5 @@
-//! A replica that is a cell by itself, founded as a [`LocalCluster`] and then started by hand: with flags that no local cluster
-//! has.
+//! A single-replica cell that is bootstrapped as a [`LocalCluster`] and then started directly, with flags that a local
+//! cluster cannot pass.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -12,11 +12,11 @@ use crate::chatctl::Chatctl;
 use crate::cluster::LocalCluster;
 use crate::logs;
 
-/// Ends with the test.
+/// The process exits with the test.
 #[derive(Debug)]
 pub struct LoneReplica {
     pub client: SocketAddr,
-    /// The URL.
+    /// The URL of `/metrics`.
     pub metrics: String,
     child: Child,
     is_good: bool,
@@ -24,12 +24,12 @@ pub struct LoneReplica {
 }
 
 impl LoneReplica {
-    /// `flags` come after the ones that every replica needs.
+    /// Starts the replica. `flags` follow the flags that every replica needs.
     pub async fn start(flags: &[&str]) -> anyhow::Result<Self> {
         Self::start_logging_to(None, flags).await
     }
 
-    /// The same with another standard error than the file that a failed test prints.
+    /// Like [`Self::start`], with standard error redirected away from the file that a failed test prints.
     pub async fn start_logging_to(errors: Option<Stdio>, flags: &[&str]) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("chatcells-lone-").tempdir()?;
         let data = folder.path().join("data");
@@ -60,12 +60,12 @@ impl LoneReplica {
         Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, is_good: false, folder })
     }
 
-    /// What it has logged so far, also while it was founded.
+    /// The log so far, including the bootstrap.
     pub fn log(&self) -> anyhow::Result<String> {
         logs::read_all(&[self.folder.path()])
     }
 
-    /// The end of a test that went well: nothing to print.
+    /// Marks the test as passed, so that no logs are printed.
     pub fn finish(mut self) {
         self.is_good = true;
     }
@@ -82,7 +82,7 @@ impl Drop for LoneReplica {
     }
 }
 
-/// All at one time, so that no two are the same.
+/// The ports are bound at the same time, so that they differ.
 fn free_ports() -> anyhow::Result<[SocketAddr; 4]> {
     let bind = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("there is no free port");
     let bound = [bind()?, bind()?, bind()?, bind()?];

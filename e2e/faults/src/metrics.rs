@@ -1,4 +1,4 @@
-//! One number from a replica's `/metrics`.
+//! Reads a value from a replica's `/metrics`.
 
 use std::time::Duration;
 

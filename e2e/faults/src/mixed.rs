@@ -69,7 +69,7 @@ impl MixedCluster {
         Self::start_with(Release::Old).await
     }
 
-    /// The same with any release.
+    /// Like [`Self::start`], with any release.
     pub async fn start_with(release: Release) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("chatcells-mixed-").tempdir()?;
         let data = folder.path().join("data");

@@ -1,4 +1,4 @@
-//! A client whose network vanishes: a network namespace behind a pair of veth devices, and a relay into it.
+//! Simulates a client that loses its network: a network namespace behind a veth pair, and a relay into it.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
@@ -15,7 +15,7 @@ use crate::subnet::{NAMESPACES, Subnet, ip};
 /// The name of the namespace, and of the device in it.
 const FAR: &str = "far";
 
-/// Whether this process may mount and make network namespaces; says so when a test is left out for want of it.
+/// Whether this process may mount and create network namespaces. If not, prints that the test is skipped.
 pub fn may_administer(what: &str) -> bool {
     let may = rustix::process::geteuid().is_root();
     if !may {
@@ -54,7 +54,7 @@ impl Link {
         self.subnet.far(0)
     }
 
-    /// A port on loopback; what connects to it reaches `server` from the far side of the link.
+    /// Returns a loopback address whose connections reach `server` from the far side of the link.
     pub async fn relay(&mut self, server: SocketAddr) -> anyhow::Result<SocketAddr> {
         let listener = TcpListener::bind(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
@@ -70,7 +70,7 @@ impl Link {
         Ok(address)
     }
 
-    /// Packets vanish from now on; nobody is told.
+    /// Silently drops all packets from now on.
     pub fn cut(&self) -> anyhow::Result<()> {
         ip(&["-n", &self.subnet.namespace(FAR), "link", "set", FAR, "down"])
     }
@@ -96,7 +96,7 @@ async fn carry(mut near: TcpStream, socket: TcpSocket, server: SocketAddr) {
     }
 }
 
-/// A socket belongs to the namespace of the thread that makes it, wherever it is used.
+/// A socket stays in the namespace of the thread that created it, wherever it is used.
 fn far_socket(namespace: &str) -> anyhow::Result<TcpSocket> {
     let file = File::open(format!("{NAMESPACES}/{namespace}")).context("the namespace is gone")?;
     std::thread::scope(|scope| {

@@ -1,5 +1,5 @@
-//! A network that can be cut between any two of its sites, in one direction or both: a namespace for each site, and one
-//! that routes between them and this machine's own.
+//! A network that can be partitioned between any two sites, in one or both directions. Each site is a namespace, and
+//! another namespace routes between the sites and the host.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -12,7 +12,7 @@ pub type Site = u8;
 /// A running network. Removed when dropped.
 #[derive(Debug)]
 pub struct Network {
-    /// Its link 0 leads to this machine's own network, link N + 1 to site N.
+    /// Link 0 leads to the host's network, and link N + 1 to site N.
     subnet: Subnet,
     /// Rules that drop packets, as `ip rule` takes them.
     cuts: Vec<[String; 4]>,
@@ -37,25 +37,25 @@ impl Network {
         Ok(network)
     }
 
-    /// Where a site is reached, from everywhere.
+    /// A site's address, which is reachable from all sites and the host.
     pub fn address(&self, site: Site) -> Ipv4Addr {
         self.subnet.near(site + 1)
     }
 
-    /// A command that runs at a site; its process replaces the one that is started.
+    /// A command that runs at a site. `ip` execs the program, so the child's PID is the program's.
     pub fn at(&self, site: Site, program: &std::path::Path) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.namespace(site)]).arg(program);
         command
     }
 
-    /// Packets between the two vanish, in both directions.
+    /// Drops packets between two sites in both directions.
     pub fn cut(&mut self, one: Site, other: Site) -> anyhow::Result<()> {
         self.cut_one_way(one, other)?;
         self.cut_one_way(other, one)
     }
 
-    /// Packets from one to the other vanish.
+    /// Drops packets from one site to another.
     pub fn cut_one_way(&mut self, from: Site, to: Site) -> anyhow::Result<()> {
         let rule = ["from".to_owned(), self.address(from).to_string(), "to".to_owned(), self.address(to).to_string()];
         self.rule("add", &rule)?;
@@ -63,7 +63,7 @@ impl Network {
         Ok(())
     }
 
-    /// All packets arrive again.
+    /// Removes all partitions.
     pub fn mend(&mut self) -> anyhow::Result<()> {
         std::mem::take(&mut self.cuts).iter().try_for_each(|rule| self.rule("del", rule))
     }
@@ -81,7 +81,8 @@ impl Network {
         self.subnet.namespace(&format!("site{site}"))
     }
 
-    /// A pair of devices: one where `place` says, with the near address, and one at the router.
+    /// Creates a veth pair: one device with the near address in the namespace that `place` selects, and one at the
+    /// router.
     fn connect(&self, number: u8, place: &[&str]) -> anyhow::Result<()> {
         let (here, there) = (self.subnet.device(), format!("link{number}"));
         let router = self.router();
@@ -105,7 +106,8 @@ mod tests {
     use super::*;
     use crate::may_administer;
 
-    /// Whether a datagram from one site reaches the other: python and ping may be missing, bash is not.
+    /// Whether the router would forward a packet from one site to the other. This needs neither python nor ping, which
+    /// may be missing.
     fn reaches(network: &Network, from: Site, to: Site) -> bool {
         let (sender, receiver) = (network.address(from).to_string(), network.address(to).to_string());
         let link = format!("link{}", from + 1);

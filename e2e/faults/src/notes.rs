@@ -1,4 +1,5 @@
-//! One user's notes to oneself, from several devices on chosen servers: what one device is told, the others must be shown.
+//! One user's notes to self, from several devices on chosen servers. A write that was acked to one device must be
+//! visible to the others.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,10 +15,10 @@ use crate::wait::await_condition;
 
 const USER: &str = "noted";
 
-/// For each answer; a server that has lost its cell says so, or says nothing.
+/// The timeout for each response. A server that has lost its cell returns an error or does not respond.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
-/// For a note, from its first attempt to its ack: an election and more.
+/// The timeout from a note's first attempt to its ack, which may include an election.
 const WRITE_LIMIT: Duration = Duration::from_secs(20);
 
 /// A device of the user.
@@ -36,7 +37,7 @@ impl Notes {
         Ok(Self { session, conversation: None })
     }
 
-    /// Writes one, again and again until it is acked, as every client does. Its number in the conversation.
+    /// Sends a note, retries until it is acked, and returns its `cseq`.
     pub async fn write(&mut self, number: u64) -> anyhow::Result<u64> {
         let mid: MessageId = format!("018f0000-0000-7000-8000-{number:012x}").parse()?;
         let end = Instant::now() + WRITE_LIMIT;
@@ -55,14 +56,14 @@ impl Notes {
         }
     }
 
-    /// The conversation that `other` has written to.
+    /// Uses the conversation that `other` has written to.
     #[must_use]
     pub fn follow(mut self, other: &Self) -> Self {
         self.conversation = other.conversation;
         self
     }
 
-    /// The number of the newest note that this device is shown.
+    /// The `cseq` of the newest note that this device can read.
     pub async fn newest(&mut self) -> anyhow::Result<u64> {
         let conversation = self.conversation.context("nothing was written yet")?;
         let command = Command::History { conversation, page: Page::Newest, limit: Some(1) };
@@ -72,7 +73,7 @@ impl Notes {
         }
     }
 
-    /// Asks until the server closes the connection. The code that it gave.
+    /// Sends requests until the server closes the connection, and returns the close code.
     pub async fn closed(&mut self, limit: Duration) -> anyhow::Result<u16> {
         await_condition("the server closes", limit, async || {
             match self.newest().await.map_err(anyhow::Error::downcast) {
@@ -84,7 +85,7 @@ impl Notes {
     }
 }
 
-/// No answer is better than an old one.
+/// Asserts that a read either failed or returned the newest note.
 #[track_caller]
 pub fn assert_not_stale(told: anyhow::Result<u64>, newest: u64) {
     match told {

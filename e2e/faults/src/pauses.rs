@@ -1,4 +1,4 @@
-//! What senders felt of moves, held against the hand-overs in the cells' logs: the figures of the benchmarks.
+//! Reports the benchmark figures of moves: the waits that senders saw, matched with the cutovers in the cells' logs.
 
 use std::time::Duration;
 
@@ -10,22 +10,23 @@ use tokio::time::sleep;
 
 use crate::{LocalCluster, Verdict};
 
-/// Of chat before the first wish: the planner knows the load by then.
+/// The warm-up before the first move, in which the planner measures the load.
 const SECONDS_BEFORE: f64 = 5.0;
 
 /// Longer than any benchmark waits for its moves.
 const SECONDS_MAX: f64 = 3_600.0;
 
-/// Waits that begin so soon after a hand-over count for it: sessions follow their users, and what was held comes all at once.
+/// A wait that begins this soon after a cutover is attributed to it: sessions move to the new cell, and held commands
+/// arrive in a burst.
 const AFTERMATH_MS: u64 = 250;
 
-/// The time between hand-overs is cut into parts that are about as long as one of them with its aftermath.
+/// The time between cutovers is divided into parts about as long as one cutover plus `AFTERMATH_MS`.
 const PART_MS: u16 = 300;
 
-/// No sender is to wait so long.
+/// The target: no sender should wait this long.
 const TARGET_MS: u64 = 100;
 
-/// A chat of so many messages a second in all, however late they are answered.
+/// An open-loop chat with a fixed total rate, regardless of response times.
 pub fn steady(target: Target, run: &str, senders: u32, rate: u32) -> Config {
     Config {
         load: Load::Open { inflight: 32, per_sender_per_s: f64::from(rate) / f64::from(senders) },
@@ -35,8 +36,8 @@ pub fn steady(target: Target, run: &str, senders: u32, rate: u32) -> Config {
     }
 }
 
-/// Does `moves` after the warm-up of a [`steady`] chat, which ends with them, and prints the figures. Errors if they fail, or no
-/// range has moved; panics if a promise was broken.
+/// Runs `moves` after the warm-up of a [`steady`] chat, then stops the chat and prints the figures. Returns an error if
+/// the moves fail or no range has moved. Panics if a guarantee was violated.
 pub async fn during(
     cluster: &mut LocalCluster,
     config: Config,
@@ -53,7 +54,7 @@ pub async fn during(
     let moves = async {
         progress.wait_for(|now| now.counters.acked >= warm).await?;
         let moved = moves(cluster).await;
-        // What follows the last hand-over counts for it.
+        // Waits just after the last cutover are attributed to it.
         sleep(Duration::from_millis(AFTERMATH_MS)).await;
         stopper.stop();
         moved
@@ -62,7 +63,7 @@ pub async fn during(
     let verdict = Verdict { report, stalls: probe.end()? };
     print!("{}", verdict.report.summary());
     let printed = hand_overs(cluster).and_then(|all| print(&verdict, &all[earlier..]));
-    // First: a step that takes too long, or a figure that cannot be had, must not hide a message that was lost.
+    // Checked first, so that a timeout or a missing figure cannot hide a lost message.
     verdict.assert_clean();
     moved.and(printed)
 }
@@ -83,7 +84,8 @@ fn print(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A hand-over waits for a calm moment, so it says little of the copies around it.
+/// Prints the waits from the first cutover to the last. A cutover waits for a quiet moment, so it does not show the
+/// cost of the copies around it.
 fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
     let ((first, _), (last, _)) = hand_overs.first().zip(hand_overs.last()).context("no range has moved")?;
     let longest = verdict.report.waits.longest_by_part_ms(*first..=*last, PART_MS);
@@ -103,8 +105,8 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
     Ok(())
 }
 
-/// When each ended, in Unix milliseconds, and how many it took, as the sources' logs say: also one that was called off, but none whose
-/// leader was killed in it.
+/// The end of each cutover in Unix milliseconds and its duration, from the sources' logs. Includes aborted cutovers,
+/// but not those during which the leader was killed.
 fn hand_overs(cluster: &LocalCluster) -> anyhow::Result<Vec<(u64, u64)>> {
     let mut all = Vec::new();
     for log in std::fs::read_dir(cluster.data().join("logs"))? {

@@ -1,4 +1,4 @@
-//! Processes by id: signals, and whether they live. Only ids that a cluster of this test reported come here.
+//! Signals processes and checks their state by PID. Only PIDs that this test's cluster reported are used.
 
 use std::fmt;
 use std::path::Path;
@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::wait::await_condition;
 
-/// A process that gets SIGKILL or SIGSTOP is gone or stopped in microseconds; a loaded machine takes longer.
+/// SIGKILL and SIGSTOP take effect in microseconds, or later on a loaded machine.
 const SIGNAL_LIMIT: Duration = Duration::from_secs(5);
 
 /// A process of a cluster under test.
@@ -35,13 +35,13 @@ impl Pid {
         Self(pid)
     }
 
-    /// Errors if the process is gone.
+    /// Fails if the process does not exist.
     pub fn signal(self, signal: Signal) -> anyhow::Result<()> {
         let raw = i32::try_from(self.0).ok().and_then(RawPid::from_raw).context("not a process id")?;
         kill_process(raw, signal).with_context(|| format!("failed to send {signal:?} to {self}"))
     }
 
-    /// SIGKILL; returns when the process is gone.
+    /// Sends SIGKILL, and waits until the process has exited.
     pub async fn kill(self) -> anyhow::Result<()> {
         self.signal(Signal::KILL)?;
         self.wait_gone(SIGNAL_LIMIT).await
@@ -62,7 +62,8 @@ impl Pid {
         self.signal(Signal::CONT)
     }
 
-    /// Neither gone nor a zombie. The first thread may be a zombie while others still hold the files and ports.
+    /// Whether the process exists and is not a zombie. The main thread may be a zombie while others still hold the
+    /// files and ports.
     pub fn is_alive(self) -> bool {
         let Ok(threads) = std::fs::read_dir(format!("/proc/{self}/task")) else { return false };
         let stats = threads.flatten().filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
@@ -82,7 +83,7 @@ impl Pid {
         .await
     }
 
-    /// How a process ended that its parent has not asked about yet, as wait(2) tells it: 0 after `exit(0)`.
+    /// The wait(2) status of a process that has exited but has not been reaped: 0 after `exit(0)`.
     pub fn wait_status(self) -> anyhow::Result<i32> {
         let stat = std::fs::read_to_string(format!("/proc/{self}/stat")).context("somebody else has asked already")?;
         anyhow::ensure!(!self.is_alive(), "{self} has not ended");
@@ -96,7 +97,7 @@ impl Pid {
     }
 }
 
-/// The name before it is in brackets and may hold anything.
+/// The state follows the process name, which is in parentheses and may contain any character.
 fn state_in(stat: &str) -> Option<char> {
     stat.rsplit_once(") ")?.1.chars().next()
 }

@@ -1,5 +1,5 @@
-//! A cell whose replicas live in networks of their own, so that they can be cut off from each other and still be reached by
-//! their clients. Founded as a [`LocalCluster`], then started anew at other addresses.
+//! A cell whose replicas run in separate network namespaces, so that they can be partitioned from each other while
+//! clients still reach them. It is bootstrapped as a [`LocalCluster`], and then restarted at other addresses.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -30,7 +30,7 @@ const REPLICAS: [&str; 3] = ["c0-0", "c0-1", "c0-2"];
 
 const START_LIMIT: Duration = Duration::from_secs(20);
 
-/// An election takes a second; a site that lost its leader looks longer.
+/// An election takes a second. A site that has lost its leader needs longer to find the new one.
 const ROLE_LIMIT: Duration = Duration::from_secs(20);
 
 /// Three replicas in three networks.
@@ -99,7 +99,7 @@ impl ScatteredCell {
         self.replicas.iter().map(|child| Pid::new(child.id())).collect()
     }
 
-    /// The site that leads, and is not `other_than`.
+    /// Waits for a leader that is not `other_than`, and returns its site.
     pub async fn leader(&self, limit: Duration, other_than: Option<Site>) -> anyhow::Result<Site> {
         await_condition("a site leads", limit, async || {
             for site in (0..REPLICAS.len() as Site).filter(|site| Some(*site) != other_than) {
@@ -112,7 +112,7 @@ impl ScatteredCell {
         .await
     }
 
-    /// Waits until a site says that it has this role.
+    /// Waits until a site reports this role.
     pub async fn wait_role(&self, site: Site, role: &str) -> anyhow::Result<()> {
         await_condition(&format!("site {site} is a {role}"), ROLE_LIMIT, async || {
             match self.has_role(site, role).await {
@@ -128,12 +128,12 @@ impl ScatteredCell {
         Ok(self.metric(site, &format!(r#"chatcells_raft_role{{role="{role}"}}"#)).await? == 1)
     }
 
-    /// Whether a site says that it hears no leader or no majority.
+    /// Whether a site reports that it cannot reach a leader or a quorum.
     pub async fn is_cut_off(&self, site: Site) -> anyhow::Result<bool> {
         Ok(self.metric(site, "chatcells_raft_cut_off").await? == 1)
     }
 
-    /// Waits until a site tells its operator that the cell can count on it, or that it cannot.
+    /// Waits until a site's admin status reports that it is caught up, or that it is not.
     pub async fn wait_counted_on(&self, site: Site, is_counted_on: bool) -> anyhow::Result<()> {
         let address = format!("{}:{ADMIN}", self.network.address(site));
         let admin = crate::admin::client(&self.data, ("local", "c0"), &address)?;
@@ -153,7 +153,7 @@ impl ScatteredCell {
         metrics::value(&format!("http://{}:{METRICS}/metrics", self.network.address(site)), name).await
     }
 
-    /// The end of a test that went well: nothing to print.
+    /// Marks the test as passed, so that no logs are printed.
     pub fn finish(mut self) {
         self.is_good = true;
     }

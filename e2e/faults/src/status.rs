@@ -1,4 +1,4 @@
-//! What `chatctl status -o json` says, parsed.
+//! The parsed output of `chatctl status -o json`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,7 +20,7 @@ pub struct Status {
     /// Release 0.1.0 reports none.
     #[serde(default)]
     pub gateways: Vec<Gateway>,
-    /// Ranges on their way.
+    /// The moves in progress.
     pub moves: Vec<Move>,
     /// The active feature level. Release 0.1.0 reports none.
     pub level: Option<Level>,
@@ -134,7 +134,7 @@ pub enum Role {
 }
 
 impl Status {
-    /// Errors if the text is not what the documentation of `status` promises.
+    /// Fails if the text does not match the documented format of `status`.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
         serde_json::from_str(text).with_context(|| format!("a status of another shape: {text}"))
     }
@@ -170,7 +170,7 @@ impl Status {
         self.gateways.iter().find(|gateway| gateway.name == name)
     }
 
-    /// The first cell's leader, if it has one and that one says so too.
+    /// The first cell's leader, if that replica also reports the leader role.
     pub fn leader(&self) -> Option<&Replica> {
         self.leader_of(&self.cells.first()?.name)
     }
@@ -184,7 +184,7 @@ impl Status {
         self.replicas().filter(|replica| replica.role == Role::Follower)
     }
 
-    /// Ready, every replica is a voter that lives, and every gateway is ready.
+    /// Whether the cluster is ready, every replica is a running voter, and every gateway is ready.
     pub fn is_whole(&self) -> bool {
         let votes = |replica: &Replica| matches!(replica.role, Role::Leader | Role::Follower) && replica.pid.is_some();
         let have_leaders = self.cells.iter().all(|cell| self.leader_of(&cell.name).is_some());
@@ -192,7 +192,7 @@ impl Status {
     }
 }
 
-/// One line: who is what.
+/// One line with the roles and conditions.
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ready: {}", self.ready)?;

@@ -84,7 +84,7 @@ impl BackupStore {
         self.root.path().join(name)
     }
 
-    /// Of the S3 server, whose bucket is `backups`.
+    /// The endpoint of the S3 server, whose bucket is `backups`.
     pub fn endpoint(&self) -> Option<&str> {
         self.seaweed.as_ref().map(|seaweed| seaweed.endpoint.as_str())
     }
@@ -97,7 +97,7 @@ impl BackupStore {
         self.path("backup.key")
     }
 
-    /// For a cluster that backs up to this store, and moves no range by itself.
+    /// Options for a cluster that backs up to this store and does not rebalance automatically.
     pub fn options(&self, replicas: u8) -> anyhow::Result<Options> {
         let endpoint = self.seaweed.as_ref().map(|seaweed| &seaweed.endpoint);
         // One object, so that a bucket is never named without its endpoint on loopback.

@@ -1,5 +1,5 @@
-//! The addresses and names of one test's network namespaces. They are the test's own for as long as it holds a lock, which the kernel
-//! takes back however the process ends; whoever gets the lock next removes what a killed run has left.
+//! The addresses and names of one test's network namespaces. A test owns them while it holds a file lock, which the
+//! kernel releases however the process exits. The next owner removes the leftovers of a killed run.
 
 use std::fs::{self, File, TryLockError};
 use std::io::ErrorKind;
@@ -14,7 +14,8 @@ const NETWORK: [u8; 2] = [198, 18];
 /// Where `ip netns` keeps its names.
 pub(crate) const NAMESPACES: &str = "/run/netns";
 
-/// Room for 64 links of two addresses, one device in this machine's own network, and any number of namespaces. Emptied when dropped.
+/// Has room for 64 links of two addresses, one device in the host's network, and any number of namespaces. Cleaned up
+/// on drop.
 #[derive(Debug)]
 pub(crate) struct Subnet {
     number: u8,
@@ -22,7 +23,7 @@ pub(crate) struct Subnet {
 }
 
 impl Subnet {
-    /// The first one that no running test has. Needs root.
+    /// Acquires the first subnet that no running test holds. Needs root.
     pub(crate) fn take() -> anyhow::Result<Self> {
         (0..=u8::MAX)
             .find_map(|number| Self::try_take(number).transpose())
@@ -42,7 +43,7 @@ impl Subnet {
         Ok(Some(subnet))
     }
 
-    /// All of its addresses, as a route names them.
+    /// The subnet in CIDR notation.
     pub(crate) fn prefix(&self) -> String {
         format!("{}/24", self.address(0))
     }
@@ -57,7 +58,7 @@ impl Subnet {
         self.address(4 * link + 2)
     }
 
-    /// The name for the device in this machine's own network; such names have 15 bytes at most.
+    /// The name of the device in the host's network. Device names have at most 15 bytes.
     pub(crate) fn device(&self) -> String {
         format!("chatcells{}", self.number)
     }
@@ -72,7 +73,7 @@ impl Subnet {
     }
 
     fn empty(&self) -> anyhow::Result<()> {
-        // Sockets keep a namespace for a while; without the device, the route to it is gone at once.
+        // Open sockets keep a namespace alive for a while. Deleting the device removes the route to it immediately.
         if self.has_device() {
             ip(&["link", "del", &self.device()])?;
         }
@@ -103,7 +104,7 @@ impl Drop for Subnet {
     }
 }
 
-/// Runs `ip`; what it says on failure is in the error.
+/// Runs `ip`. An error includes its output.
 pub(crate) fn ip(arguments: &[&str]) -> anyhow::Result<()> {
     crate::tool::run(Command::new("ip").args(arguments))
 }

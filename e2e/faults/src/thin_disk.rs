@@ -1,4 +1,4 @@
-//! A thinly provisioned disk: its file system takes writes for which the device then has no room, so that syncs fail.
+//! A thinly provisioned disk. Its file system accepts writes for which the device has no space, so that syncs fail.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub struct ThinDisk {
 }
 
 impl ThinDisk {
-    /// Makes one within this folder. Needs root, and loop devices.
+    /// Creates a disk in this folder. Needs root and loop devices.
     pub fn mount(within: &Path) -> anyhow::Result<Self> {
         let pool = SmallDisk::mount(within, SIZE_MIB)?;
         let (folder, image) = (within.join("disk"), within.join("image"));
@@ -35,19 +35,19 @@ impl ThinDisk {
         &self.folder
     }
 
-    /// From now on no block can be written that has only zeros.
+    /// Makes writes fail for every block that contains only zeros.
     pub fn exhaust(&self) -> anyhow::Result<()> {
         run(Command::new("fallocate").arg("--dig-holes").arg(&self.image))?;
         self.pool.fill()
     }
 
-    /// Every block can be written again.
+    /// Makes every block writable again.
     pub fn replenish(&self) -> anyhow::Result<()> {
         self.pool.free()
     }
 
-    /// The kernel forgets what it has cached, as when the machine starts again. No file may be open; a child that another
-    /// thread is starting has those that were, for a moment.
+    /// Drops the kernel's cache, as a reboot does. No file may be open. Unmounting is retried, because a child that
+    /// another thread is spawning briefly inherits open files.
     pub async fn remount(&self) -> anyhow::Result<()> {
         let unmounted = async || run(Command::new("umount").arg(&self.folder)).map_err(|error| format!("{error:#}"));
         await_condition("the disk is unmounted", HEAL_LIMIT, unmounted).await?;

@@ -1,4 +1,4 @@
-//! A small disk: a tmpfs mounted on a replica's folder, filled up and emptied at will.
+//! A small disk: a tmpfs on a replica's folder, which a test can fill and free.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -9,10 +9,10 @@ use anyhow::Context;
 
 use crate::tool::run;
 
-/// What takes the space that others should not have.
+/// The file that takes up the free space.
 const BALLAST: &str = "ballast";
 
-/// Written at a time, down to single bytes when space gets short.
+/// The size of each write. It is halved, down to one byte, as space runs out.
 const CHUNK: usize = 64 * 1024;
 
 /// A mounted tmpfs; unmounted when dropped.
@@ -44,14 +44,15 @@ impl SmallDisk {
         Ok(())
     }
 
-    /// Takes all but so much of the space that is left.
+    /// Fills the disk except for `free_mib` MiB.
     pub fn fill_but(&self, free_mib: u64) -> anyhow::Result<()> {
         self.fill()?;
         let ballast = File::options().write(true).open(self.ballast())?;
         Ok(ballast.set_len(ballast.metadata()?.len().saturating_sub(free_mib << 20))?)
     }
 
-    /// Gives the space back at once. Removing the file would not: a child that another thread is just starting may have it open.
+    /// Frees the space immediately. Removing the file might not, because a child that another thread is spawning may
+    /// have it open.
     pub fn free(&self) -> anyhow::Result<()> {
         File::options().write(true).open(self.ballast())?.set_len(0).context("failed to free the disk")
     }
@@ -67,7 +68,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Lazily, because a process of the cluster may still be on its way out.
+/// Unmounts lazily, because a process of the cluster may still be exiting.
 pub(crate) fn unmount(folder: &Path) {
     if let Err(error) = run(Command::new("umount").arg("--lazy").arg(folder)) {
         eprintln!("{error:#}");

@@ -1,10 +1,10 @@
-//! Runs one of the system's tools to its end.
+//! Runs a system tool to completion.
 
 use std::process::Command;
 
 use anyhow::Context;
 
-/// An error has the command and what it said.
+/// An error includes the command and its standard error.
 pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
     let output = command.output().with_context(|| format!("failed to start {command:?}; ./test installs it"))?;
     let said = String::from_utf8_lossy(&output.stderr);

@@ -1,4 +1,4 @@
-//! A few clients that send now and then, to see when a cell serves again.
+//! A few clients that send at a low rate, to detect when a cell serves again.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::wait::await_condition;
 
-/// Clients on each server: so many that most of them are silent when the leader dies, and speak soon after.
+/// Enough clients that most of them are idle when the leader dies, and send soon afterwards.
 const CLIENTS_PER_SERVER: u32 = 8;
 
-/// Of each client; together they send every few milliseconds, which is the resolution of what is measured.
+/// The interval per client. Together they send every few milliseconds, which is the resolution of the measurement.
 const BETWEEN_SENDS: Duration = Duration::from_millis(60);
 
-/// For connecting and for each answer; a client whose send is not answered in time asks again.
+/// The timeout for connecting and for each response. A client retries after a timeout.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
 const OPEN_LIMIT: Duration = Duration::from_secs(10);
@@ -31,13 +31,13 @@ const BODY_LEN: usize = 60;
 /// The clients; they stop when this is dropped.
 #[derive(Debug)]
 pub struct Trickle {
-    /// When the last one of the acked sends went out.
+    /// The send time of the newest acked message.
     acked: watch::Receiver<Option<Instant>>,
     _clients: JoinSet<()>,
 }
 
 impl Trickle {
-    /// `run` tells the users of several trickles apart.
+    /// `run` distinguishes the users of several trickles.
     pub async fn start(target: &Target, servers: Vec<SocketAddr>, run: u32) -> anyhow::Result<Self> {
         let (teller, acked) = watch::channel(None);
         let mut clients = JoinSet::new();
@@ -46,7 +46,7 @@ impl Trickle {
             for number in 0..CLIENTS_PER_SERVER {
                 let cast = Cast::new(&format!("trickle-{run}-{}", server.port()));
                 let client = Client { target: target.clone(), url: url.clone(), cast, number, acked: teller.clone() };
-                // A replica that has just been started takes no clients for a moment.
+                // A replica that has just started briefly refuses clients.
                 let session = await_condition("a client is served", OPEN_LIMIT, async || {
                     client.open().await.map_err(|error| format!("{error:#}"))
                 });
@@ -57,7 +57,7 @@ impl Trickle {
         Ok(Self { acked, _clients: clients })
     }
 
-    /// Waits for the ack of a send that went out after `moment`. How long after it the ack came.
+    /// Waits for the ack of a message that was sent after `moment`, and returns the time from `moment` to that ack.
     pub async fn wait_acked_after(&mut self, moment: Instant, limit: Duration) -> anyhow::Result<Duration> {
         let acked = self.acked.wait_for(|sent| sent.is_some_and(|sent| sent > moment));
         let came = timeout(limit, acked).await.context("nobody is served")?.map(|_| moment.elapsed());
@@ -81,7 +81,7 @@ impl Client {
         Ok(Session::open(opening).await?.0)
     }
 
-    /// Never ends; errors of a dying cell are what this waits out.
+    /// Sends forever, and retries through the errors of a failover.
     async fn send_on(self, mut session: Session) {
         for number in 0.. {
             sleep(BETWEEN_SENDS).await;
@@ -91,7 +91,7 @@ impl Client {
                     self.acked.send_modify(|last| *last = Some(last.map_or(sent, |last| last.max(sent))));
                 }
                 Ok(other) => eprintln!("a send was answered with {other:?}"),
-                // An election is on, mostly.
+                // Usually an election is in progress.
                 Err(Error::Refused(refusal)) if refusal.code.is_temporary() => {}
                 Err(Error::Refused(refusal)) => eprintln!("a send was refused: {refusal:?}"),
                 Err(_) => {

@@ -1,4 +1,5 @@
-//! How many clusters the tests of one process have at a time: most of a test is waiting, but two cores are soon busy.
+//! Limits how many clusters the tests of one process run at a time. Tests mostly wait, but two cores are soon
+//! saturated.
 
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
 
@@ -9,7 +10,7 @@ static CLUSTERS: Semaphore = Semaphore::const_new(CLUSTERS_MAX as usize);
 
 static STARTS: Mutex<()> = Mutex::const_new(());
 
-/// Kept while a cluster runs.
+/// Held while a cluster runs.
 #[derive(Debug)]
 pub(crate) struct Turn(#[expect(dead_code, reason = "gives the turn back when dropped")] SemaphorePermit<'static>);
 
@@ -18,7 +19,7 @@ impl Turn {
         Self::of(1).await
     }
 
-    /// Nobody else has a cluster.
+    /// Waits until no other cluster runs.
     pub(crate) async fn take_all() -> Self {
         Self::of(CLUSTERS_MAX).await
     }
@@ -28,7 +29,7 @@ impl Turn {
     }
 }
 
-/// Kept while a cluster starts: that takes the cores which the running ones leave.
+/// Held while a cluster starts, because a start uses all the CPU time that the running clusters leave.
 pub(crate) async fn to_start() -> MutexGuard<'static, ()> {
     STARTS.lock().await
 }

@@ -14,7 +14,7 @@ use crate::chatctl::Chatctl;
 use crate::cluster::Options;
 use crate::process::Pid;
 
-/// Between looks whether the process has ended.
+/// The interval between checks whether the process has exited.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
@@ -22,12 +22,12 @@ kind: ChatCluster
 metadata: { name: local }
 spec: { balance: manual }";
 
-/// A child process; whoever holds it ends it.
+/// A child process. Its owner must terminate it.
 #[derive(Debug)]
 pub(crate) struct Up(Child);
 
 impl Up {
-    /// Starts it; what it prints is appended to `log`, beside which a spec may be written.
+    /// Starts the process and appends its output to `log`. May write a spec file beside `log`.
     pub(crate) fn start(chatctl: &Chatctl, data: &Path, options: &Options, log: &Path) -> anyhow::Result<Self> {
         let Options { replicas, listen, arguments, environment, is_balanced_by_hand, .. } = options;
         let mut command = Command::new(chatctl.path());
@@ -49,7 +49,7 @@ impl Up {
         Pid::new(self.0.id())
     }
 
-    /// Errors if it has ended, which nobody asked for.
+    /// Fails if the process has exited unexpectedly.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
         match self.0.try_wait()? {
             None => Ok(()),
@@ -63,7 +63,7 @@ impl Up {
         Ok(())
     }
 
-    /// Waits for the end that it was asked for.
+    /// Waits for a clean exit after `chatctl down`.
     pub(crate) fn wait(&mut self, limit: Duration) -> anyhow::Result<()> {
         match self.ended_within(limit)? {
             Some(status) if status.success() => Ok(()),
@@ -72,7 +72,7 @@ impl Up {
         }
     }
 
-    /// SIGTERM, then SIGKILL: in every case it is gone afterwards, and so are its replicas.
+    /// Sends SIGTERM, and SIGKILL after `limit`. Either way, the process and its replicas exit.
     pub(crate) fn end(&mut self, limit: Duration) -> anyhow::Result<()> {
         if self.0.try_wait()?.is_some() {
             return Ok(());

@@ -1,14 +1,14 @@
-//! Waiting for a condition, with an end.
+//! Waits for a condition, with a timeout.
 
 use std::time::Duration;
 
 use anyhow::bail;
 use tokio::time::{Instant, sleep};
 
-/// Between two looks: short against the second within which a cell heals, long against the cost of a look.
+/// Short compared with the second in which a cell recovers, and long compared with the cost of a poll.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Looks until `look` finds something; what it found last is in the error.
+/// Calls `poll` until it succeeds. After a timeout, the error includes the last observation.
 pub async fn await_condition<T, L>(what: &str, limit: Duration, mut look: L) -> anyhow::Result<T>
 where
     L: AsyncFnMut() -> Result<T, String>,

@@ -1,4 +1,4 @@
-//! How long nobody is served when the leader dies: SIGKILL to the next acked send, many times.
+//! Measures the failover time repeatedly: from SIGKILL of the leader to the next acked send.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use e2e_faults::{HEAL_LIMIT, LocalCluster, Replica, metrics};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep, timeout};
 
-/// More than this is no failover but an outage.
+/// A longer interruption counts as an outage.
 const SERVED_LIMIT: Duration = Duration::from_secs(30);
 
-/// The resolution of the election's time.
+/// The resolution of the measured election time.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 #[derive(Debug, Parser)]
@@ -34,7 +34,7 @@ async fn main() -> anyhow::Result<()> {
         let survivors: Vec<_> = status.replicas().filter(|replica| replica.name != leader.name).cloned().collect();
         let clients = survivors.iter().map(|replica| replica.client).collect();
         let mut trickle = Trickle::start(&cluster.target().await?, clients, kill).await?;
-        // The first acks show that all is well before the kill.
+        // The first acks show that the cell is healthy before the kill.
         trickle.wait_acked_after(Instant::now(), SERVED_LIMIT).await?;
         let pid = cluster.pid(&leader.name).await?;
         let killed = Instant::now();
@@ -53,7 +53,7 @@ async fn main() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// How long after the kill a survivor says that it leads. One that won and does not serve yet says so, too.
+/// The time from the kill until a survivor reports the leader role, which it may do before it serves.
 async fn elected(survivors: &[Replica], killed: Instant) -> Duration {
     loop {
         for replica in survivors {

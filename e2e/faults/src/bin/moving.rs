@@ -1,4 +1,5 @@
-//! What the move of a large range costs its neighbours and its own users, and how fast it can be; with the checker on.
+//! Measures the speed of a large range's move, and its effect on latency in that range and in others. The checker is
+//! on.
 
 use std::time::Duration;
 
@@ -8,26 +9,26 @@ use e2e_faults::{LocalCluster, Options, pauses};
 use e2e_load::chat::{self, Config};
 use tokio::time::Instant;
 
-/// The range that moves. It is the first one, whose size [`LocalCluster::megabytes`] says.
+/// The range that moves. It is the first range, whose size [`LocalCluster::megabytes`] returns.
 const LARGE: &str = "0-4000000000000000";
 
-/// Each cell keeps a range of its own. The large one begins in the first of these.
+/// Each cell keeps one range throughout. The large range starts in the first of these cells.
 const CELLS: [(&str, &str); 2] =
     [("c1", "4000000000000000-8000000000000000"), ("c0", "8000000000000000-10000000000000000")];
 
-/// Conversations that the stored messages are in.
+/// The number of conversations that hold the stored messages.
 const STORED_PAIRS: u32 = 1_000;
 
-/// Who write to the range while it moves.
+/// The number of users that write to the range while it moves.
 const SENDERS: u32 = 200;
 
-/// A chat in another range. Of so many the median counts.
+/// The size of a chat in another range. The median of `NEIGHBOURS_CHATS` such chats is reported.
 const NEIGHBOURS: u32 = 100;
 const NEIGHBOURS_RATE: u32 = 1_000;
 const NEIGHBOURS_SECONDS: f64 = 6.0;
 const NEIGHBOURS_CHATS: usize = 3;
 
-/// For filling, a move or a removal: three gigabytes at the least rate of a copy.
+/// The timeout for filling, moving or cleaning up: enough for three gigabytes at the lowest copy rate.
 const STEP_LIMIT: Duration = Duration::from_secs(1_500);
 
 /// What the move of a large range costs, with the checker on
@@ -35,7 +36,7 @@ const STEP_LIMIT: Duration = Duration::from_secs(1_500);
 struct Cli {
     /// What to measure [default: all]
     figures: Vec<Figure>,
-    /// Of each cell
+    /// Replicas per cell
     #[arg(long, default_value_t = 3)]
     replicas: u8,
     /// Stored in the range before it moves
@@ -64,7 +65,7 @@ async fn main() -> anyhow::Result<()> {
         LocalCluster::start(Options { replicas, is_balanced_by_hand: true, ..Options::default() }).await?;
     let [(owner, _), (mut other, _)] = CELLS;
     cluster.scale(2).await?;
-    // There and back cuts it off its neighbour.
+    // Moving the large range away and back splits it from the adjacent range.
     for (cell, range) in CELLS.into_iter().chain([(other, LARGE), (owner, LARGE)]) {
         cluster.move_range(range, cell).await?;
     }
@@ -97,7 +98,7 @@ async fn fill(cluster: &mut LocalCluster, messages: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The copy is taken back afterwards.
+/// Measures latency in the other ranges without and with a copy, and then aborts the move.
 async fn neighbours(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     let [(source, _), (target, _)] = CELLS;
     let without = p99s_ms(cluster, "without").await?;
@@ -115,7 +116,7 @@ async fn neighbours(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     rest(cluster).await
 }
 
-/// Of send to ack in the chats of each cell, the lowest first.
+/// The p99 send-to-ack latencies of each cell's chats, in ascending order.
 async fn p99s_ms(cluster: &mut LocalCluster, name: &str) -> anyhow::Result<[Vec<f64>; 2]> {
     let mut all = [Vec::new(), Vec::new()];
     for number in 0..NEIGHBOURS_CHATS {
@@ -137,7 +138,7 @@ async fn pause(cluster: &mut LocalCluster, to: &str, rate: u32) -> anyhow::Resul
     pauses::during(cluster, config, async |cluster| cluster.move_range_within(LARGE, to, STEP_LIMIT).await).await
 }
 
-/// From the wish to the new owner. Every later move would be as fast.
+/// Measures the time from the request to the change of owner. The raised copy rate also applies to later moves.
 async fn speed(cluster: &mut LocalCluster, to: &str) -> anyhow::Result<()> {
     cluster.restart_with(&["--move-rate-mb", "1000"]).await?;
     rest(cluster).await?;
@@ -149,7 +150,7 @@ async fn speed(cluster: &mut LocalCluster, to: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A range comes to a cell only when what was left of it there is gone.
+/// Waits for the cleanup of all moves. A range can return to a cell only after its old rows there are deleted.
 async fn rest(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     let rests = |status: &e2e_faults::Status| (status.is_whole() && status.moves.is_empty()).then_some(());
     cluster.wait_for("no rows are left of a move", STEP_LIMIT, rests).await

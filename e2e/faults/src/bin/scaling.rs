@@ -1,4 +1,4 @@
-//! What senders feel while one cell becomes four and then two, with the checker on.
+//! Measures the latency that senders see while one cell scales to four and then to two. The checker is on.
 
 use clap::Parser;
 use e2e_faults::{LocalCluster, Options, pauses};
@@ -9,7 +9,7 @@ const SENDERS: u32 = 100;
 #[derive(Debug, Parser)]
 #[command(about)]
 struct Cli {
-    /// Of each cell
+    /// Replicas per cell
     #[arg(long, default_value_t = 3)]
     replicas: u8,
     /// Messages per second

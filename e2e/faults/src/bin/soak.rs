@@ -1,4 +1,4 @@
-//! Kills replicas for as long as wanted, the leader and a follower in turn, under a chat with the checker on.
+//! Kills the leader and a follower alternately for any number of rounds, under chat load with the checker on.
 
 use std::time::Duration;
 

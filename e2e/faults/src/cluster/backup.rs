@@ -1,4 +1,4 @@
-//! Backups and restores of a cluster, and the losses that call for them.
+//! Backups and restores of a cluster, and the faults that require a restore.
 
 use std::path::Path;
 use std::process::Output;
@@ -36,7 +36,7 @@ impl LocalCluster {
         expect_exit(self.command(&words.split(' ').collect::<Vec<_>>()), 1).await
     }
 
-    /// Waits until the backup is in order and has everything that the ledger has written.
+    /// Waits until the backup is healthy and contains all of the ledger's messages.
     pub async fn wait_stored(&mut self, ledger: &Ledger) -> anyhow::Result<Status> {
         let has_all = |cell: &Cell| cell.stored_until() >= Some(ledger.newest_in(|key| cell.owns(key)));
         let is_stored = |status: &Status| status.holds("BackedUp") && status.cells.iter().all(has_all);

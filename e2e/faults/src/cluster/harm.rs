@@ -1,4 +1,4 @@
-//! What is done to a cluster: to its processes, and to the folders of its replicas.
+//! Injects faults into a cluster's processes and its replicas' folders.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,15 +10,15 @@ use tokio::time::Instant;
 use super::{DOWN_LIMIT, HEAL_LIMIT, LocalCluster};
 use crate::folder;
 
-/// A replica that is as good as the others wins every second of them.
+/// An up-to-date replica wins about every second election.
 const ELECTIONS_MAX: u32 = 12;
 
-/// The kernel ends the replicas of an `up` that is gone.
+/// The kernel kills the replicas when their `up` process dies.
 const ORPHANS_LIMIT: Duration = Duration::from_secs(2);
 
 impl LocalCluster {
-    /// What happens to a replica's folder while no process uses it: the replica is stopped, then `change` is made, then
-    /// the replica gets SIGKILL, so that the `up` process starts it on what is there now. Returns when it was started.
+    /// Changes a replica's folder while no process uses it. Sends SIGSTOP, applies `change`, and sends SIGKILL, so that
+    /// `up` restarts the replica on the changed folder. Returns after the restart.
     pub async fn crash_with(
         &mut self,
         replica: &str,
@@ -33,12 +33,12 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// The loss of a replica's volume.
+    /// Deletes a replica's volume.
     pub async fn wipe(&mut self, replica: &str) -> anyhow::Result<()> {
         self.crash_with(replica, |folder| std::fs::remove_dir_all(folder).context("failed to remove the folder")).await
     }
 
-    /// The loss of several volumes at the same moment: none of them can help another one.
+    /// Deletes several volumes at the same moment, so that none of them can be rebuilt from another.
     pub async fn wipe_together(&mut self, replicas: &[&str]) -> anyhow::Result<()> {
         let mut pids = Vec::new();
         for replica in replicas {
@@ -62,7 +62,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// A copy of a replica's folder as it is at one moment: what a crash then would leave.
+    /// Copies a replica's folder at a single point in time, as a crash would leave it.
     pub async fn save(&mut self, replica: &str, copy: &Path) -> anyhow::Result<()> {
         let pid = self.pid(replica).await?;
         pid.stop().await?;
@@ -76,7 +76,7 @@ impl LocalCluster {
         self.crash_with(replica, |folder| folder::roll_back(folder, copy)).await
     }
 
-    /// Puts a copy where a replica's folder was.
+    /// Replaces a replica's folder with a copy.
     pub async fn restore(&mut self, replica: &str, copy: &Path) -> anyhow::Result<()> {
         self.crash_with(replica, |folder| {
             folder::empty(folder)?;
@@ -85,7 +85,8 @@ impl LocalCluster {
         .await
     }
 
-    /// SIGTERM. How long the replica took to end and its wait status; the `up` process looks away meanwhile.
+    /// Sends SIGTERM, and returns the time until the replica exited and its wait status. The `up` process is paused
+    /// meanwhile.
     pub async fn ask_to_end(&mut self, replica: &str) -> anyhow::Result<(Duration, i32)> {
         let pid = self.pid(replica).await?;
         let up = self.up.as_ref().context("the cluster is not up")?.pid();
@@ -101,7 +102,7 @@ impl LocalCluster {
         ended
     }
 
-    /// SIGKILL of the `up` process itself. Replicas must end with it; returns when they are gone.
+    /// Sends SIGKILL to the `up` process, and waits for the replicas, which must exit with it.
     pub async fn kill_up(&mut self) -> anyhow::Result<()> {
         let pids = self.pids().await?;
         let mut up = self.up.take().context("the cluster is not up")?;
@@ -112,7 +113,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// SIGKILL for the leaders of source and target of the next move that is seen copying.
+    /// Waits for a move that is copying, and kills the leaders of its source and target.
     pub async fn kill_both_ends(&mut self) -> anyhow::Result<()> {
         let under_way = self.wait_copying().await?;
         for cell in [under_way.from, under_way.to] {
@@ -123,7 +124,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Makes a replica lead, by killing whoever leads until it does: everything is then read from it.
+    /// Kills leaders until this replica is elected. All reads then come from it.
     pub async fn lead(&mut self, replica: &str) -> anyhow::Result<()> {
         for _ in 0..ELECTIONS_MAX {
             let leader = self.leader().await?;

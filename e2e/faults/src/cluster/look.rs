@@ -1,4 +1,4 @@
-//! What a cluster says of itself, and waiting for it to say something else.
+//! Reads a cluster's status, and waits for it to change.
 
 use std::time::Duration;
 
@@ -13,14 +13,14 @@ use crate::process::Pid;
 use crate::status::{Move, Replica, Status};
 use crate::wait::await_condition;
 
-/// An election takes a second; a status that asks a stopped process takes longer.
+/// An election takes a second. `status` takes longer if it queries a stopped process.
 const ELECTION_LIMIT: Duration = Duration::from_secs(20);
 
-/// From the wish to the first range on its way: cells are founded before.
+/// The timeout from a spec change to the first move, which includes bootstrapping new cells.
 const MOVE_LIMIT: Duration = Duration::from_secs(60);
 
 impl LocalCluster {
-    /// What `status` says now.
+    /// The current output of `status`.
     pub async fn status(&mut self) -> anyhow::Result<Status> {
         let status = self.chatctl.status(&self.data).await?.context("nothing runs here")?;
         self.seen.extend(status.replicas().filter_map(|replica| replica.pid));
@@ -29,7 +29,7 @@ impl LocalCluster {
         Ok(status)
     }
 
-    /// The size that `status` shows for the first range, in megabytes; `None` below one, and while no leader says it.
+    /// The size of the first range in `status`, in megabytes. `None` if it is below 1 MB or no leader reports it.
     pub async fn megabytes(&self) -> anyhow::Result<Option<f64>> {
         let table = self.chatctl.status_text(&self.data, &[]).await?.context("nothing runs here")?;
         let range = table.lines().skip_while(|line| !line.starts_with("RANGE")).nth(1);
@@ -40,7 +40,7 @@ impl LocalCluster {
         Ok(Some(size.parse::<f64>().with_context(|| format!("a size that is no number: {table}"))? * unit))
     }
 
-    /// Waits for a status that `accept` takes.
+    /// Waits for a status for which `accept` returns a value.
     pub async fn wait_for<T>(
         &mut self,
         what: &str,
@@ -57,12 +57,12 @@ impl LocalCluster {
         .await
     }
 
-    /// Ready, and every replica a voter.
+    /// Waits until the cluster is ready and every replica is a voter.
     pub async fn wait_whole(&mut self, limit: Duration) -> anyhow::Result<Status> {
         self.wait_for("all replicas are voters", limit, |status| status.is_whole().then(|| status.clone())).await
     }
 
-    /// Ready: a leader serves, whoever is missing.
+    /// Waits until the cluster is ready. Some replicas may be down.
     pub async fn wait_ready(&mut self) -> anyhow::Result<Status> {
         self.wait_for("a leader serves", ELECTION_LIMIT, |status| status.ready.then(|| status.clone())).await
     }
@@ -89,7 +89,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// A move whose range is being copied.
+    /// Waits for a move whose range is being copied.
     pub async fn wait_copying(&mut self) -> anyhow::Result<Move> {
         let copying = |status: &Status| status.moves.iter().find(|under_way| under_way.phase == "Copying").cloned();
         self.wait_for("a range is on its way", MOVE_LIMIT, copying).await
@@ -104,31 +104,31 @@ impl LocalCluster {
         self.wait_for(&what, ELECTION_LIMIT, |status| status.leader_of(cell).cloned()).await
     }
 
-    /// Any one of them.
+    /// Waits for any follower.
     pub async fn follower(&mut self) -> anyhow::Result<Replica> {
         self.wait_for("a follower", ELECTION_LIMIT, |status| status.leader().and(status.followers().next()).cloned())
             .await
     }
 
-    /// The process of a replica; waits for one.
+    /// Waits until a replica has a process, and returns its ID.
     pub async fn pid(&mut self, replica: &str) -> anyhow::Result<Pid> {
         let what = format!("{replica} has a process");
         self.wait_for(&what, ELECTION_LIMIT, |status| status.replica(replica).and_then(|replica| replica.pid)).await
     }
 
-    /// Another process than `old` leads: maybe the same replica, which may win the election that its death made necessary.
+    /// Waits for a leader whose process differs from that of `old`. It may be the same replica after a restart.
     pub async fn wait_new_leader(&mut self, old: &Replica) -> anyhow::Result<Replica> {
         let another = |status: &Status| status.leader().filter(|leader| leader.pid != old.pid).cloned();
         self.wait_for("a new leader", ELECTION_LIMIT, another).await
     }
 
-    /// Another process of a replica than `old`.
+    /// Waits until a replica has a process other than `old`.
     pub async fn wait_restarted(&mut self, replica: &str, old: Pid) -> anyhow::Result<Pid> {
         let another = |status: &Status| status.replica(replica)?.pid.filter(|pid| *pid != old);
         self.wait_for(&format!("{replica} was started again"), HEAL_LIMIT, another).await
     }
 
-    /// All processes of replicas that live.
+    /// The processes of all running replicas.
     pub async fn pids(&mut self) -> anyhow::Result<Vec<Pid>> {
         Ok(self.status().await?.replicas().filter_map(|replica| replica.pid).collect())
     }
@@ -141,7 +141,8 @@ impl LocalCluster {
         Ok(Target::new(urls, &key)?)
     }
 
-    /// The Rust client, as a device of this user at this replica. Its session is live: whatever is sent from now on comes as an event.
+    /// Connects the Rust client as a device of this user to this replica. The session is live on return, so every later
+    /// message arrives as an event.
     pub async fn connect(&mut self, user: &UserId, at: &Replica) -> anyhow::Result<(Client, Updates)> {
         let token = self.target().await?.token(user.as_str());
         let (client, mut events) =
@@ -154,7 +155,8 @@ impl LocalCluster {
         Ok((client, events))
     }
 
-    /// For asking a cell's leader what no planner would; the cell was never recovered.
+    /// An admin client of a cell's leader, for calls that the planner would not make. The cell must never have been
+    /// recovered.
     pub async fn admin_of(&mut self, cell: &str) -> anyhow::Result<cell_admin::Client> {
         let (cluster, address) = (self.status().await?.cluster, self.leader_of(cell).await?.admin.to_string());
         crate::admin::client(&self.data, (&cluster, cell), &address)

@@ -1,6 +1,6 @@
-//! A local cluster of real processes: `chatctl up` in a folder of its own, on free loopback ports.
+//! A local cluster of real processes: `chatctl up` in its own folder, on free loopback ports.
 //!
-//! Whatever happens in a test, the processes end with it; a test that fails prints the last status and the logs first.
+//! The processes always exit with the test. A failed test first prints the last status and the logs.
 
 mod backup;
 mod harm;
@@ -25,33 +25,34 @@ use crate::up::Up;
 
 pub use backup::expect_exit;
 
-/// From `up` to a leader: founding or recovery, with the checker and the compiler of the next test beside it.
+/// The timeout from `up` to a leader. Bootstrap or recovery may share the machine with a checker and a compiler.
 const START_LIMIT: Duration = Duration::from_secs(40);
 
-/// From a fault to three voters: back-off of the restart, 10 s without a sign of the old id, a snapshot, catching up.
+/// The timeout from a fault to three voters: the restart backoff, 10 s without contact from the old node ID, a
+/// snapshot, and catching up.
 pub const HEAL_LIMIT: Duration = Duration::from_secs(60);
 
-/// Every replica ends within 10 s when asked, all at the same time.
+/// All replicas shut down in parallel, each within 10 s.
 pub const DOWN_LIMIT: Duration = Duration::from_secs(20);
 
-/// Founding cells, moving ranges one after the other, removing what is left: beside a chat, on a busy machine.
+/// The timeout for bootstrapping cells, moving ranges one at a time and cleaning up, under chat load on a busy machine.
 const SCALE_LIMIT: Duration = Duration::from_secs(180);
 
 /// How a cluster is started.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub replicas: u8,
-    /// An existing data folder, or one that is to stay; otherwise a temporary one.
+    /// A data folder that exists or must outlive the cluster. Default: a temporary folder.
     pub data: Option<PathBuf>,
     /// Where clients connect.
     pub listen: IpAddr,
-    /// Further ones of `chatctl up`.
+    /// Additional arguments of `chatctl up`.
     pub arguments: Vec<String>,
-    /// Further variables of `chatctl up`.
+    /// Additional environment variables of `chatctl up`.
     pub environment: Vec<(&'static str, &'static str)>,
-    /// Nothing moves to even out the load; a cell that is empty is filled all the same.
+    /// Turns off automatic rebalancing. An empty cell still receives ranges.
     pub is_balanced_by_hand: bool,
-    /// No other test has a cluster meanwhile: for limits of time that a busy neighbour would break.
+    /// Prevents other tests from running a cluster at the same time, for time limits that their load would break.
     pub is_alone: bool,
     pub release: Release,
 }
@@ -78,17 +79,17 @@ pub struct LocalCluster {
     options: Options,
     data: PathBuf,
     up: Option<Up>,
-    /// Every replica's process that a status named.
+    /// Every process that has appeared in a status.
     seen: BTreeSet<Pid>,
     last_status: Option<Status>,
     is_good: bool,
-    /// Logs, and the data where the test named no folder.
+    /// Holds the logs, and the data unless the test chose a folder.
     folder: TempDir,
     _turn: Turn,
 }
 
 impl LocalCluster {
-    /// Three replicas in a temporary folder, ready.
+    /// Starts three replicas in a temporary folder, and waits until they are healthy.
     pub async fn of_three() -> anyhow::Result<Self> {
         Self::start(Options::default()).await
     }
@@ -101,7 +102,7 @@ impl LocalCluster {
         Ok(cluster)
     }
 
-    /// Starts and waits until the cluster is whole.
+    /// Starts and waits until the cluster is healthy.
     pub async fn start(options: Options) -> anyhow::Result<Self> {
         let chatctl = options.release.chatctl()?;
         let turn = if options.is_alone { Turn::take_all().await } else { Turn::take().await };
@@ -122,14 +123,15 @@ impl LocalCluster {
         Ok(cluster)
     }
 
-    /// `chatctl up` on the same data, after [`Self::down`] or [`Self::kill_up`]; waits until the cluster is whole.
+    /// Runs `chatctl up` on the same data after [`Self::down`] or [`Self::kill_up`], and waits until the cluster is
+    /// healthy.
     pub async fn up_again(&mut self) -> anyhow::Result<Status> {
         let _others_wait = turn::to_start().await;
         self.begin_up()?;
         self.wait_whole(START_LIMIT).await
     }
 
-    /// The same without waiting, for a cluster that will not be whole.
+    /// Runs `chatctl up` without waiting, for a cluster that will not become healthy.
     pub fn begin_up(&mut self) -> anyhow::Result<()> {
         anyhow::ensure!(self.up.is_none(), "the cluster is up already");
         let log = self.folder.path().join("up.log");
@@ -137,7 +139,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// `chatctl down`, and `up` with these further arguments from now on.
+    /// Runs `chatctl down` and `up`. These additional arguments also apply to all later starts.
     pub async fn restart_with(&mut self, arguments: &[&str]) -> anyhow::Result<Status> {
         self.down().await?;
         self.options.arguments.extend(arguments.iter().map(ToString::to_string));
@@ -148,7 +150,7 @@ impl LocalCluster {
         &self.data
     }
 
-    /// `chatctl` for this cluster, whose output is to be read; it ends when it is dropped.
+    /// A `chatctl` command for this cluster with piped output. Its process is killed on drop.
     pub fn command(&self, arguments: &[&str]) -> tokio::process::Command {
         self.chatctl.command(&self.data, arguments)
     }
@@ -158,37 +160,37 @@ impl LocalCluster {
         self.data.join(replica)
     }
 
-    /// Has so many cells, and waits until that is so and the load is even.
+    /// Scales to this many cells, and waits until scaling and rebalancing are complete.
     pub async fn scale(&mut self, cells: u32) -> anyhow::Result<()> {
         self.chatctl.scale(&self.data, cells, true, SCALE_LIMIT).await
     }
 
-    /// Asks for so many cells; the work goes on by itself.
+    /// Requests this many cells without waiting.
     pub async fn begin_to_scale(&mut self, cells: u32) -> anyhow::Result<()> {
         self.chatctl.scale(&self.data, cells, false, SCALE_LIMIT).await
     }
 
-    /// Has a range, as `chatctl move` takes it, go to a cell, and waits until it is there.
+    /// Moves a range, in the syntax of `chatctl move`, to a cell, and waits for completion.
     pub async fn move_range(&self, range: &str, to: &str) -> anyhow::Result<()> {
         self.move_range_within(range, to, SCALE_LIMIT).await
     }
 
-    /// The same for a large one.
+    /// Like [`Self::move_range`], with a timeout for a large range.
     pub async fn move_range_within(&self, range: &str, to: &str, limit: Duration) -> anyhow::Result<()> {
         self.chatctl.move_range(&self.data, range, to, true, limit).await
     }
 
-    /// Only asks for it; the work goes on by itself.
+    /// Requests a move without waiting.
     pub async fn begin_to_move(&self, range: &str, to: &str) -> anyhow::Result<()> {
         self.chatctl.move_range(&self.data, range, to, false, SCALE_LIMIT).await
     }
 
-    /// Has a cell go on without the volumes that are lost, and waits until it serves.
+    /// Recovers a cell that has lost volumes, and waits until it serves.
     pub async fn recover(&mut self, arguments: &str) -> anyhow::Result<()> {
         self.chatctl.recover(&self.data, arguments, HEAL_LIMIT).await
     }
 
-    /// `chatctl down`. How long it took.
+    /// Runs `chatctl down`, and returns how long it took.
     pub async fn down(&mut self) -> anyhow::Result<Duration> {
         let begin = Instant::now();
         self.chatctl.down(&self.data, DOWN_LIMIT).await?;
@@ -197,12 +199,12 @@ impl LocalCluster {
         Ok(begin.elapsed())
     }
 
-    /// The end of a cluster that is down already and did what it should.
+    /// Drops a cluster that is already down, without printing its logs.
     pub fn forget(mut self) {
         self.is_good = true;
     }
 
-    /// The end of a test that went well: nothing to print.
+    /// Stops the cluster of a test that passed, without printing its logs.
     pub async fn finish(mut self) -> anyhow::Result<()> {
         self.down().await?;
         self.is_good = true;
@@ -216,7 +218,7 @@ impl Drop for LocalCluster {
             eprintln!("{}", self.last_status.as_ref().map_or("no status".to_owned(), Status::to_string));
             eprintln!("{}", logs::tails(&[self.folder.path(), &self.data]));
         }
-        // Stopped ones could not end; without `up`, nobody else ends them.
+        // A stopped process cannot exit, and without `up` nothing else would kill the replicas.
         for pid in self.seen.iter().filter(|pid| pid.is_replica_of(&self.data)) {
             let sent = pid
                 .signal(Signal::CONT)

@@ -1,4 +1,4 @@
-//! People who edit, delete, react, answer, hide and let messages end while one leader after the other dies.
+//! Users edit, delete, react to, reply to, hide and expire messages while successive leaders are killed.
 
 use std::process;
 

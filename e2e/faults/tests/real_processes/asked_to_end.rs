@@ -1,4 +1,4 @@
-//! SIGTERM of the leader: it hands over, asks its clients to go, and ends; hardly anybody notices.
+//! On SIGTERM, a leader transfers leadership, asks its clients to reconnect, and exits with little interruption.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, metrics};
 use tokio::process::Command;
 use tokio::time::{Instant, timeout};
 
-/// What a replica may take to end when asked.
+/// The longest time that a replica may take to exit after SIGTERM.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// Leadership goes to a replica that has everything, without an election time-out.
+/// Leadership is transferred to an up-to-date replica, without an election timeout.
 const HAND_OVER_MAX: Duration = Duration::from_millis(1_500);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +69,7 @@ async fn a_leader_that_is_drained_hands_over_and_sends_its_clients_away_at_the_r
     let began = Instant::now();
     let drained = drain("peer.token").await?;
     assert!(drained.status.success(), "{drained:?}");
-    // A third of 160 clients, ten a second.
+    // The leader has a third of the 160 clients, and disconnects ten a second.
     assert!(began.elapsed() > Duration::from_secs(4), "all were gone after {:?}", began.elapsed());
     assert_eq!(metrics::value(&leader.metrics, r#"chatcells_raft_role{role="leader"}"#).await?, 0);
     let verdict = chat.end().await;

@@ -22,7 +22,8 @@ const PER_SENDER_PER_S: f64 = 0.5;
 /// The measured load follows a change with a time constant of 30 s, and must come within a tenth of it.
 const FOLLOW_LIMIT: Duration = Duration::from_secs(300);
 
-/// At the top and at the end: longer than both waiting periods, so that a wrong step would show.
+/// How long the size must be stable at the peak and at the end. It exceeds both waiting periods, so that a wrong step
+/// would show.
 const PLATEAU: Duration = Duration::from_secs(25);
 
 /// Far shorter than a waiting period, so that no size is missed.
@@ -77,7 +78,8 @@ async fn finish(run: Run) {
     assert!(report.history.messages >= report.total.acked, "the histories hold fewer than were acknowledged");
 }
 
-/// Waits until the cluster has had so many cells for a whole [`PLATEAU`], and appends each change of their number to `sizes`.
+/// Waits until the cluster has had this many cells for a whole [`PLATEAU`], and appends each change of their number to
+/// `sizes`.
 async fn follow(cluster: &mut LocalCluster, cells: usize, sizes: &mut Vec<usize>) -> anyhow::Result<()> {
     let (start, mut changed_at) = (Instant::now(), Instant::now());
     loop {

@@ -17,7 +17,7 @@ use crate::lost_cell::four_cells_with_pieces;
 
 const PAIRS: u32 = 100;
 
-/// Of the messages that fill a cell.
+/// The body length of the messages that fill a cell.
 const BODY_LEN: usize = 2_000;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,7 +128,7 @@ async fn fill(cluster: &mut LocalCluster, megabytes: u64) -> anyhow::Result<()> 
     load(Config { seconds: 86_400.0, verify: false, ..config }).await.map(drop)
 }
 
-/// In seconds, without the time limit of other tests' commands.
+/// Times a command in seconds, without the timeout that other tests' commands have.
 async fn time(cluster: &LocalCluster, arguments: &[&str]) -> anyhow::Result<f64> {
     let began = Instant::now();
     let output = cluster.command(arguments).output().await?;
@@ -136,7 +136,7 @@ async fn time(cluster: &LocalCluster, arguments: &[&str]) -> anyhow::Result<f64>
     Ok(began.elapsed().as_secs_f64())
 }
 
-/// Ends only with an error.
+/// Returns only on an error.
 async fn sample_lag(url: &str, lags: &mut Vec<f64>) -> anyhow::Result<()> {
     loop {
         let page = metrics::scrape(url).await?;

@@ -139,7 +139,7 @@ impl Rig {
     }
 }
 
-/// One way to the replica. A `host` parameter is the last byte of the client's address.
+/// A route to the replica. A `host` parameter is the last byte of the client's address.
 #[derive(Debug, Clone, Copy)]
 struct Route {
     address: SocketAddr,
@@ -197,7 +197,7 @@ impl Route {
         Ok(())
     }
 
-    /// A client that claims ever new addresses is limited, and its neighbour is not.
+    /// A client that forges a new address in each request is rate-limited, and another client is not.
     async fn limits_each_client(self, host: u8) -> anyhow::Result<()> {
         let is_served = async |host, claimed: usize| {
             let response = self.get(host, "/v1/cmd", &format!("X-Forwarded-For: 192.0.2.{claimed}\r\n")).await;

@@ -55,7 +55,7 @@ async fn a_single_replica_survives_a_kill_in_the_middle_and_shrinks_after_a_scal
     cluster.wait_whole(HEAL_LIMIT).await?;
     assert!(!copy.exists());
 
-    // This one fills the pages, so that what the next one frees is due to the scale-out.
+    // This compaction fills the pages, so that the space which the next one frees is due to the scale-out.
     cluster.run("compact").await?;
     let before = allocated(&cluster, "c0-0")?;
     chat.goes_on().await?;

@@ -1,4 +1,4 @@
-//! Volumes are replaced by earlier copies, as a snapshot tool does it, and no backup knows better.
+//! Volumes are replaced by earlier copies, as a snapshot tool does, and there is no backup with newer data.
 
 use e2e_faults::{Fate, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, folder};
 

@@ -1,4 +1,4 @@
-//! Damaged files on a replica's volume: said, set aside, rebuilt, never served.
+//! A replica with corrupt files reports them, quarantines them and is rebuilt. It never serves their data.
 
 use e2e_faults::folder::{Store, cut_short, flip_bytes};
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
@@ -22,7 +22,8 @@ async fn a_follower_whose_state_has_flipped_bits_is_rebuilt() -> anyhow::Result<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_whose_log_is_cut_short_is_rebuilt() -> anyhow::Result<()> {
-    // Its header and one page: the second half of the file is often unused, and losing that is no damage.
+    // Keeps the header and one page. The second half of the file is often unused, so losing only that would not corrupt
+    // it.
     heals_from(|folder| cut_short(&Store::Log.path(folder), 8 << 10)).await
 }
 

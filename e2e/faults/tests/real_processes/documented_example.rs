@@ -10,7 +10,7 @@ use e2e_faults::{LocalCluster, Options};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-/// A connection, a durable message, its own event: well below a second each.
+/// Connecting, storing a message and receiving its event each take far less than a second.
 const EXAMPLE_LIMIT: Duration = Duration::from_secs(15);
 
 #[tokio::test]
@@ -22,7 +22,7 @@ async fn the_client_s_example_sends_a_message_and_sees_it_arrive() -> anyhow::Re
     cluster.finish().await
 }
 
-/// What was said before it came, and what is said afterwards.
+/// The bot replies to messages that were sent before and after it connected.
 async fn the_bot_answers(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     let url = format!("ws://{}/v1/ws", cluster.follower().await?.client);
     let alice = Client::builder("laptop".parse()?).url(&url).token(token(cluster, "alice").await?).start().await?;
@@ -39,7 +39,7 @@ async fn the_bot_answers(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What somebody says next, and to which message.
+/// The next message from this user, and the `cseq` that it replies to.
 async fn next_answer(updates: &mut Updates, from: &UserId) -> anyhow::Result<(String, Cseq)> {
     while let Some(update) = updates.next().await {
         if let Update::Message(message) = update
@@ -58,7 +58,7 @@ async fn token(cluster: &LocalCluster, user: &str) -> anyhow::Result<String> {
     Ok(String::from_utf8(token.stdout)?.trim().to_owned())
 }
 
-/// Alice says hello to Bob, through a follower. What the example prints.
+/// Sends a greeting from Alice to Bob through a follower, and returns the example's output.
 pub(crate) async fn say_hello(cluster: &mut LocalCluster) -> anyhow::Result<String> {
     let follower = cluster.follower().await?;
     say_hello_through(cluster, &follower).await

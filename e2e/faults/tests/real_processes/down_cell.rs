@@ -1,4 +1,4 @@
-//! A cell is down while a bot has much to say there: its other conversations go on.
+//! A cell is down while a bot has many messages for it. The bot's other conversations continue.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const STRANDED: u64 = 100;
 /// After 3 s the cell counts as down. Less than the 10 s after which commands are refused anyway.
 const NOTICED_LIMIT: Duration = Duration::from_secs(8);
 
-/// For all further messages together, one after the other, on a machine that runs other tests too.
+/// The timeout for all further messages, sent sequentially on a machine that also runs other tests.
 const OTHERS_LIMIT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,7 +60,8 @@ async fn messages_for_a_cell_that_is_down_hold_up_no_others_and_arrive_in_order_
     cluster.finish().await
 }
 
-/// Gateways take a cell that answers for one that is up, and would let its commands fill every connection's places.
+/// Gateways treat a cell that responds as available, and would let its commands fill every connection's in-flight
+/// limit.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_without_a_majority_answers_not_even_what_needs_no_log() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
@@ -74,7 +75,7 @@ async fn a_leader_without_a_majority_answers_not_even_what_needs_no_log() -> any
         stream.write_all(format!("{path}?dev=phone HTTP/1.0\r\n{head}\r\n\r\n{body}").as_bytes()).await?;
         anyhow::Ok(BufReader::new(stream).lines())
     };
-    // Who has a stream is let in without a question to the cell.
+    // A device with an open stream is admitted without a request to the cell.
     let mut events = ask("GET /v1/sse", "").await?;
     while !events.next_line().await?.context("the stream has ended")?.contains(r#""t":"live""#) {}
     let is_answered = async || {
@@ -166,7 +167,7 @@ async fn a_backlog_is_counted_also_by_a_cell_that_has_started_since() -> anyhow:
     cluster.finish().await
 }
 
-/// Waits until all metrics of what one cell has for another are so.
+/// Waits until `accept` holds for all metrics of one cell's backlog for another.
 async fn backlog(from: &Cell, to: &str, what: &str, is_so: impl Fn(u64) -> bool) -> anyhow::Result<()> {
     let label = format!("{{cell=\"{to}\"}}");
     for name in [format!("waiting{label}"), format!("stalled_seconds{label}"), "due".to_owned()] {
@@ -192,12 +193,12 @@ pub(crate) fn users() -> impl Iterator<Item = UserId> {
     (0..1_000).map(|number| format!("user{number}").parse().expect("that is a user id"))
 }
 
-/// A user of one cell whose conversation with `bot` is at home in another.
+/// A user of one cell whose conversation with `bot` has another home cell.
 pub(crate) fn guest(bot: &UserId, of: &Cell, home: &Cell) -> Option<UserId> {
     users().find(|user| of.owns(user.placement()) && home.owns(ConversationId::direct(bot, user).home()))
 }
 
-/// Somebody whose conversation with `bot` is at home in this cell.
+/// A user whose conversation with `bot` has this home cell.
 fn partner(bot: &UserId, cell: &Cell) -> anyhow::Result<UserId> {
     let is_there = |user: &UserId| user != bot && cell.owns(ConversationId::direct(bot, user).home());
     users().find(is_there).with_context(|| format!("{} has no conversations", cell.name))

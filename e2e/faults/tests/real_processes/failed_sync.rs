@@ -1,4 +1,5 @@
-//! A sync that fails on a real file system. The process ends then; the next one trusts what it reads and has synced.
+//! A sync fails on a real file system, which makes the process exit. The next process trusts the data that it has read
+//! and synced.
 
 use cell_raft::seams::Volume;
 use cell_server::os::volume::FolderVolume;

@@ -1,4 +1,4 @@
-//! Another cluster's volume lies where a replica's own should be.
+//! A replica's volume is replaced by a volume of another cluster.
 
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, folder};
 

@@ -1,5 +1,5 @@
-//! A disk without space under one replica: of a follower, then of the leader. The cell goes on with the rest. And disks
-//! without room for logs, or for a range.
+//! The disk of a follower and then of the leader is full, and the cell continues with the other replicas. Also covers
+//! disks without space for logs or for a range.
 
 use e2e_faults::{BackupStore, Ledger};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, SmallDisk, may_adminis
 /// Room for the stores of a short chat, small enough to be filled in a moment.
 const DISK_MIB: u32 = 192;
 
-/// The full replica ends or refuses; if it led, another one takes over.
+/// The replica with the full disk exits or refuses writes. If it was the leader, another replica takes over.
 const FAILOVER_MAX: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]

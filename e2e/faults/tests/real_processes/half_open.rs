@@ -1,4 +1,4 @@
-//! Clients whose network vanishes: no packet says so. Their sessions are closed in time, and nobody else feels it.
+//! Clients silently lose their network. Their sessions are closed in time, and other clients are unaffected.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const CLOSED_WITHIN: Duration = Duration::from_secs(60);
 
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
-/// Nobody else waits for anything.
+/// Other clients must see no interruption.
 const GAP_MAX: Duration = Duration::from_millis(1_000);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,7 +53,7 @@ async fn sessions_whose_network_vanished_are_closed_and_others_do_not_feel_it() 
     cluster.finish().await
 }
 
-/// Closes with the verdict that two heartbeats went by in silence.
+/// Counts connections that were closed after two heartbeat periods of silence.
 const IDLE_CLOSES: &str = r#"chatcells_connections_closed_total{code="4000"}"#;
 
 async fn open(target: &Target, relay: SocketAddr, number: u64) -> anyhow::Result<Session> {

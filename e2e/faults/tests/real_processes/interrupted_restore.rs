@@ -1,4 +1,4 @@
-//! A restore meets other operations and crashes: a range move, and the death of `up` and all replicas.
+//! A restore coincides with a range move, or with a crash of `up` and all replicas.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -77,7 +77,7 @@ async fn lose_during_move(lost: &str, phase: &str) -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// Reads the record itself, because a phase can be shorter than a call of `status`.
+/// Reads `restore.json` directly, because a phase can be shorter than a call of `status`.
 async fn next_phase(cluster: &LocalCluster, seen: &BTreeSet<String>) -> anyhow::Result<String> {
     loop {
         let record: Value = serde_json::from_slice(&std::fs::read(cluster.data().join("restore.json"))?)?;

@@ -1,4 +1,4 @@
-//! SIGKILL of everything: of all three replicas at once, and of the `up` process that they belong to.
+//! SIGKILL of all three replicas at once, and of their `up` process.
 
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 use rustix::process::Signal;

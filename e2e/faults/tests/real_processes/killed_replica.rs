@@ -1,4 +1,4 @@
-//! SIGKILL of one replica: of the leader, of a follower.
+//! SIGKILL of the leader or of a follower.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options};
 /// The next leader serves within 1.3 s; the rest is for a machine that also runs the chat.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);
 
-/// Nobody waits for an election: only the clients of the dead gateway have to reconnect.
+/// There is no election. Only the clients of the killed replica have to reconnect.
 const NO_FAILOVER_MAX: Duration = Duration::from_millis(1_000);
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! All volumes of a cell are gone. It is restored into the running cluster, and the other cells keep what is theirs.
+//! All volumes of a cell are lost. It is restored into the running cluster, and the other cells keep their data.
 
 use anyhow::Context;
 use cell_types::{ConversationId, GroupHistory, UserId};
@@ -70,7 +70,8 @@ async fn a_cell_survives_the_loss_of_one_further_volume_in_each_other_cell() -> 
     cluster.wait_stored(&ledger).await?;
 
     cluster.wipe_together(&["c2-0", "c2-1", "c2-2", "c0-1", "c1-1", "c3-1"]).await?;
-    // The others rebuild their replicas and replace their own chains meanwhile. The pieces of c2 must outlast that.
+    // Meanwhile the other cells rebuild their replicas and replace their own chains. The pieces of c2 must survive
+    // that.
     let is_rebuilt = |status: &Status| status.followers().count() == 6;
     cluster.wait_for("the other cells are whole", HEAL_LIMIT, |status| is_rebuilt(status).then_some(())).await?;
     cluster.run("restore c2 --accept-loss").await?;
@@ -188,7 +189,7 @@ async fn an_erasure_is_repeated_in_the_restored_cell_and_spares_newer_messages_o
     cluster.finish().await
 }
 
-/// What is promised for a restore of these cells from the backup that a status describes.
+/// The guarantee for each message after these cells are restored from the backup that `before` describes.
 pub(crate) fn fate_after(before: &Status, lost: &[&str]) -> impl Fn(&Message) -> Fate {
     move |message| {
         let mut lost = before.cells.iter().filter(|cell| lost.contains(&cell.name.as_str()));

@@ -1,4 +1,4 @@
-//! The whole data folder is gone. A new cluster starts from the store.
+//! The whole data folder is lost. A new cluster starts from the store.
 
 use std::path::Path;
 

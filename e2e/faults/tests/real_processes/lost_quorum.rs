@@ -1,4 +1,4 @@
-//! Two of three volumes are gone for good. A person has the cell go on from the third one.
+//! Two of three volumes are lost permanently. An administrator recovers the cell from the third.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -24,7 +24,7 @@ async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()
     let left = cluster.leader().await?.name;
     let lost = ["c0-0", "c0-1", "c0-2"].into_iter().filter(|replica| *replica != left).collect::<Vec<_>>();
     cluster.wipe_together(&lost).await?;
-    // Nobody is left to confirm its next start.
+    // No peer is left to confirm the survivor's next start.
     cluster.ask_to_end(left.as_str()).await?;
     cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| status.says("QuorumLost").then_some(())).await?;
     cluster.recover("c0").await?;
@@ -73,7 +73,7 @@ async fn a_replica_that_has_missed_two_moves_gives_up_one_range_and_begins_the_o
     let mut cluster = LocalCluster::of_three().await?;
     cluster.scale(2).await?;
     let (alice, bob): (UserId, UserId) = ("alice".parse()?, "bob".parse()?);
-    // The conversation is at home with one of the two.
+    // The conversation has the placement key of one of the two users.
     let goes = ConversationId::direct(&alice, &bob).home();
     let comes = if goes == alice.placement() { bob.placement() } else { alice.placement() };
     bring(&mut cluster, [(goes, "c1"), (comes, "c0")]).await?;
@@ -131,7 +131,7 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     let mut cluster =
         LocalCluster::start(Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
     cluster.scale(3).await?;
-    // A cell that has nothing would be filled.
+    // The planner would move ranges to an empty cell.
     bring(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
     cluster.move_range("2-10000000000000000", "c0").await?;
     let gateway = cluster.leader_of("c1").await?;
@@ -142,7 +142,7 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     bring(&mut cluster, [(key, "c1"), (key, "c2"), (key, "c0")]).await?;
     cluster.scale(2).await?;
 
-    // Now c1 is the only one that knows of the round trip, and only of its first two moves.
+    // At this point only c1 knows of the round trip, and only of its first two moves.
     cluster.down().await?;
     folder::roll_back(&cluster.folder_of("c0-0"), copy.path())?;
     cluster.up_again().await?;
@@ -182,7 +182,7 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
     }
     let status = cluster.up_again().await?;
 
-    // A replica ends when it has sent its clients away: so the leader, which has none, would be the first.
+    // A replica exits after disconnecting its clients, so the leader, which has none, would exit first.
     let (leader, mut clients) = (cluster.leader_of("c1").await?.name, Vec::new());
     let replicas = status.cells.iter().filter(|cell| cell.name == "c1").flat_map(|cell| &cell.replicas);
     for (number, follower) in replicas.filter(|replica| replica.name != leader).cycle().take(40).enumerate() {
@@ -212,7 +212,7 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
     cluster.finish().await
 }
 
-/// The status leaves out a range that another cell owns by a later epoch; the cell's own metrics count it.
+/// The status omits a range that another cell owns with a later epoch, but the cell's own metrics count it.
 async fn owns_only_what_is_its_own(cluster: &mut LocalCluster, name: &str) -> anyhow::Result<()> {
     let leader = cluster.leader_of(name).await?;
     await_condition("no range has two owners", HEAL_LIMIT, async || {
@@ -228,14 +228,14 @@ async fn owns_only_what_is_its_own(cluster: &mut LocalCluster, name: &str) -> an
     .await
 }
 
-/// A replica that ends in order writes a checkpoint, which a young cell has none of otherwise.
+/// A clean shutdown writes a checkpoint, which a new cell does not have otherwise.
 async fn save_checkpointed(cluster: &mut LocalCluster, replica: &str, copy: &Path) -> anyhow::Result<()> {
     cluster.ask_to_end(replica).await?;
     cluster.wait_whole(HEAL_LIMIT).await?;
     cluster.save(replica, copy).await
 }
 
-/// Single keys to these cells, unless they are there.
+/// Moves each key to its cell, unless it is already there.
 async fn bring<const N: usize>(cluster: &mut LocalCluster, keys: [(PlacementKey, &str); N]) -> anyhow::Result<()> {
     for (key, to) in keys {
         if !cluster.status().await?.cells.iter().any(|cell| cell.name == to && cell.owns(key)) {

@@ -1,4 +1,4 @@
-//! A replica's folder is gone: of a follower, of the leader. It heals by itself, and holds everything again.
+//! The folder of a follower or of the leader is lost. The replica is rebuilt automatically, with all data.
 
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 

@@ -1,4 +1,5 @@
-//! Clusters of real processes under load, each hurt in one way, with a checker that counts what was lost, doubled or reordered.
+//! Clusters of real processes under load. Each test injects one kind of fault, and a checker counts lost, duplicated
+//! and reordered messages.
 
 mod amended;
 mod asked_to_end;

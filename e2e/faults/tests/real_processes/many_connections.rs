@@ -17,16 +17,16 @@ use tokio::time::{Instant, sleep, timeout};
 const CONNECTIONS_DEFAULT: u32 = 2_000;
 const CONNECTIONS_MAX: u32 = 1_000_000;
 
-/// Of a gateway or load process. With 20,000 descriptors, this leaves room for the clients of a failed gateway.
+/// Per gateway or load process. With 20,000 file descriptors, this leaves room for the clients of a failed gateway.
 const CONNECTIONS_PER_PROCESS: u32 = 15_000;
 
 /// An idle client pings this often, so a window of this length contains one ping of each.
 const HEARTBEAT: Duration = Duration::from_secs(25);
 
-/// Of all pairs together, which take turns.
+/// The total rate of all pairs, which send in turn.
 const MESSAGES_PER_S: u32 = 500;
 
-/// For each step. All processes share one machine.
+/// The timeout for each step. All processes share one machine.
 const STEP_LIMIT: Duration = Duration::from_secs(300);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -105,7 +105,7 @@ async fn timed<T>(what: &str, step: impl Future<Output = anyhow::Result<T>>) -> 
     Ok(output)
 }
 
-/// Opens the sessions in worker processes. They stay idle until [`Crowd::start`].
+/// Opens the sessions in worker processes. They stay idle until [`Workers::start`].
 async fn connect(target: &Target, connections: u32) -> anyhow::Result<Team> {
     let pairs = connections / 2;
     let limit_ms = u64::try_from(STEP_LIMIT.as_millis())?;
@@ -115,7 +115,7 @@ async fn connect(target: &Target, connections: u32) -> anyhow::Result<Team> {
         seconds: 10.0 * STEP_LIMIT.as_secs_f64(),
         connect_limit_ms: limit_ms,
         tail_limit_ms: limit_ms / 2,
-        // A client also pings when it has heard nothing for this long.
+        // A client also pings when it has received nothing for this long.
         answer_limit_ms: u64::try_from(HEARTBEAT.as_millis())?,
         ..Config::new(target.clone(), "crowd", pairs)
     };
@@ -218,7 +218,7 @@ impl Role {
 }
 
 impl Usage {
-    /// Of each role, over one heartbeat period.
+    /// Measures each role's usage over one heartbeat period.
     async fn measure(roles: &[Role]) -> anyhow::Result<Vec<Self>> {
         let sample = || roles.iter().map(Role::sample).collect::<anyhow::Result<Vec<_>>>();
         let (before, began) = (sample()?, Instant::now());

@@ -1,11 +1,12 @@
-//! A small and a large group are written to while their homes and those of their members move to and fro.
+//! A small and a large group receive messages while the groups and their members move back and forth between cells.
 
 use std::cell::Cell;
 
 use e2e_faults::{LocalCluster, Options};
 use e2e_load::modes::group;
 
-/// With the writer: messages themselves reach the members of the one, and heads those of the other.
+/// Group sizes, including the sender. Members of the small group receive the messages, and members of the large group
+/// receive heads.
 const MEMBERS: [u32; 2] = [40, 300];
 
 const QUARTERS: [&str; 4] = [
@@ -15,7 +16,7 @@ const QUARTERS: [&str; 4] = [
     "c000000000000000-10000000000000000",
 ];
 
-/// Each but the first takes every group and every user to the other cell.
+/// Each swap but the first moves every group and every user to the other cell.
 const SWAPS_MIN: u32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -45,7 +46,7 @@ async fn members_hear_of_every_message_once_and_in_order_while_ranges_move() -> 
     };
     let shuffle = async {
         for [one, other] in [["c1", "c0"], ["c0", "c1"]].into_iter().cycle().take_while(|_| !is_written.get()) {
-            // In quarters: a cell that is left empty would be filled by the planner.
+            // Moves quarters, because the planner would move ranges to a cell that is left empty.
             for (range, to) in QUARTERS.into_iter().zip([one, other, one, other]) {
                 cluster.move_range(range, to).await?;
             }

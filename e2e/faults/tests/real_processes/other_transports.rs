@@ -1,4 +1,4 @@
-//! Clients without a WebSocket: they lose nothing when their replica dies, and cost a server little more.
+//! Clients without a WebSocket lose nothing when their replica dies, and cost the server only a little more.
 
 use std::time::Duration;
 
@@ -6,12 +6,12 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 use e2e_load::measure::ProcessSample;
 use e2e_load::net::Transport;
 
-/// Messages for which it is measured: some seconds' worth.
+/// The number of messages measured, which take a few seconds.
 const MEASURED: u64 = 1_500;
 const MEASURED_LIMIT: Duration = Duration::from_secs(60);
 
-/// What a message may cost a server's processor against the same message over a WebSocket. Streams take less than 1.3 and polls less
-/// than 3 times as much where nothing else runs (docs/reference/performance.md).
+/// The highest allowed server CPU time per message, relative to a WebSocket. On an otherwise idle machine, streams take
+/// less than 1.3 times and polls less than 3 times as much (docs/reference/performance.md).
 const STREAM_MAX: f64 = 2.0;
 const POLL_MAX: f64 = 3.0;
 

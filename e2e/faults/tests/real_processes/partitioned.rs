@@ -1,4 +1,4 @@
-//! Cuts in the network between replicas; clients reach all of them. Needs root, for network namespaces.
+//! Network partitions between replicas, while clients reach all of them. Needs root, for network namespaces.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use e2e_faults::{Chat, Notes, ScatteredCell, may_administer};
 /// The next leader serves within 1.3 s; the rest is for a machine that also runs the chat.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);
 
-/// Two of three go on without an election.
+/// Two of the three replicas continue without an election.
 const NO_FAILOVER_MAX: Duration = Duration::from_millis(1_000);
 
 const ELECTION_LIMIT: Duration = Duration::from_secs(20);
 
-/// The last client goes after 33 s.
+/// The last client is disconnected after 33 s.
 const SENT_AWAY_LIMIT: Duration = Duration::from_secs(40);
 
 /// Notes that the old leader does not know of.
@@ -99,7 +99,7 @@ async fn a_follower_that_does_not_hear_the_leader_does_not_depose_it() -> anyhow
     let leader = cell.leader(ELECTION_LIMIT, None).await?;
     let term = cell.term(leader).await?;
 
-    // The third one still hears both, and knows that there is a leader.
+    // The third replica still reaches both, and knows that there is a leader.
     cell.network.cut_one_way(leader, (leader + 1) % 3)?;
     chat.acks(4_000, Duration::from_secs(30)).await?;
     assert_eq!(cell.term(leader).await?, term, "there was an election");

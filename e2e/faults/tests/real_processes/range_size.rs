@@ -1,10 +1,10 @@
-//! The size of a range, by which the planner weighs it, is known without a pause: also to a leader that has only just started.
+//! The size of a range, by which the planner weighs it, is always available, even from a leader that has just started.
 
 use std::time::Duration;
 
 use e2e_faults::{Chat, LocalCluster, Options, await_condition};
 
-/// Of 80 users: some 8 MB.
+/// With 80 users, this stores about 8 MB.
 const MESSAGES_PER_USER: u32 = 100;
 
 /// Sizes are those of the last checkpoint, and a quiet cell writes one after 30 s.

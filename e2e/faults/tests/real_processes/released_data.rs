@@ -197,7 +197,7 @@ fn conversations(response: &Value) -> impl Iterator<Item = &Value> {
     response["convs"].as_array().into_iter().flatten()
 }
 
-/// By the recorded history.
+/// Counts the unread messages in the recorded history.
 fn count_unread(listed: &Value, queries: &[Query], now_ms: u64) -> anyhow::Result<usize> {
     let history = queries.iter().find(|query| query.command == json!({"t": "hist", "conv": listed["conv"]}));
     let messages = history.and_then(|query| query.response["msgs"].as_array()).context("no history was recorded")?;

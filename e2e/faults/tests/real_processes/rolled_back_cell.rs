@@ -1,4 +1,5 @@
-//! All volumes of a cell are replaced by earlier copies. It stops where the store or another cell knows better.
+//! All volumes of a cell are replaced by earlier copies. The cell stops if the store or another cell has seen newer
+//! data.
 
 use e2e_faults::{BackupStore, Fate, Ledger, LocalCluster, Options};
 

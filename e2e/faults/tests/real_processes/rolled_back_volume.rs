@@ -1,4 +1,4 @@
-//! A replica's folder is put back from an earlier copy: it forgot what it had voted for and acked.
+//! A replica's folder is restored from an earlier copy, so it has lost its later votes and acks.
 
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 
@@ -11,7 +11,7 @@ async fn a_replica_that_was_put_back_from_a_copy_is_found_out_and_rebuilt() -> a
 
     let replica = cluster.follower().await?.name;
     cluster.save(&replica, copies.path()).await?;
-    // A start later, the copy is of an earlier life of the replica.
+    // After a restart, the copy belongs to an earlier boot of the replica.
     let pid = cluster.pid(&replica).await?;
     pid.kill().await?;
     cluster.wait_restarted(&replica, pid).await?;

@@ -1,4 +1,4 @@
-//! Cells come and go while people chat: ranges move under load, and whoever has to do with a move is killed in the middle of it.
+//! Cells are added and removed under chat load, and the participants of a move are killed in the middle of it.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, await_condition}
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
 
-/// Of 80 users: some 30 MB, half of which take seconds to copy at the default rate.
+/// With 80 users, this stores about 30 MB. Half of that takes seconds to copy at the default rate.
 const MESSAGES_PER_USER: u32 = 400;
 
-/// A planned move is felt by nobody; the rest is for a machine on which four cells and the chat share two cores.
+/// A planned move causes no noticeable pause. The margin is for four cells and the chat sharing two cores.
 const PLANNED_MAX: Duration = Duration::from_millis(1_500);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,7 +63,7 @@ async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> an
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
-    // To a new cell, and from one that is to end.
+    // Covers a move to a new cell, and a move from a cell that is being decommissioned.
     for (victim, cells) in ["source", "target", "up"].into_iter().flat_map(|victim| [(victim, 2), (victim, 1)]) {
         cluster.begin_to_scale(cells).await?;
         let Move { from, to, .. } = cluster.wait_copying().await?;
@@ -92,7 +92,7 @@ async fn people_see_the_load_and_how_far_a_move_is() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let chat = Chat::start(&mut cluster).await?;
-    // Begun before there is a move, so the first picture cannot have it.
+    // Started before the move, so its first output cannot show it.
     let mut watch = cluster.command(&["status", "--watch"]).spawn()?;
     let mut watched = BufReader::new(watch.stdout.take().expect("it is piped")).lines();
     timeout(HEAL_LIMIT, watched.next_line()).await??;

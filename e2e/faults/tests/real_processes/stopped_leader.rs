@@ -1,4 +1,4 @@
-//! SIGSTOP of the leader for 5 s: it wakes up in a world that has another leader, and believes it still leads.
+//! SIGSTOP of the leader for 5 s. It resumes after another leader was elected, and still considers itself the leader.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use e2e_faults::notes::assert_not_stale;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Notes};
 use tokio::time::{Instant, sleep_until};
 
-/// Long after every lease and election time-out.
+/// Much longer than every lease and election timeout.
 const STOPPED: Duration = Duration::from_secs(5);
 
 /// Notes that the old leader does not know of.
@@ -35,7 +35,7 @@ async fn a_leader_that_slept_for_five_seconds_loses_nothing_and_serves_nothing_s
         assert_eq!(writer.write(number).await?, number);
     }
     sleep_until(wakes).await;
-    // The question lies in the old leader's socket when it wakes up, before any news of the others.
+    // The request is already in the old leader's socket when it resumes, before any message from its peers.
     let (told, resumed) = tokio::join!(reader.newest(), async { sleeper.resume() });
     resumed?;
     assert_not_stale(told, MISSED);

@@ -7,7 +7,7 @@ use e2e_faults::collector::Collector;
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition};
 use tokio::net::TcpListener;
 
-/// With `spec.tracing` for every command.
+/// Starts a cluster whose `spec.tracing` samples every command.
 async fn traced(collector: &TcpListener, mut options: Options) -> anyhow::Result<LocalCluster> {
     let file = tempfile::NamedTempFile::new()?;
     let spec = format!("{{ tracing: {{ endpoint: 'http://{}', sampleRatio: 1 }} }}", collector.local_addr()?);

@@ -1,4 +1,4 @@
-//! Whoever collects a replica's log has stopped reading, as a container runtime does whose disk is full.
+//! The reader of a replica's log stalls, as a container runtime with a full disk does.
 
 use e2e_faults::{HEAL_LIMIT, LoneReplica, await_condition, metrics};
 

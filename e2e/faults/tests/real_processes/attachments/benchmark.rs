@@ -27,7 +27,7 @@ async fn transfers_against_curl_to_seaweedfs() -> anyhow::Result<()> {
     let source = rig.path("source").display().to_string();
     std::fs::write(&source, noise(size, 1))?;
 
-    // First, while the allocator holds no memory of earlier transfers.
+    // Measured first, while the allocator holds no memory from earlier transfers.
     let (replica, mut uploads) = (rig.cluster.pid("c0-0").await?, JoinSet::new());
     let before = resident_mib(replica)?;
     for _ in 0..CONCURRENT_UPLOADS {

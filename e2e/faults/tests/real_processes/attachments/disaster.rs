@@ -1,4 +1,5 @@
-//! The store and its key bring back the whole cluster, and no other cluster harms its backup or its attachments.
+//! The store and its key suffice to restore the whole cluster, and no other cluster can damage its backup or its
+//! attachments.
 
 use e2e_faults::{
     BackupStore, Chatctl, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, await_condition, expect_exit, folder,
@@ -12,7 +13,7 @@ use crate::lost_cluster::wait_done;
 async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() -> anyhow::Result<()> {
     let store = BackupStore::in_folder()?;
     let url = format!("file://{}", store.folder().display());
-    // Only the stop itself can store the last message in time.
+    // With this interval, only the shutdown can back up the last message in time.
     let backup = json!({"store": url, "keyFile": store.key_file(), "intervalS": 300});
     let spec = json!({"backup": backup, "permissions": {"createGroups": false}, "tokens": {"signIn": false}});
     let mut rig = Rig::start(spec, None, Options { replicas: 1, ..Options::default() }).await?;

@@ -1,4 +1,4 @@
-//! What an erasure finds, what it leaves on the disks, and what it keeps out afterwards.
+//! An erasure finds all of a user's text, leaves none on disk, and blocks its re-import.
 
 use e2e_faults::{Options, folder};
 use serde_json::json;

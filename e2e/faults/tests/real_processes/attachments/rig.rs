@@ -137,7 +137,7 @@ impl Rig {
         )
     }
 
-    /// Waits until the store has so many objects of the file.
+    /// Waits until the store has `count` objects of the file.
     pub(super) async fn await_objects(&self, file: &File, count: usize) -> anyhow::Result<()> {
         await_condition(&format!("the file has {count} objects"), HEAL_LIMIT, async || {
             let mut objects = self.store.list(None, 1_000).await.map_err(|error| error.to_string())?;

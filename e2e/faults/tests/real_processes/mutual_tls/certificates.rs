@@ -14,7 +14,7 @@ pub(crate) const EXPIRY: (i32, u64) = (2100, 4_102_444_800);
 
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
-/// Both in PEM.
+/// A certificate and its key, both in PEM.
 pub(crate) struct Leaf {
     pub(crate) certificate: String,
     pub(crate) key: String,
@@ -47,7 +47,7 @@ impl Authority {
 pub(crate) trait Edit {
     fn set(&mut self, name: &str, content: impl ToString) -> &mut Self;
 
-    /// Edits the peer token, and takes this many steps of its rotation. The second one ends it.
+    /// Edits the peer token, and takes this many steps of its rotation. The second step completes it.
     fn rotate_token(&mut self, desired: &str, steps: usize) -> anyhow::Result<&mut Self>;
 
     fn mode(&mut self, mode: Mode) -> &mut Self {

@@ -40,7 +40,7 @@ async fn tls_is_switched_and_everything_is_rotated_under_load_without_a_refused_
         for half in HALVES {
             deliver(&mut cluster, &half, secret).await?;
             chat.acks(acks, HEAL_LIMIT).await?;
-            // Each replica's view reaches the other half at the first attempt.
+            // Each replica's key files let it call the other half at the first attempt.
             for (caller, callee) in HALVES[0].into_iter().zip(HALVES[1]).flat_map(|(a, b)| [(a, b), (b, a)]) {
                 let status = cluster.admin_with(callee, cluster.secret_of(caller)?)?.status().await;
                 status.with_context(|| format!("the files of {caller} do not reach {callee}"))?;
