@@ -136,7 +136,7 @@ impl Api {
         Ok(Self { key: key.to_owned(), url, replicas, headers: Vec::new(), client })
     }
 
-    /// Calls the replica with this index, modulo their number. The order is that of [`World::gateways`].
+    /// Calls the replica with this index, modulo their number. The order is that of [`Fixture::gateways`].
     pub fn at(&self, index: usize) -> Self {
         Self { url: self.replicas[index % self.replicas.len()].api.clone(), ..self.clone() }
     }

@@ -1,4 +1,4 @@
-//! Runs checks at the same time and says which do not hold.
+//! Runs checks concurrently, and reports those that fail.
 
 use std::future::Future;
 use std::time::Duration;
@@ -9,15 +9,15 @@ use tokio::time::{Instant, timeout};
 
 use crate::World;
 
-/// The longest check waits for a refusal after 10 s; anything beyond this hangs.
+/// The longest check waits 10 s for a refusal. A check that exceeds this limit has hung.
 const CHECK_LIMIT: Duration = Duration::from_secs(40);
 
-/// Runs a check that may not meet the others.
+/// Runs a check that must not overlap with others.
 pub async fn alone<Running>(running: Running) -> anyhow::Result<()>
 where
     Running: Future<Output = anyhow::Result<()>>,
 {
-    // The name of a future is that of its function and a mark.
+    // A future's type name is the name of its function plus a suffix.
     let name = std::any::type_name::<Running>().trim_end_matches("::{{closure}}");
     let begin = Instant::now();
     timeout(CHECK_LIMIT, running).await.context("it hangs").flatten().with_context(|| name)?;
@@ -29,7 +29,7 @@ fn holds(name: &str, took: Duration) {
     println!("ok     {name} ({:.1} s)", took.as_secs_f64());
 }
 
-/// Checks that have been started. A check's name is its function's.
+/// The checks that have been started. Each is named after its function.
 #[derive(Debug)]
 pub struct Checks {
     world: World,
@@ -41,7 +41,7 @@ impl Checks {
         Self { world: world.clone(), started: Vec::new() }
     }
 
-    /// Starts a check; it has users of its own, so that it does not meet the others.
+    /// Starts a check. It must use its own users, so that it does not interfere with the others.
     pub fn start<Check, Running>(&mut self, check: Check)
     where
         Check: FnOnce(World) -> Running,
@@ -57,7 +57,7 @@ impl Checks {
         self.started.push((name, task));
     }
 
-    /// Waits for all of them; panics with the names of those that do not hold.
+    /// Waits for all checks, and panics with the names of those that failed.
     pub async fn hold(self) {
         let mut broken = Vec::new();
         for (name, task) in self.started {

@@ -1,4 +1,4 @@
-//! A connection on which JSON values, odd text and broken frames can be sent: a WebSocket, or what takes its place.
+//! A connection that can send JSON values, arbitrary text and malformed frames, over a WebSocket or HTTP.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -21,22 +21,22 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 use crate::http::{Heard, Http};
 use crate::tls::Certificate;
 
-/// What is promised comes within this time; a failover and a busy machine included.
+/// The timeout for any expected frame. It allows for a failover and a busy machine.
 pub const LIMIT: Duration = Duration::from_secs(15);
 
-/// When nothing came for this long, nothing comes. Acks are turned into receipts every 250 ms.
+/// After this long without a frame, no more are expected. Acks are turned into receipts every 250 ms.
 pub const SILENCE: Duration = Duration::from_millis(700);
 
-/// Refused for now: asked again after this.
+/// The delay before retrying after a temporary refusal.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// No frame of a server reaches this.
+/// Every server frame is shorter than this.
 const SERVER_FRAME_MAX: usize = 1 << 20;
 
-/// A connection without the peer's closing handshake.
+/// The close code of a connection that ended without the peer's closing handshake.
 const ABNORMAL: u16 = 1006;
 
-/// How the protocol is spoken.
+/// The transport that carries the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
     WebSocket,
@@ -51,7 +51,7 @@ enum Transport {
     Http(Box<Http>),
 }
 
-/// With TLS or without.
+/// A stream with or without TLS.
 trait Socket: AsyncRead + AsyncWrite + Debug + Send + Sync + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Debug + Send + Sync + Unpin> Socket for T {}
@@ -60,7 +60,7 @@ impl<T: AsyncRead + AsyncWrite + Debug + Send + Sync + Unpin> Socket for T {}
 #[derive(Debug)]
 pub struct Client {
     transport: Transport,
-    /// Lines that came and were not asked for yet.
+    /// Lines that were received but not returned yet.
     lines: VecDeque<String>,
     /// The text of the frame returned last.
     pub text: String,
@@ -68,7 +68,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Without a WebSocket: nothing is sent before the first frame.
+    /// A client that uses HTTP requests. It sends nothing before the first frame.
     pub fn over_http(address: SocketAddr, way: Way) -> Self {
         Self::new(Transport::Http(Box::new(Http::new(address, way == Way::Stream))))
     }
@@ -77,7 +77,7 @@ impl Client {
         Self { transport, lines: VecDeque::new(), text: String::new(), close_code: None }
     }
 
-    /// Also at a replica that has just been started and does not take anybody yet.
+    /// Connects, and retries while a replica that has just started refuses clients.
     pub async fn connect(address: SocketAddr) -> anyhow::Result<Self> {
         let ready = async {
             loop {
@@ -90,7 +90,7 @@ impl Client {
         timeout(LIMIT, ready).await.context("the gateway takes nobody")?
     }
 
-    /// By TLS, with trust in this certificate alone.
+    /// Connects over TLS, and trusts only this certificate.
     pub async fn connect_trusting(address: SocketAddr, certificate: &Certificate) -> anyhow::Result<Self> {
         let stream = timeout(LIMIT, certificate.connect(address)).await.context("no handshake of TLS")??;
         Self::upgrade(address, Box::new(stream)).await
@@ -109,7 +109,7 @@ impl Client {
         Ok(Self::new(Transport::WebSocket(Box::new(socket))))
     }
 
-    /// The first answer to a `hello`.
+    /// Sends `hello`, and returns the first frame of the response.
     pub async fn greet(&mut self, token: &str, device: &str) -> anyhow::Result<Value> {
         self.send(&json!({"t": "hello", "v": 1, "dev": device, "tok": token})).await?;
         self.expect().await
@@ -119,7 +119,7 @@ impl Client {
         self.send_text(&frame.to_string()).await
     }
 
-    /// Several frames in one message, one a line.
+    /// Sends several frames in one message, one per line.
     pub async fn send_all(&mut self, frames: &[Value]) -> anyhow::Result<()> {
         let lines: Vec<String> = frames.iter().map(Value::to_string).collect();
         self.send_text(&lines.join("\n")).await
@@ -138,7 +138,7 @@ impl Client {
         self.send_message(Message::binary(bytes.to_vec())).await
     }
 
-    /// A frame of a text message, whatever its bytes are: the first of a message, or a later one; the last, or not.
+    /// Sends one fragment of a text message, with arbitrary bytes.
     pub async fn send_part(&mut self, bytes: &[u8], is_first: bool, is_last: bool) -> anyhow::Result<()> {
         let kind = if is_first { Data::Text } else { Data::Continue };
         self.send_message(Message::Frame(Frame::message(bytes.to_vec(), OpCode::Data(kind), is_last))).await
@@ -159,7 +159,7 @@ impl Client {
         self.next_within(LIMIT).await?.context("the server says nothing")
     }
 
-    /// The first frame that `wanted` takes; what came before it is dropped.
+    /// The first frame that `wanted` accepts. Earlier frames are dropped.
     pub async fn expect_that(&mut self, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
         loop {
             let frame = self.expect().await?;
@@ -169,7 +169,7 @@ impl Client {
         }
     }
 
-    /// Everything up to the next silence.
+    /// All frames up to the next silence.
     pub async fn rest(&mut self) -> anyhow::Result<Vec<Value>> {
         let mut frames = Vec::new();
         while let Some(frame) = self.next().await? {
@@ -178,7 +178,7 @@ impl Client {
         Ok(frames)
     }
 
-    /// The code with which the server closes; what it says before is dropped.
+    /// Waits for the server to close, and returns the close code. Earlier frames are dropped.
     pub async fn closed(&mut self) -> anyhow::Result<u16> {
         loop {
             match self.next_within(LIMIT).await {
@@ -231,7 +231,7 @@ impl Client {
     }
 }
 
-/// HTTP 503: somebody else takes the connection, or this one does later.
+/// Whether the error is HTTP 503, after which a client tries another gateway or retries later.
 fn is_not_now(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(Error::Http(response)) if response.status() == StatusCode::SERVICE_UNAVAILABLE)
 }

@@ -14,20 +14,20 @@ use tokio::time::timeout;
 type Body = Full<bytes::Bytes>;
 type Response = http::Response<hyper::body::Incoming>;
 
-/// A client that is known to its gateway by what its requests say.
+/// An HTTP client without a connection of its own. Each request identifies it to the gateway.
 #[derive(Debug)]
 pub(crate) struct Http {
     client: Client<HttpConnector, Body>,
     address: SocketAddr,
-    /// What a `hello` said: device, token and cursor.
+    /// The device, token and cursor from `hello`.
     hello: Value,
     news: News,
 }
 
-/// Where events come from.
+/// How the client receives events.
 #[derive(Debug)]
 enum News {
-    /// Answers to polls, each from the cursor of the one before.
+    /// Poll responses. Each poll continues from the cursor of the previous one.
     Polls,
     Stream(Option<Stream>),
 }
@@ -38,11 +38,11 @@ struct Stream {
     received: Vec<u8>,
 }
 
-/// What came of waiting.
+/// The outcome of waiting for frames.
 pub(crate) enum Heard {
     Lines(Vec<String>),
     Nothing,
-    /// The server ends the stream with this code.
+    /// The server closed the stream with this code.
     Closed(u16),
 }
 
@@ -52,7 +52,7 @@ impl Http {
         Self { client: Client::builder(TokioExecutor::new()).build_http(), address, hello: Value::Null, news }
     }
 
-    /// Says these frames, one a line; what is answered at once.
+    /// Sends these frames, one per line, and returns the immediate responses.
     pub(crate) async fn send(&mut self, text: &str) -> anyhow::Result<Vec<String>> {
         let frame: Value = serde_json::from_str(text).unwrap_or_default();
         if frame["t"] == "hello" {
@@ -63,7 +63,7 @@ impl Http {
             }
             return Ok(Vec::new());
         }
-        // Commands go as they were written: bodies are compared byte for byte.
+        // Commands are sent verbatim, because tests compare bodies byte for byte.
         let commands = text.lines().collect::<Vec<_>>().join(",");
         match self.news {
             News::Polls => self.poll(&commands, Duration::ZERO).await,
@@ -74,7 +74,7 @@ impl Http {
         }
     }
 
-    /// What is new within this time.
+    /// Waits up to `limit` for new frames.
     pub(crate) async fn next(&mut self, limit: Duration) -> anyhow::Result<Heard> {
         let News::Stream(stream) = &mut self.news else {
             let lines = self.poll("", limit).await?;
@@ -105,7 +105,7 @@ impl Http {
         Ok(response)
     }
 
-    /// Polls from where the last answer ended.
+    /// Polls from the cursor at which the last response ended.
     async fn poll(&mut self, commands: &str, wait: Duration) -> anyhow::Result<Vec<String>> {
         let Value::Object(mut poll) = self.hello.clone() else { bail!("nothing was said yet") };
         poll.retain(|_, value| !value.is_null());
@@ -122,7 +122,7 @@ impl Http {
                 _ => {}
             }
         }
-        // Later on it only says that there is nothing else.
+        // After the first response, `live` only means that there are no more events.
         Ok(frames.into_iter().filter(|frame| is_first || !frame.contains("\"t\":\"live\"")).collect())
     }
 
@@ -139,7 +139,7 @@ impl Http {
     }
 }
 
-/// Bodies stay as they were written.
+/// Keeps frames as raw JSON, so that bodies are unchanged.
 #[derive(serde::Deserialize)]
 struct Frames {
     frames: Vec<Box<serde_json::value::RawValue>>,

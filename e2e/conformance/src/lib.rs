@@ -1,7 +1,7 @@
-//! A client of the protocol that shares no code with the server: WebSocket or HTTP, JSON values, and nothing else.
+//! A protocol client that shares no code with the server. It uses only WebSocket or HTTP, and JSON values.
 //!
-//! The checks in `tests/` read as `docs/reference/protocol.md` does; they run at the same time on one cluster, each with users of
-//! its own.
+//! The checks in `tests/` follow `docs/reference/protocol.md`. They run concurrently on one cluster, each with its own
+//! users.
 
 pub mod api;
 pub mod checks;

@@ -1,4 +1,4 @@
-//! A welcomed client: commands with their answers, and the events that came meanwhile.
+//! A client after `welcome`: matches responses to commands, and buffers the events that arrive meanwhile.
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
@@ -10,21 +10,21 @@ use uuid::Uuid;
 
 use crate::Client;
 
-/// Commands that are under way at a time when many are to be carried out.
+/// The number of commands in flight during a bulk send.
 const BATCH: usize = 50;
 
-/// From `welcome` on.
+/// A connection that has received `welcome`.
 #[derive(Debug)]
 pub struct Session {
     client: Client,
     pub welcome: Value,
-    /// What came between `welcome` and `live`.
+    /// The frames between `welcome` and `live`.
     pub opening: Vec<Value>,
-    /// The number that `live` named.
+    /// The `useq` in the `live` frame.
     pub live: u64,
-    /// Events that came while an answer was waited for.
+    /// Events that arrived while the session waited for a response.
     pub heard: Vec<Value>,
-    /// Before each command of [`Self::ask`].
+    /// The delay before each command of [`Self::request`].
     pub(crate) pause: Duration,
     commands: u32,
 }
@@ -63,13 +63,13 @@ pub fn is_event(frame: &Value) -> bool {
     frame["t"] == "ev"
 }
 
-/// The numbers of these events.
+/// The `useq` of each event.
 pub fn useqs(events: &[Value]) -> Vec<u64> {
     events.iter().filter_map(|event| event["u"].as_u64()).collect()
 }
 
 impl Session {
-    /// Says `hello` and waits for `live`.
+    /// Sends `hello` and waits for `live`.
     pub async fn open(client: Client, token: &str, device: &str, cursor: Option<Value>) -> anyhow::Result<Self> {
         let mut session = Self::welcomed(client, token, device, cursor).await?;
         loop {
@@ -82,7 +82,7 @@ impl Session {
         }
     }
 
-    /// Says `hello` and waits for `welcome` only.
+    /// Sends `hello` and waits only for `welcome`.
     pub async fn welcomed(
         mut client: Client,
         token: &str,
@@ -116,7 +116,7 @@ impl Session {
         self.opening.iter().find(|frame| frame["t"] == "snap").cloned().unwrap_or_default()
     }
 
-    /// Sends a command under a fresh id and waits for its answer.
+    /// Sends a command with a new ID and waits for its response.
     pub async fn ask(&mut self, mut command: Value) -> anyhow::Result<Value> {
         sleep(self.pause).await;
         self.commands += 1;
@@ -126,7 +126,7 @@ impl Session {
         self.answer(id).await
     }
 
-    /// The answer to the command with this id.
+    /// Waits for the response to the command with this ID.
     pub async fn answer(&mut self, id: u32) -> anyhow::Result<Value> {
         loop {
             let frame = self.client.expect().await?;
@@ -139,14 +139,14 @@ impl Session {
         }
     }
 
-    /// Sends one message that has to be taken.
+    /// Sends one message, which must be accepted.
     pub async fn say(&mut self, user: &str, body: impl Into<Value>) -> anyhow::Result<Value> {
         let answer = self.ask(to_user(user, &mid(), body)).await?;
         anyhow::ensure!(answer["t"] == "ok", "a send was answered {answer}");
         Ok(answer)
     }
 
-    /// Sends so many messages, a few at a time, and acks one's own; the conversation's id.
+    /// Sends `count` messages in batches and acks the resulting events. Returns the conversation's ID.
     pub async fn say_many(&mut self, user: &str, count: usize, body: &Value) -> anyhow::Result<String> {
         let batch = if body.to_string().len() > 1_000 { 1 } else { BATCH };
         let mut conversation = String::new();
@@ -181,7 +181,7 @@ impl Session {
         self.client.send(&json!({"t": "ack", "u": upto})).await
     }
 
-    /// The next event; what else comes is dropped.
+    /// The next event. Other frames are dropped.
     pub async fn event(&mut self) -> anyhow::Result<Value> {
         if !self.heard.is_empty() {
             return Ok(self.heard.remove(0));
@@ -199,7 +199,8 @@ impl Session {
         }
     }
 
-    /// Waits until such an event is among those [`Self::heard`]. Silence does not say that nothing is on its way from another cell.
+    /// Waits until a matching event is in [`Self::buffered`]. Silence does not prove that no event is in transit from
+    /// another cell.
     pub async fn hear(&mut self, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
         while !self.heard.iter().any(&wanted) {
             let event = self.client.expect_that(is_event).await?;

@@ -1,4 +1,4 @@
-//! A platform's certificate, and a client that trusts it.
+//! A server certificate, and a client that trusts it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use tokio_rustls::client::TlsStream;
 
 const NAME: &str = "chat.example";
 
-/// Signed by itself.
+/// A self-signed certificate.
 pub struct Certificate(CertifiedKey<KeyPair>);
 
 impl Certificate {
-    /// Another one each time.
+    /// Generates a new certificate.
     pub fn new() -> anyhow::Result<Self> {
         Self::until(4096)
     }
 
-    /// It expires when that year begins.
+    /// Generates a certificate that expires at the start of this year.
     pub fn until(year: i32) -> anyhow::Result<Self> {
         let (mut wish, signing_key) = (CertificateParams::new([NAME.to_owned()])?, KeyPair::generate()?);
         wish.not_after = date_time_ymd(year, 1, 1);
@@ -38,7 +38,7 @@ impl Certificate {
         self.0.signing_key.serialize_pem()
     }
 
-    /// Fails if the server shows another one.
+    /// Connects, and fails if the server presents another certificate.
     pub async fn connect(&self, address: SocketAddr) -> anyhow::Result<TlsStream<TcpStream>> {
         let mut roots = RootCertStore::empty();
         roots.add(self.0.cert.der().clone())?;

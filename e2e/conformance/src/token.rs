@@ -1,4 +1,4 @@
-//! Tokens as an identity provider makes them, good ones and bad ones.
+//! Valid and invalid tokens, as an identity provider issues them.
 
 use std::time::{Duration, SystemTime};
 
@@ -10,7 +10,7 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 
-/// Who signs with a [`SigningKey`].
+/// The issuer of tokens that are signed with a [`SigningKey`].
 pub const ISSUER: &str = "https://id.example";
 
 /// Longer than any test.
@@ -23,7 +23,7 @@ pub fn now_s() -> i64 {
     i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX)
 }
 
-/// What a good token of this user says.
+/// The claims of a valid token for this user.
 pub fn claims(user: &str) -> Value {
     json!({"sub": user, "exp": now_s() + TTL_S})
 }
@@ -34,28 +34,28 @@ pub fn sign(algorithm: Algorithm, key: &str, claims: &Value) -> anyhow::Result<S
     jsonwebtoken::encode(&Header::new(algorithm), claims, &key).context("failed to sign")
 }
 
-/// The same token under another header: its signature is not over that.
+/// The same token with another header, which its signature does not cover.
 pub fn with_header(token: &str, header: &Value) -> anyhow::Result<String> {
     let (_, rest) = token.split_once('.').context("a token has three parts")?;
     Ok(format!("{}.{rest}", URL_SAFE_NO_PAD.encode(header.to_string())))
 }
 
-/// Without its signature.
+/// The token without its signature.
 pub fn unsigned(token: &str) -> anyhow::Result<String> {
     let (signed, _) = token.rsplit_once('.').context("a token has three parts")?;
     Ok(format!("{signed}."))
 }
 
-/// Of an identity provider, for ES256.
+/// An identity provider's ES256 key.
 pub struct SigningKey {
     id: String,
     secret: EncodingKey,
-    /// As it stands in a JWKS.
+    /// The public key, as it appears in a JWKS.
     pub public: Value,
 }
 
 impl SigningKey {
-    /// Another one each time, whatever it is called.
+    /// Generates a new key, even if the ID was used before.
     pub fn new(id: &str) -> anyhow::Result<Self> {
         let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let secret = EncodingKey::from_ec_der(&pair.serialize_der());
@@ -64,7 +64,7 @@ impl SigningKey {
         Ok(Self { id: id.to_owned(), secret, public })
     }
 
-    /// A good one, from [`ISSUER`].
+    /// A valid token from [`ISSUER`].
     pub fn token(&self, user: &str) -> String {
         let header = Header { kid: Some(self.id.clone()), ..Header::new(Algorithm::ES256) };
         let mut claims = claims(user);

@@ -1,4 +1,4 @@
-//! The cluster as clients see it: addresses, and a key that makes tokens.
+//! The cluster as clients see it: its addresses, and the key that signs tokens.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub struct World {
     pub key: String,
     /// How clients connect.
     pub way: Way,
-    /// Before each command that waits for its answer, so that things happen to the cluster in the middle of a check.
+    /// The delay before each request, so that the cluster can change in the middle of a check.
     pub pause: Duration,
 }
 
@@ -39,7 +39,7 @@ impl World {
         Ok(Self { gateways: status.replicas().map(gateway).collect(), key, way: Way::WebSocket, pause: Duration::ZERO })
     }
 
-    /// The number of a replica's gateway.
+    /// The index of a replica's gateway.
     pub fn at(&self, replica: &str) -> anyhow::Result<usize> {
         self.gateways.iter().position(|gateway| gateway.replica == replica).context("no such replica")
     }
@@ -48,7 +48,7 @@ impl World {
         token::sign(Algorithm::HS256, &self.key, &token::claims(user))
     }
 
-    /// A connection on which nothing was said yet.
+    /// Opens a connection without sending `hello`.
     pub async fn connect(&self, gateway: usize) -> anyhow::Result<Client> {
         let address = self.gateways[gateway % self.gateways.len()].address;
         match self.way {
@@ -57,12 +57,12 @@ impl World {
         }
     }
 
-    /// A session of a device without a cursor, from `hello` to `live`.
+    /// Opens a session for a device without a cursor, and waits for `live`.
     pub async fn open(&self, user: &str, device: &str, gateway: usize) -> anyhow::Result<Session> {
         self.session(user, device, gateway, None).await
     }
 
-    /// The same from a cursor.
+    /// Like [`Self::open`], from a cursor.
     pub async fn resume(
         &self,
         user: &str,
@@ -86,7 +86,7 @@ impl World {
         Ok(session)
     }
 
-    /// The answer to a `hello` with this token: `welcome`, or the error with the close code.
+    /// The response to a `hello` with this token: `welcome`, or an error and the close code.
     pub async fn verdict(&self, token: &str, device: &str) -> anyhow::Result<(Value, Option<u16>)> {
         let mut client = self.connect(0).await?;
         let answer = client.greet(token, device).await?;
@@ -94,7 +94,7 @@ impl World {
         Ok((answer, code))
     }
 
-    /// The first line of the answer to an HTTP request.
+    /// The status line of the response to an HTTP request.
     pub async fn http(&self, request_line: &str) -> anyhow::Result<String> {
         let mut stream = TcpStream::connect(self.gateways[0].address).await?;
         let request = format!("{request_line} HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n");

@@ -1,4 +1,4 @@
-//! What an administrator does to one user whose conversations are in two cells, with the program that people use.
+//! An administrator uses `chatctl` to revoke, export and erase a user whose conversations are in two cells.
 
 use std::path::Path;
 use std::process::Output;
@@ -18,10 +18,10 @@ use tokio::time::Instant;
 /// Enough that each cell is home to some of their conversations with alice.
 const PEERS: usize = 8;
 
-/// Issuers' clocks may be 5 s ahead, and so long nobody can say what was issued before.
+/// An issuer's clock may be 5 s ahead, so for that long a new token cannot be distinguished from a revoked one.
 const WELCOME_AGAIN_WITHIN: Duration = Duration::from_secs(15);
 
-/// So long after it was sent a message may be written: a gateway tries for 10 s, and a cell lets it wait for 5 more.
+/// The longest time from a send to its commit: a gateway retries for 10 s, and a cell may queue it for 5 s more.
 const UNDER_WAY_MAX: Duration = Duration::from_secs(15);
 
 /// Three times what an erasure waits.
@@ -63,7 +63,7 @@ async fn a_user_is_shut_out_exported_and_erased() -> anyhow::Result<()> {
     assert!(chatctl(&["users", "verify", &path]).await?.status.success());
     let written = std::fs::read_to_string(&file)?;
     let of = |kind: &str| written.lines().filter(|line| line.starts_with(&format!("{{\"{kind}\":"))).count();
-    // Two messages with each peer, two in the group, and what alice said in the one that she left.
+    // Two messages with each peer, two in the group, and alice's message in the group that she left.
     assert_eq!(
         (of("device"), of("conversation"), of("member"), of("message")),
         (1, PEERS + 2, 2, 2 * PEERS + 3),
@@ -106,7 +106,7 @@ async fn a_user_is_shut_out_exported_and_erased() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// Everybody says something, two by two and in two groups. The one that alice leaves.
+/// Exchanges messages in direct conversations and in two groups. Returns the group in which alice stays.
 async fn talk(world: &World, alice: &mut Session) -> anyhow::Result<String> {
     for n in 0..PEERS {
         let name = format!("peer{n}");
@@ -126,13 +126,13 @@ async fn talk(world: &World, alice: &mut Session) -> anyhow::Result<String> {
     }
     maker.ask(to_conversation(&groups[0], &mid(), "for all")).await?;
     alice.ask(json!({"t": "leave", "conv": groups[1]})).await?;
-    // Whatever is on its way to alice has arrived, and her device is known.
+    // Waits until all deliveries to alice have arrived and her device is recorded.
     alice.event_of("member").await?;
     tokio::time::sleep(Duration::from_secs(1)).await;
     Ok(groups.remove(0))
 }
 
-/// For how long a peer still sees alice's message, and a token of hers from late in that time.
+/// Returns how long a peer still sees alice's message, and a token for alice that was issued late in that period.
 async fn watch_erasure(world: &World, mut peer: Session) -> anyhow::Result<(Duration, String)> {
     let (began, conversation) = (Instant::now(), with_alice(&peer)?);
     let mut token = String::new();
@@ -147,14 +147,14 @@ async fn watch_erasure(world: &World, mut peer: Session) -> anyhow::Result<(Dura
     Ok((began.elapsed(), token))
 }
 
-/// The conversation that a peer's snapshot begins with, or has somewhere.
+/// The ID of the conversation with alice in a peer's snapshot.
 fn with_alice(peer: &Session) -> anyhow::Result<String> {
     let snapshot = peer.snapshot();
     let found = snapshot["convs"].as_array().into_iter().flatten().find(|known| known["with"] == "alice");
     found.and_then(|known| known["conv"].as_str()).map(str::to_owned).ok_or_else(|| anyhow::anyhow!("{snapshot}"))
 }
 
-/// The first line of the answer to a command without a session, or to a poll.
+/// The status line of the response to a command without a session, or to a poll.
 async fn post(world: &World, token: &str, path: &str) -> anyhow::Result<String> {
     let address = world.gateways[1].address;
     let body = json!({"tok": token, "dev": "phone", "cmds": [{"t": "convs", "id": 1}]});
@@ -170,7 +170,7 @@ async fn post(world: &World, token: &str, path: &str) -> anyhow::Result<String> 
     Ok(answer.lines().next().unwrap_or_default().to_owned())
 }
 
-/// As issuers make them who can revoke.
+/// A token with `iat`, as issuers that support revocation create it.
 fn dated_token(world: &World, user: &str) -> anyhow::Result<String> {
     let mut claims = token::claims(user);
     claims["iat"] = token::now_s().into();

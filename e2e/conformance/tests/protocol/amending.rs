@@ -1,4 +1,4 @@
-//! What becomes of messages after they were sent: edits, deletions, reactions, answers to them.
+//! Changes to messages after they were sent: edits, deletions, reactions and replies.
 
 use e2e_conformance::World;
 use e2e_conformance::session::{Session, mid, to_conversation, to_user};
@@ -62,7 +62,7 @@ pub(crate) async fn a_deleted_body_is_never_shown_again(world: World) -> anyhow:
     assert_eq!(told(&mut dee, "del", &["cseq", "rev"]).await?, [1, 1]);
     assert_eq!(dan.ask(about(&said, "del", json!({}))).await?["rev"], 1);
     assert_eq!(refusal(&dan.ask(edit(&said, &mid(), "back")).await?), (404, "not_found"));
-    // The number stays, and the message id is known for ever.
+    // The `cseq` remains, and the message ID is remembered permanently.
     assert_eq!(dan.ask(to_user("dorothea", &message, "secret")).await?["dup"], true);
     let messages = history(&mut dee, &said).await?;
     assert_eq!(messages.iter().map(|message| &message["cseq"]).collect::<Vec<_>>(), [1, 2]);

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// What the reference promises for a local cluster.
+/// The reference guarantees this for a local cluster.
 const KEY_APPLIES_WITHIN: Duration = Duration::from_secs(5);
 
 /// Certificates are checked every 10 s.

@@ -85,7 +85,7 @@ async fn slack_is_imported_once(t: &ApiCluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// By address and key, as for a cluster on Kubernetes.
+/// Connects by URL and API key, as for a cluster on Kubernetes.
 async fn telegram_is_imported_once(t: &ApiCluster) -> anyhow::Result<()> {
     let (export, key) = (format!("{FIXTURES}/telegram/result.json"), t.folder.path().join("import.key"));
     fs::write(&key, format!("{}\n", t.api.key))?;

@@ -69,7 +69,7 @@ async fn check(name: &str) -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// A later release may add fields, and a `mid` goes with age.
+/// A later release may add fields, and a `mid` is dropped with age.
 fn assert_includes(actual: &Value, recorded: &Value, path: &str) {
     match (actual, recorded) {
         (_, Value::Object(fields)) => {

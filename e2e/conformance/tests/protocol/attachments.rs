@@ -1,4 +1,5 @@
-//! The records of attachments, as clients and the backend see them: who can attach and download, and when files and their bytes go.
+//! The records of attachments, as clients and the backend see them: who can attach and download, and when files and
+//! their bytes are deleted.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -46,7 +47,7 @@ async fn an_erasure_removes_attached_and_unattached_files() -> anyhow::Result<()
     let mut erin = t.world.open("erin", "phone", 0).await?;
     let mut files = vec![upload(&t, &mut erin, "friend").await?];
     assert_eq!(erin.ask(with_files(to_user("friend", &mid(), "look"), &[&files[0]])).await?["cseq"], 1);
-    // The user's home knows none of these conversations.
+    // The user's home cell knows none of these conversations.
     for stranger in 0..6 {
         files.push(upload(&t, &mut erin, &format!("stranger{stranger}")).await?);
     }
@@ -104,13 +105,13 @@ fn route(file: &Value) -> String {
     format!("/v1/conversations/{}/files/{}", text(file, "conv"), text(file, "file"))
 }
 
-/// Uses the `url` of an answer.
+/// Requests the `url` of a response.
 async fn follow(t: &ApiCluster, method: &str, answer: &Value, body: &str) -> anyhow::Result<Response> {
     anyhow::ensure!(answer["url"].is_string(), "no url in {answer}");
     t.api.at(1).with_key("").request(method, text(answer, "url"), body).await
 }
 
-/// Returns the answer to `upload`.
+/// Returns the response to `upload`.
 async fn upload(t: &ApiCluster, session: &mut Session, user: &str) -> anyhow::Result<Value> {
     let reserved = session.ask(reservation(user, BYTES.len() as u64)).await?;
     follow(t, "PUT", &reserved, BYTES).await?.ok()?;
@@ -213,7 +214,7 @@ async fn a_file_expires_with_its_message(t: &ApiCluster) -> anyhow::Result<()> {
     expect_gone(t, &file).await
 }
 
-/// Returns the answer to `POST /v1/files`.
+/// Returns the response to `POST /v1/files`.
 async fn upload_for(t: &ApiCluster, user: &str, conversation: &Value, key: &str) -> anyhow::Result<Value> {
     let request = json!({"from": user, "to": {"conv": conversation}, "name": "a.txt", "size": BYTES.len()});
     let reserved = t.api.idempotent(key).post("/v1/files", request).await?.ok()?;
@@ -249,7 +250,7 @@ async fn the_backend_sends_imports_and_deletes_files(t: &ApiCluster) -> anyhow::
     Ok(())
 }
 
-/// Leaves the store as a restore would: with an object that no file has, and without one that a file has.
+/// Simulates the store after a restore: one object has no file record, and one file record has no object.
 async fn the_check_finds_orphans_and_missing_objects(t: &ApiCluster) -> anyhow::Result<()> {
     let mut lou = t.world.open("lou", "phone", 0).await?;
     let (kept, orphan) = (upload(t, &mut lou, "max").await?, upload(t, &mut lou, "max").await?);

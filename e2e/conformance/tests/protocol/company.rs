@@ -1,4 +1,4 @@
-//! What is true for a moment: who is online, who is typing.
+//! Ephemeral state: presence and typing indicators.
 
 use e2e_conformance::World;
 use e2e_conformance::session::is_event;
@@ -13,10 +13,10 @@ pub(crate) async fn whoever_watches_hears_who_comes_online(world: World) -> anyh
     let _here = world.open("wilhelmina", "phone", 1).await?;
     let answer = wanda.ask(json!({"t": "watch", "users": ["wilhelmina", "wolfram"]})).await?;
     let [here, away] = [json!({"user": "wilhelmina", "on": true}), json!({"user": "wolfram", "on": false})];
-    // A home that has just begun cannot know yet that somebody is away.
+    // A leader that has just started cannot know yet that a user is offline.
     assert!(answer["t"] == "pres" && [json!([here]), json!([here, away])].contains(&answer["users"]), "{answer}");
     let _comes = world.open("wolfram", "phone", 2).await?;
-    // A stream of events is also told what the request was answered that said whom to watch.
+    // An event stream also receives the presence that was returned in the response to `watch`.
     let is_new = |user: &Value| *user != here && *user != away;
     let is_news =
         |frame: &Value| is_a("pres")(frame) && frame["users"].as_array().is_some_and(|all| all.iter().any(is_new));
@@ -61,7 +61,7 @@ pub(crate) async fn typing_is_heard_by_the_others_and_leaves_no_trace(world: Wor
     let heard = tom.expect_that(is_a("typing")).await?;
     assert_eq!(heard, json!({"t": "typing", "conv": said["conv"], "from": "tessa"}));
     assert!(!laptop.rest().await?.iter().any(is_a("typing")), "one knows that one types");
-    // Wherever the conversation, the two and their connections are.
+    // Typing works wherever the conversation, the two users and their connections are.
     for gateway in 0..3 {
         let (one, other) = (format!("typist{gateway}"), format!("reader{gateway}"));
         let mut writer = world.open(&one, "phone", gateway).await?;
@@ -70,7 +70,7 @@ pub(crate) async fn typing_is_heard_by_the_others_and_leaves_no_trace(world: Wor
         writer.send(&json!({"t": "typing", "conv": conversation})).await?;
         assert_eq!(reader.expect_that(is_a("typing")).await?["from"], json!(one));
     }
-    // Who does not belong to it says nothing there.
+    // The typing indicator of a non-member is ignored.
     let mut stranger = world.open("trudy", "phone", 1).await?;
     stranger.send(&json!({"t": "typing", "conv": said["conv"]})).await?;
     assert!(tom.rest().await?.iter().all(is_event));

@@ -39,7 +39,7 @@ pub(crate) async fn an_emoji_is_one_reaction_in_both_spellings(world: World) -> 
 }
 
 pub(crate) async fn nobody_is_put_into_a_group_by_a_user_whom_they_block(world: World) -> anyhow::Result<()> {
-    // Enough users for their blocks to lie in every cell.
+    // Enough users that every cell stores some of their blocks.
     let blockers: Vec<String> = (0..6).map(|number| format!("blocker-{number}")).collect();
     for blocker in &blockers {
         done(&mut world.open(blocker, "phone", 0).await?, json!({"t": "block", "user": "blocked-pest"})).await?;

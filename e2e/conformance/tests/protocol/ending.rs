@@ -1,4 +1,4 @@
-//! Messages that end by themselves.
+//! Messages that expire.
 
 use std::time::Duration;
 
@@ -36,9 +36,9 @@ pub(crate) async fn a_message_with_a_timer_is_gone_for_both_everywhere(world: Wo
     })
     .await??;
     assert!(ernest.ask(json!({"t": "ping"})).await?["now"].as_u64() >= Some(exp), "not before its time");
-    // The number stays, and the message id is known for ever.
+    // The `cseq` remains, and the message ID is remembered permanently.
     assert_eq!(eve.ask(to_user("ernest", &message, "secret")).await?["dup"], true);
-    // Changes nothing, but its entry brings the time to her own home, which may be another cell.
+    // This command changes nothing, but its entry advances the log time of her home cell, which may be another cell.
     assert_eq!(eve.ask(json!({"t": "set", "conv": said["conv"], "archived": false})).await?["t"], "ok");
     for (user, at) in [("evelyn", 0), ("ernest", 1)] {
         let mut fresh = world.open(user, "tablet", at).await?;

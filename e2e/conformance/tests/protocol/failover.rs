@@ -1,4 +1,4 @@
-//! The same promises while processes die.
+//! The protocol's guarantees hold while processes are killed.
 
 use std::time::Duration;
 
@@ -9,16 +9,17 @@ use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
-/// From asking for the end to the last close.
+/// The timeout from the shutdown request to the last close.
 const GOAWAY_LIMIT: Duration = Duration::from_secs(15);
 
-/// Unanswered or refused for now: said again after this.
+/// The delay before resending after no response or a temporary refusal.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// An election, and the news of it in another cell. By their time-outs alone, connections to a leader that hangs end after about 6 s.
+/// An election, and the time until another cell learns of it. With timeouts alone, connections to a hung leader close
+/// after about 6 s.
 const FAR_FAILOVER_MAX: Duration = Duration::from_secs(4);
 
-/// The numbers of the gateways at the leader and at two others.
+/// The indexes of the leader's gateway and of the two others.
 async fn seats(cluster: &mut LocalCluster, world: &World) -> anyhow::Result<(usize, usize, usize)> {
     cluster.wait_whole(HEAL_LIMIT).await?;
     let leader = world.at(&cluster.leader().await?.name)?;
@@ -56,7 +57,7 @@ pub(crate) async fn clients_of_other_gateways_miss_nothing_when_the_leader_is_ki
     alice.say_many("leo", 20, &json!("before")).await?;
     kill(cluster, world, leader).await?;
 
-    // A pipeline into the gap, each message after the one before.
+    // Pipelines sends during the failover. Each message is ordered after the previous one.
     let mids: Vec<String> = (0..30).map(|_| mid()).collect();
     let send = |number: usize| {
         let mut send =
@@ -172,7 +173,7 @@ pub(crate) async fn before_a_planned_end_comes_a_goaway(
     Ok(())
 }
 
-/// Sends until the answer is final, as a client's outbox does.
+/// Retries until the response is final, as a client's outbox does.
 async fn until_taken(session: &mut Session, send: &Value) -> anyhow::Result<Value> {
     loop {
         let answer = session.ask(send.clone()).await?;
@@ -183,13 +184,13 @@ async fn until_taken(session: &mut Session, send: &Value) -> anyhow::Result<Valu
     }
 }
 
-/// A leader that hangs closes no connection, as one whose machine is gone.
+/// A hung leader closes no connection, like one whose machine has failed.
 #[tokio::test(flavor = "multi_thread")]
 async fn other_cells_leave_a_leader_that_hangs_when_they_hear_of_the_next() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     cluster.scale(2).await?;
     let world = World::of(&mut cluster).await?;
-    // So many that users and conversations are at home in either cell, in every combination; all connect to the first.
+    // Enough pairs to cover every combination of home cells for users and conversations. All connect to the first cell.
     let mut pairs = Vec::new();
     for number in 0..24 {
         let (from, to) = (format!("from{number}"), format!("to{number}"));

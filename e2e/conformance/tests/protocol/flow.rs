@@ -1,4 +1,4 @@
-//! The window: how much is sent that was not acked.
+//! The flow-control window: how many events are sent without an ack.
 
 use e2e_conformance::session::{is_event, mid, useqs};
 use e2e_conformance::{Session, World};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 const WINDOW: u64 = 512;
 
-/// Sends so many messages to a user, whose mailbox then holds one entry more.
+/// Sends `count` messages to a user, whose mailbox then has `count + 1` entries.
 async fn flood(world: &World, from: &str, to: &str, count: usize, body: &Value) -> anyhow::Result<String> {
     world.open(from, "phone", 0).await?.say_many(to, count, body).await
 }
@@ -74,7 +74,7 @@ pub(crate) async fn the_window_holds_during_replay(world: World) -> anyhow::Resu
     Ok(())
 }
 
-/// For so long that, where ranges move, a new home has to know how full the window is.
+/// Runs long enough that, while ranges move, a new home cell has to know how full the window is.
 pub(crate) async fn small_messages_that_were_deleted_fill_no_window(world: World) -> anyhow::Result<()> {
     let mut writer = world.open("wanda", "phone", 0).await?;
     let mut reader = world.open("walter", "phone", 1).await?;

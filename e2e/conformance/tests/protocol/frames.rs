@@ -1,10 +1,10 @@
-//! What a frame may hold, and what becomes of one that it may not.
+//! The limits on frames, and the handling of frames that violate them.
 
 use e2e_conformance::World;
 use e2e_conformance::session::mid;
 use serde_json::{Value, json};
 
-/// JSON that a server which reads and writes it again would change.
+/// JSON that would change if a server parsed and reserialized it.
 const BODIES: [&str; 14] = [
     "null",
     "-0",

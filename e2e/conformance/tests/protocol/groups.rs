@@ -1,4 +1,4 @@
-//! Groups: who belongs to them, what members may do, and what they are told.
+//! Groups: membership, permissions, and the events that members receive.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use e2e_conformance::session::{Session, mid, to_conversation};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-/// Acks count after a while; asked again after this.
+/// The delay between polls, because acks take effect asynchronously.
 pub(crate) const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Users that one command may name.
@@ -25,7 +25,7 @@ pub(crate) fn about(group: &str, command: &str, mut fields: Value) -> Value {
     fields
 }
 
-/// Has to be taken.
+/// Sends a command that must be answered with `ok`.
 pub(crate) async fn done(session: &mut Session, command: Value) -> anyhow::Result<Value> {
     let answer = session.ask(command.clone()).await?;
     anyhow::ensure!(answer["t"] == "ok", "{command} was answered {answer}");
@@ -75,7 +75,7 @@ pub(crate) async fn give_role(session: &mut Session, group: &str, user: &str, ro
     session.ask(about(group, "role", json!({"user": user, "role": role}))).await
 }
 
-/// Every member with the role, by name.
+/// Every member and their role, sorted by name.
 pub(crate) async fn members(session: &mut Session, group: &str) -> anyhow::Result<Vec<(String, String)>> {
     let (mut members, mut cursor) = (Vec::new(), Value::Null);
     loop {
@@ -95,7 +95,7 @@ pub(crate) fn roles(expected: &[(&str, &str)]) -> Vec<(String, String)> {
     expected.iter().map(|(user, role)| ((*user).to_owned(), (*role).to_owned())).collect()
 }
 
-/// The numbers of the messages that this member may see.
+/// The `cseq` of each message that this member can see.
 async fn history(session: &mut Session, group: &str) -> anyhow::Result<Vec<u64>> {
     let page = session.ask(about(group, "hist", json!({}))).await?;
     let messages = page["msgs"].as_array().with_context(|| format!("no page: {page}"))?;
@@ -353,7 +353,7 @@ pub(crate) async fn a_large_group_is_told_of_its_head_and_asks(world: World) -> 
         let head = loop {
             let event = member.event().await?;
             assert_ne!(event["k"], "msg", "a large group's messages are not in the mailboxes");
-            // One with the number before tells of who came and went.
+            // A head with the previous `cseq` announces membership changes.
             if event["k"] == "head" && event["cseq"] == number {
                 break event;
             }
@@ -435,7 +435,7 @@ pub(crate) async fn who_has_left_is_not_shown_what_was_deleted_since(world: Worl
         while session.event_of("member").await?["user"] != name {}
     }
     done(&mut owner, about(&group, "del", json!({"cseq": 1}))).await?;
-    // No event says when it has reached their homes.
+    // No event signals that the deletion has reached their home cells.
     let until = Instant::now() + LIMIT;
     for (name, session) in names.into_iter().zip(&mut gone) {
         let replay = async || {

@@ -4,7 +4,7 @@ use anyhow::Context;
 use e2e_conformance::{Session, World};
 use serde_json::{Value, json};
 
-/// First and last number and their count; and what else the page says.
+/// The first and last `cseq`, the number of messages, and the page's other fields.
 type Page = (u64, u64, usize, Value);
 
 async fn page(session: &mut Session, conversation: &str, mut asked: Value) -> anyhow::Result<Page> {
@@ -59,7 +59,7 @@ pub(crate) async fn a_page_of_large_messages_ends_early(world: World) -> anyhow:
     let mut session = world.open("hugo", "phone", 1).await?;
     let mut laptop = world.open("helga", "laptop", 0).await?;
     let conversation = session.say_many("helga", 30, &"z".repeat(60_000).into()).await?;
-    // A snapshot has what has reached its user's home.
+    // A snapshot contains only what has reached the user's home cell.
     for _ in 0..30 {
         let useq = laptop.event_of("msg").await?["u"].as_u64().context("an event has a number")?;
         laptop.ack(useq).await?;

@@ -1,4 +1,4 @@
-//! A replica with a limit on messages per conversation, and the one on copies of long bodies that each has.
+//! A replica's optional rate limit per conversation, and its built-in limit on copies of long bodies.
 
 use e2e_conformance::Client;
 use e2e_conformance::client::LIMIT;
@@ -54,7 +54,7 @@ async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_non
         assert!(refusal["code"] == 429 && refusal["retry_ms"].as_u64() > Some(0), "{refusal}");
     }
     assert_eq!(ask(&mut client, to_all(1_000)).await?["cseq"], 2);
-    // Also those who are not in yet when it is sent.
+    // Members whose addition is still pending at the time of the send count too.
     let conv = &ask(&mut client, json!({"t": "mk", "mid": mid(), "name": "few", "users": []})).await?["conv"];
     client.send(&json!({"t": "add", "id": 2, "conv": conv, "mid": mid(), "users": users})).await?;
     let behind = json!({"t": "send", "to": {"conv": conv}, "mid": mid(), "body": "x".repeat(65_000)});
@@ -63,7 +63,7 @@ async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_non
     Ok(())
 }
 
-/// The answer to a new message.
+/// Sends a new message, and returns the response.
 async fn send(client: &mut Client, after: Option<String>) -> anyhow::Result<Value> {
     let mut send = to_user("bob", &mid(), "hi");
     if let Some(after) = after {

@@ -19,7 +19,7 @@ pub(crate) async fn conversations_are_listed_by_activity(world: World) -> anyhow
     let mut session = world.open("cleo", "phone", 0).await?;
     for peer in 0..PEERS {
         session.say(&format!("cleo-{peer}"), "hi").await?;
-        // The list follows the user's own events, which may come from another cell, after the answer.
+        // The list is ordered by the user's events, which may arrive from another cell after the response.
         session.event_of("msg").await?;
     }
     session.say("cleo-3", "again").await?;

@@ -1,5 +1,5 @@
-//! The protocol on one real cluster of three replicas: first everything that leaves it alone, at the same time, then what
-//! kills its processes.
+//! Protocol checks on a real cluster of three replicas. The checks without faults run first and concurrently, followed
+//! by those that kill processes.
 
 mod administered;
 mod amending;
@@ -81,7 +81,7 @@ async fn the_protocol_holds() -> anyhow::Result<()> {
     alone(failover::before_a_planned_end_comes_a_goaway(cluster, &world)).await
 }
 
-/// What a client without a WebSocket can do as well. The clusters take turns.
+/// Runs the checks that also apply without a WebSocket, on one cluster per transport in turn.
 #[tokio::test(flavor = "multi_thread")]
 async fn it_holds_over_http() -> anyhow::Result<()> {
     for way in [Way::Stream, Way::Polls] {
@@ -98,12 +98,12 @@ async fn it_holds_over_http() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Nobody notices that their home, or that of a conversation, is another cell from one command to the next.
+/// Clients do not notice that the home cell of a user or conversation changes between commands.
 #[tokio::test(flavor = "multi_thread")]
 async fn it_holds_while_ranges_move() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     cluster.scale(3).await?;
-    // Else most checks would be over before the first range has moved.
+    // Without a pause, most checks would finish before the first range has moved.
     let pause = Duration::from_millis(110);
     let mut checks = Checks::new(&World { pause, ..World::of(&mut cluster).await? });
     start_common(&mut checks);
@@ -121,7 +121,7 @@ async fn it_holds_while_ranges_move() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// The halves of the key space go round three cells; the planner evens out in between, which moves more.
+/// Moves the halves of the key space around three cells. The planner rebalances in between, which causes more moves.
 async fn keep_moving(cluster: &LocalCluster, moves: &mut usize) -> anyhow::Result<()> {
     let halves = ["0-8000000000000000", "8000000000000000-10000000000000000"];
     loop {
@@ -130,7 +130,7 @@ async fn keep_moving(cluster: &LocalCluster, moves: &mut usize) -> anyhow::Resul
     }
 }
 
-/// What concerns one user only, whose home and whose conversations are in different cells.
+/// Checks the settings of a user whose home cell differs from that of their conversations.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn it_holds_over_two_cells() -> anyhow::Result<()> {
@@ -144,7 +144,7 @@ async fn it_holds_over_two_cells() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// What holds however a client is connected.
+/// Starts the checks that apply to every transport.
 fn start_common(checks: &mut Checks) {
     checks.start(counting::an_emoji_is_one_reaction_in_both_spellings);
     checks.start(counting::nobody_is_put_into_a_group_by_a_user_whom_they_block);
@@ -190,7 +190,7 @@ fn start_common(checks: &mut Checks) {
     checks.start(searching::a_search_across_conversations_follows_the_list);
 }
 
-/// What needs a connection: a `welcome` to whoever resumes, acks of one's own, and news of the moment.
+/// Starts the checks that need a persistent connection: for `welcome` on resume, explicit acks, presence and typing.
 fn start_lasting(checks: &mut Checks) {
     checks.start(amending::a_deleted_body_is_never_shown_again);
     checks.start(groups::who_has_left_is_not_shown_what_was_deleted_since);

@@ -225,7 +225,7 @@ async fn pipeline(session: &mut Session, to: &str, bodies: &[&str]) -> anyhow::R
     session.send_all(&bodies.iter().enumerate().map(send).collect::<Vec<_>>()).await
 }
 
-/// The answers to a [`pipeline`], in the order of its commands.
+/// The responses to a [`pipeline`], in the order of its commands.
 async fn answers(session: &mut Session, count: usize) -> anyhow::Result<Vec<Value>> {
     let mut answers = Vec::new();
     while answers.len() < count {

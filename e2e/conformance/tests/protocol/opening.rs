@@ -1,4 +1,4 @@
-//! `hello` and what answers it.
+//! `hello` and the server's responses to it.
 
 use e2e_conformance::session::{Session, is_event, useqs};
 use e2e_conformance::{World, token};

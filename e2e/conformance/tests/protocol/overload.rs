@@ -1,4 +1,4 @@
-//! One user's load takes neither the cell's disk nor the other users' time.
+//! One user's load can neither fill the cell's disk nor starve other users.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::groups::{about, done, make};
 
-/// A user, and a group of 256 that the user has made.
+/// A user's session, and a group of 256 members that the user has created.
 async fn flooder(world: &World) -> anyhow::Result<(Session, String)> {
     let mut session = world.open("flooder", "phone", 0).await?;
     let users: Vec<String> = (0..255).map(|number| format!("nobody-{number}")).collect();

@@ -1,4 +1,4 @@
-//! What a user changes for themselves alone: blocking, deleting for oneself, muting, archiving.
+//! Per-user settings: blocking, hiding messages, muting and archiving.
 
 use e2e_conformance::World;
 use e2e_conformance::session::{Session, mid, to_user};
@@ -14,7 +14,7 @@ async fn done(session: &mut Session, command: Value) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Kinds of all events that come up to a message of one's own; what is in between must have come by then.
+/// The kinds of all events before the user's own message with this text. Any earlier event must have arrived by then.
 async fn kinds_until(session: &mut Session, text: &str) -> anyhow::Result<Vec<String>> {
     let mut kinds = Vec::new();
     loop {
@@ -103,7 +103,7 @@ pub(crate) async fn a_message_deleted_for_oneself_is_gone_on_every_device(world:
     hides(&world, "hilda", "henrike").await
 }
 
-/// Two users and the messages between them, of which one is hidden from the first one.
+/// Sends three messages from `from` to `who`, and checks that `who` can hide one of them.
 async fn hides(world: &World, who: &str, from: &str) -> anyhow::Result<()> {
     let mut phone = world.open(who, "phone", 0).await?;
     let mut laptop = world.open(who, "laptop", 1).await?;
@@ -142,20 +142,20 @@ async fn hides(world: &World, who: &str, from: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// In two cells some of these users are at home where their conversations are, and some are not.
+/// With two cells, some of these users share a home cell with their conversations, and some do not.
 pub(crate) async fn decisions_reach_ones_own_cell(world: World) -> anyhow::Result<()> {
     for n in 0..4 {
         let (who, other) = (format!("nina{n}"), format!("nils{n}"));
         hides(&world, &who, &other).await?;
         let mut phone = world.open(&who, "phone", n).await?;
         let mut blocked = world.open(&other, "laptop", n + 1).await?;
-        // What waits for another cell together is told as what it is in the end.
+        // Changes that are queued together for another cell are delivered as their final state.
         for t in ["block", "unblock", "block"] {
             done(&mut phone, json!({"t": t, "user": other})).await?;
         }
         assert_eq!(refusal(&blocked.ask(to_user(&who, &mid(), "hello")).await?), (403, "blocked"));
         let conversation = &phone.say(&other, "the end").await?["conv"];
-        // Decisions arrive in their order, so this one says that the last `block` is there, and not only the first.
+        // Changes arrive in order, so this one shows that the last `block` has arrived, and not only the first.
         done(&mut phone, json!({"t": "hide", "conv": conversation, "cseq": 1})).await?;
         let mut is_blocked = Value::Null;
         loop {
@@ -173,7 +173,7 @@ pub(crate) async fn decisions_reach_ones_own_cell(world: World) -> anyhow::Resul
     Ok(())
 }
 
-/// The answer comes from the conversation's home before the user's own has heard of it.
+/// The conversation's home cell responds before the user's home cell has learned of the conversation.
 pub(crate) async fn what_was_just_begun_can_be_muted(world: World) -> anyhow::Result<()> {
     let mut phone = world.open("jonas", "phone", 0).await?;
     for n in 0..20 {

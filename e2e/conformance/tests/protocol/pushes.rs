@@ -1,4 +1,4 @@
-//! `push.reg`: devices of users who are away are told through a provider, here a webhook of the operator's own.
+//! `push.reg`: the devices of offline users are notified through a provider, which here is a custom webhook.
 
 mod hubs;
 
@@ -20,16 +20,16 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
-/// A look after four seconds, a failover, and a pause between tries.
+/// The check after four seconds, a failover, and a retry delay.
 const TOLD_WITHIN: Duration = Duration::from_secs(40);
 
 /// Long enough for a push that should not come.
 const NOT_TOLD_FOR: Duration = Duration::from_secs(7);
 
-/// A token for which the provider has no time today.
+/// A token that the provider throttles for a day.
 const THROTTLED: &str = "throttled";
 
-/// What the provider was asked, and whether it works.
+/// A test provider: the requests that it received, and whether it is down.
 #[derive(Clone, Default)]
 struct Hook {
     heard: Arc<Mutex<Vec<Value>>>,
@@ -49,7 +49,7 @@ impl Hook {
         Ok(url)
     }
 
-    /// Of a cluster that pushes here; its settings are put into this folder.
+    /// Options for a cluster that pushes to this hook. The settings file is written to `folder`.
     async fn options(&self, folder: &Path) -> anyhow::Result<Options> {
         let settings = folder.join("push.json");
         let webhook = json!({"webhook": {"url": self.clone().start().await?, "secret": "a long and random text"}});
@@ -60,7 +60,7 @@ impl Hook {
         })
     }
 
-    /// What this device was told.
+    /// The notifications that this device has received.
     fn told(&self, token: &str) -> Vec<Value> {
         let heard = self.heard.lock().expect("no panic happens under this lock");
         heard.iter().filter(|push| push["token"] == token).cloned().collect()
@@ -137,7 +137,7 @@ async fn whoever_is_away_is_told_once_whatever_fails() -> anyhow::Result<()> {
         "carl has read it on his laptop"
     );
 
-    // What the provider does not take now is not lost with the leader who tried.
+    // A notification that the provider refuses survives the exit of the leader that attempted it.
     hook.is_down.store(true, Ordering::Relaxed);
     drop(laptop);
     alice.say("carl", "are you there?").await?;
@@ -156,7 +156,7 @@ async fn who_is_still_to_be_told_is_told_by_their_next_home() -> anyhow::Result<
     let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..hook.options(folder.path()).await? }).await?;
     let world = World::of(&mut cluster).await?;
-    // So many that some are in either half of the key space.
+    // Enough users that both halves of the key space have some.
     let users: Vec<_> = (0..12).map(|number| format!("user{number}")).collect();
     let mut alice = world.open("alice", "phone", 0).await?;
     hook.is_down.store(true, Ordering::Relaxed);
@@ -216,7 +216,7 @@ async fn who_reads_along_in_a_lively_chat_is_not_told_until_they_stop() -> anyho
     cluster.finish().await
 }
 
-/// The user's phone wants to be told, and is switched off.
+/// Registers the user's phone for notifications, and disconnects it.
 async fn registered(world: &World, user: &str, text: bool) -> anyhow::Result<()> {
     let mut phone: Session = world.open(user, "phone", 0).await?;
     let register =

@@ -1,4 +1,4 @@
-//! `read`, and what acks make of it: `dlvd`.
+//! Read receipts (`read`), and the delivery receipts (`dlvd`) that acks produce.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use e2e_conformance::session::is_event;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// What is promised.
+/// The protocol's guarantee.
 const DELIVERED_WITHIN: Duration = Duration::from_secs(2);
 
-/// Kind, user and number of receipts.
+/// The kind, user and `upto` of each receipt.
 fn receipts(events: &[Value]) -> Vec<(Value, Value, Value)> {
     let receipts = events.iter().filter(|event| event["k"] == "read" || event["k"] == "dlvd");
     receipts.map(|event| (event["k"].clone(), event["user"].clone(), event["upto"].clone())).collect()
@@ -41,7 +41,7 @@ pub(crate) async fn reading_is_a_maximum_that_both_sides_hear_of(world: World) -
             assert_eq!(receipts(&events), expected, "read up to {upto}");
         }
     }
-    // Read implies delivered: the ack of these messages says nothing new.
+    // Read implies delivered, so acking these messages produces no receipt.
     reader.ack(6).await?;
     assert_eq!(receipts(&sender.events().await?), []);
     let list = reader.ask(json!({"t": "convs"})).await?;
@@ -104,29 +104,29 @@ pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Re
     Ok(())
 }
 
-/// One entry of the log tells the senders of 1,024 events.
+/// One log entry notifies the senders of 1,024 events.
 pub(crate) async fn every_sender_is_told_however_much_is_acked_at_once(world: World) -> anyhow::Result<()> {
     world.open("manny", "phone", 0).await?.say_many("marta", 1_030, &json!("hi")).await?;
     let mut last = world.open("milo", "phone", 1).await?;
     last.say("marta", "hi").await?;
-    // Its snapshot acks all, and no further ack comes.
+    // The snapshot acks everything, and no further ack follows.
     let _recipient = world.open("marta", "phone", 2).await?;
     assert_eq!(last.event_of("dlvd").await?["user"], "marta");
     Ok(())
 }
 
-/// For so long that, where ranges move, some ack is still in the memory of a leader whose range goes.
+/// Runs long enough that, while ranges move, some ack is still in a leader's memory when its range moves away.
 pub(crate) async fn an_ack_counts_though_its_device_leaves_at_once(world: World) -> anyhow::Result<()> {
     let mut sender = world.open("leonie", "phone", 0).await?;
     for cseq in 1..=40 {
         sender.say("lutz", "hi").await?;
         let mut phone = world.open("lutz", "phone", 1).await?;
-        // Its snapshot acks the message, if it has it.
+        // The snapshot acks the message if it includes it.
         if phone.snapshot()["convs"][0]["head"] != cseq {
             if !phone.opening.iter().any(|frame| frame["k"] == "msg") {
                 phone.event_of("msg").await?;
             }
-            // After the event that introduces the conversation.
+            // The `useq` is one higher, because the first event introduces the conversation.
             phone.ask(json!({"t": "ping", "a": cseq + 1})).await?;
         }
         drop(phone);

@@ -22,7 +22,7 @@ const BATCH_LEN: usize = 256;
 /// Long enough for a searcher to use up the scheduler's burst.
 const WARMUP_SECONDS: f64 = 2.0;
 
-/// It is in one message, the oldest.
+/// The search term. Only the oldest message contains it.
 const TERM: &str = "needle";
 
 const WORDS: &str = "the be to of and a in that have I it for not on with he as you do at this but his by from they we say her she or an \

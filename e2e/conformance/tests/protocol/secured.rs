@@ -1,5 +1,5 @@
-//! A gateway as platforms run it: TLS with a certificate that is renewed, and users' tokens signed with keys that an identity
-//! provider publishes, replaces, and sometimes does not answer for.
+//! A gateway in a production setup: TLS with a certificate that is renewed, and user tokens from an identity provider
+//! that rotates its keys and is sometimes unavailable.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-/// Files and published keys are looked at every 5 to 10 s.
+/// Files and published keys are polled every 5 to 10 s.
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,14 +48,14 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     assert_eq!(hello(&replica, &first, &forged).await?["code"], 401);
     assert!(Client::connect(replica.client).await.is_err(), "the port speaks TLS only");
 
-    // A key that nobody has heard of may be new: the client is to come again, and then it is known.
+    // An unknown key may be new. The client must retry, and by then the key has been fetched.
     provider.publish(Some(vec![one.public.clone(), two.public.clone()]));
     welcomed(&first, &two).await?;
 
     let mut open = Client::connect_trusting(replica.client, &first).await?;
     assert_eq!(open.greet(&two.token("bob"), "phone").await?["t"], "welcome");
 
-    // While there is no answer, what was known stays good, and what is not known stays in doubt.
+    // While the provider is unavailable, known keys stay valid, and unknown keys cause a temporary error.
     provider.publish(None);
     let three = SigningKey::new("three")?.token("alice");
     await_condition("a key that may be new is in doubt", NOTICED_WITHIN, async || {
@@ -77,7 +77,7 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     assert_eq!(expires().await?, 4_133_980_800);
     assert!(hello(&replica, &first, &one.token("alice")).await.is_err(), "the first certificate is still there");
 
-    // One that has expired is no renewal. And a set without keys is an answer: they are all withdrawn.
+    // An expired certificate is not loaded. An empty key set is a valid response, which withdraws all keys.
     let sessions = async || metrics::value(&replica.metrics, "chatcells_connections").await;
     assert!(sessions().await? >= 1, "a failed fetch ends no session");
     put_certificate(&certificate, &key, 2000)?;
@@ -105,12 +105,12 @@ fn put_certificate(certificate: &Path, key: &Path, until_year: i32) -> anyhow::R
     Ok(made)
 }
 
-/// The answer to a `hello` with this token.
+/// The response to a `hello` with this token.
 async fn hello(replica: &LoneReplica, trusted: &Certificate, token: &str) -> anyhow::Result<Value> {
     Client::connect_trusting(replica.client, trusted).await?.greet(token, "phone").await
 }
 
-/// Publishes keys over HTTP, or answers that it cannot.
+/// Publishes keys over HTTP, or responds with 503.
 struct Provider {
     url: String,
     keys: Arc<Mutex<Option<Vec<Value>>>>,

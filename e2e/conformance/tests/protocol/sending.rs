@@ -1,4 +1,4 @@
-//! `send`: who gets it, and what a repeat is answered.
+//! `send`: who receives a message, and the response to a retry.
 
 use std::collections::BTreeMap;
 

@@ -11,10 +11,10 @@ use tokio::net::TcpListener;
 
 use super::*;
 
-/// Of one sender, and more than the 32 that can be unattached.
+/// The photos of one sender. They exceed the limit of 32 unattached files.
 const PHOTOS: u64 = 40;
 
-/// Forwards to the server API, and ends the import just before it attaches files.
+/// Forwards to the server API, and interrupts the import just before it attaches files.
 #[derive(Clone)]
 struct Interrupter {
     api: Api,
@@ -103,7 +103,7 @@ async fn files_are_imported_once_despite_interruptions() -> anyhow::Result<()> {
     let reserved = interrupter.reserved.lock().expect("no panic happens under this lock").clone();
     assert!(!reserved.is_empty() && reserved.is_subset(&attached), "the interrupted runs have left files behind");
 
-    // Only an attached file goes with its message.
+    // Only an attached file is deleted with its message.
     t.api.delete(&format!("{}/messages/1", path(conv)?)).await?.ok()?;
     let id = first["id"].as_str().context("the file has no id")?;
     assert_eq!(t.api.get(&format!("{}/files/{id}", path(conv)?)).await?.status, 404);

@@ -1,4 +1,4 @@
-//! SNS, Azure Notification Hubs and OneSignal, played by one server on loopback.
+//! SNS, Azure Notification Hubs and OneSignal, simulated by one server on loopback.
 
 use axum::http::{HeaderMap, Uri};
 
