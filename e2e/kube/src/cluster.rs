@@ -1,4 +1,5 @@
-//! Three nodes with a real API server, kubelets and containers: in network namespaces of this machine, or made by kind.
+//! Three nodes with a real API server, kubelets and containers, either in network namespaces on this machine or created
+//! by kind.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -13,27 +14,27 @@ use tokio::process::{Child, ChildStdout, Command};
 
 use crate::images;
 
-/// As somebody sees it who works in one namespace: `kubectl` and `helm` mean that one unless they are told another.
+/// A handle to the cluster, scoped to one namespace, which is the default for `kubectl` and `helm`.
 pub struct Cluster {
     namespace: String,
     kubeconfig: NamedTempFile,
     nodes: Arc<Nodes>,
 }
 
-/// Ends when it is dropped, and may with the first connection that is reset.
+/// A port-forward. It stops on drop, and may stop when a connection is reset.
 pub struct Forward {
     pub address: SocketAddr,
     _kubectl: Followed,
 }
 
-/// A program that ends when this is dropped, and what it prints.
+/// A process that is killed on drop, and the lines of its standard output.
 type Followed = (Child, Lines<BufReader<ChildStdout>>);
 
-/// Taken down in every case, also when a test fails.
+/// Shuts the nodes down on drop, even if a test fails.
 struct Nodes;
 
 impl Cluster {
-    /// Brings it up, with our images on every node. The namespace is not made.
+    /// Starts the cluster, with the project's images on every node. Does not create the namespace.
     ///
     /// # Errors
     /// If a program or an image is missing, or no node becomes ready.
@@ -57,7 +58,7 @@ impl Cluster {
         script("load", &images).await.map(drop)
     }
 
-    /// The same Kubernetes for somebody who works in another namespace, which is not made.
+    /// A handle to the same cluster for another namespace. Does not create the namespace.
     ///
     /// # Errors
     /// If no kubeconfig can be written.
@@ -73,23 +74,23 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// The one that is meant.
+    /// This handle's default namespace.
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
-    /// What a pod answers over HTTP, by way of the API server. `pod` is `[https:]NAME:PORT`.
+    /// Sends an HTTP GET to a pod through the API server's proxy. `pod` is `[https:]NAME:PORT`.
     ///
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn ask(&self, pod: &str, path: &str) -> anyhow::Result<String> {
         self.kubectl(&format!("get --raw /api/v1/namespaces/{}/pods/{pod}/proxy{path}", self.namespace)).await
     }
 
-    /// Faults and parts: the verbs of `cluster.sh` and `kind.sh`.
+    /// Runs a subcommand of `cluster.sh` or `kind.sh`, to inject a fault or control a component.
     ///
     /// # Errors
-    /// With what the script says.
+    /// If the script fails.
     pub async fn control(&self, verb: &str, arguments: &[&str]) -> anyhow::Result<String> {
         script(verb, arguments).await
     }
@@ -106,33 +107,33 @@ impl Cluster {
     }
 
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn kubectl(&self, line: &str) -> anyhow::Result<String> {
         self.kubectl_with(line, "").await
     }
 
-    /// With this on its standard input.
+    /// Runs `kubectl` with this standard input.
     ///
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn kubectl_with(&self, line: &str, input: &str) -> anyhow::Result<String> {
         run(self.command("kubectl", line), line, input).await
     }
 
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn get(&self, what: &str) -> anyhow::Result<Value> {
         Ok(serde_json::from_str(&self.kubectl(&format!("get {what} -o json")).await?)?)
     }
 
     /// # Errors
-    /// With what `helm` says.
+    /// If `helm` fails.
     pub async fn helm(&self, line: &str) -> anyhow::Result<String> {
         run(self.command("helm", line), line, "").await
     }
 
     /// # Errors
-    /// With what `chatctl` says.
+    /// If `chatctl` fails.
     pub async fn chatctl(&self, line: &str) -> anyhow::Result<String> {
         run(self.chatctl_command(line)?, line, "").await
     }
@@ -158,10 +159,10 @@ impl Cluster {
         Ok((Forward { address, _kubectl: (child, lines) }, url))
     }
 
-    /// What a command of `chatctl` that never ends has printed by the time that it has said this twice.
+    /// Runs a long-running `chatctl` command until it has printed `words` twice, and returns its output.
     ///
     /// # Errors
-    /// If it ends before that.
+    /// If it exits before that.
     pub async fn chatctl_repeats(&self, line: &str, words: &str) -> anyhow::Result<String> {
         let (_child, mut lines) = follow(self.chatctl_command(line)?, line)?;
         let mut said = String::new();
@@ -172,18 +173,18 @@ impl Cluster {
         Ok(said)
     }
 
-    /// A way from this machine's loopback to the clients' port of a pod, through the API server.
+    /// Forwards a loopback port to a pod's client port through the API server.
     ///
     /// # Errors
-    /// If `kubectl port-forward` names no address.
+    /// If `kubectl port-forward` prints no address.
     pub async fn forward(&self, pod: &str) -> anyhow::Result<Forward> {
         self.forward_port(pod, 8080).await
     }
 
-    /// The same for any port of a pod.
+    /// Like [`Self::forward`], for any port of a pod.
     ///
     /// # Errors
-    /// If `kubectl port-forward` names no address.
+    /// If `kubectl port-forward` prints no address.
     pub async fn forward_port(&self, pod: &str, port: u16) -> anyhow::Result<Forward> {
         let line = format!("port-forward --address=127.0.0.1 {pod} :{port}");
         let (child, mut lines) = follow(self.command("kubectl", &line), &line)?;
@@ -196,7 +197,7 @@ impl Cluster {
         Ok(self.command(&crate::images::chatctl()?, &format!("{line} -n {}", self.namespace)))
     }
 
-    /// One of Kubernetes' programs by its name, or any by its whole path.
+    /// A command for one of the Kubernetes programs by name, or for any program by absolute path.
     fn command(&self, program: &str, line: &str) -> Command {
         let mut command = Command::new(binaries().join(program));
         command.args(line.split_whitespace()).env("KUBECONFIG", self.kubeconfig.path()).current_dir(root());
@@ -208,7 +209,7 @@ impl Cluster {
         command
     }
 
-    /// What somebody needs who looks for the reason of a failure.
+    /// Prints objects, events and logs, for diagnosing a failure.
     pub async fn dump(&self) {
         for line in [
             "get chatclusters,statefulsets,deployments,hpa,pods,pvc,leases -A -o wide",
@@ -233,12 +234,12 @@ impl Drop for Nodes {
     }
 }
 
-/// `PROVIDER=kind` for a cluster of kind; both scripts have the same verbs.
+/// The provider's script. `PROVIDER=kind` selects kind. Both scripts have the same subcommands.
 fn provider() -> PathBuf {
     scripts().join(if is_kind() { "kind.sh" } else { "cluster.sh" })
 }
 
-/// Whether the nodes are those of kind.
+/// Whether kind provides the nodes.
 pub fn is_kind() -> bool {
     std::env::var("PROVIDER").is_ok_and(|name| name == "kind")
 }
@@ -247,7 +248,7 @@ fn scripts() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("cluster")
 }
 
-/// The repository, as paths of charts and samples begin.
+/// The repository's root, to which the paths of charts and samples are relative.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }

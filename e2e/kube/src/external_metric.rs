@@ -68,7 +68,7 @@ impl<'a> ExternalMetric<'a> {
     /// `target` is that of an external metric.
     ///
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn autoscale(&self, scaled: Value, target: Value) -> anyhow::Result<()> {
         let autoscaler = json!({
             "apiVersion": "autoscaling/v2",
@@ -85,10 +85,10 @@ impl<'a> ExternalMetric<'a> {
         self.0.kubectl_with("apply -f -", &autoscaler.to_string()).await.map(drop)
     }
 
-    /// Fails unless the scale of `object`, such as `deployment/demo`, differs from `from`, and then returns it.
+    /// Returns the scale of `object`, such as `deployment/demo`, if it differs from `from`.
     ///
     /// # Errors
-    /// With the autoscaler's status, which says why it has not acted.
+    /// If the scale is unchanged. The error includes the autoscaler's status, which has the reason.
     pub async fn scale_after(&self, object: &str, from: u64) -> anyhow::Result<u64> {
         let scale = self.0.get(&format!("{object} --subresource=scale")).await?;
         let now = scale["spec"]["replicas"].as_u64().unwrap_or_default();
@@ -102,7 +102,7 @@ impl<'a> ExternalMetric<'a> {
     /// Deletes the autoscaler and the definition.
     ///
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn end(self) -> anyhow::Result<()> {
         self.0.kubectl(&format!("delete horizontalpodautoscaler/demo crd/{NAME}.{GROUP}")).await.map(drop)
     }

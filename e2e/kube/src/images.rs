@@ -1,4 +1,4 @@
-//! Our images, made of static binaries without Docker.
+//! Builds the project's images from static binaries, without Docker.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use crate::cluster::{root, run};
 
-/// Binary, image and tag. The second `cell` is what an upgrade goes to.
+/// Binary, image and tag. The second `cell` is the target of upgrades.
 const IMAGES: [(&str, &str, &str); 4] = [
     ("operator", "chatcells/operator", env!("CARGO_PKG_VERSION")),
     ("cell", "chatcells/cell", env!("CARGO_PKG_VERSION")),
@@ -15,7 +15,7 @@ const IMAGES: [(&str, &str, &str); 4] = [
     ("load", "chatcells/load", "test"),
 ];
 
-/// The same for the previous release.
+/// The images of the previous release.
 const OLD_IMAGES: [(&str, &str, &str); 2] =
     [("operator", "chatcells/operator", "old"), ("cell", "chatcells/cell", "old")];
 
@@ -38,7 +38,7 @@ async fn build_from(folder: &Path, images: &[(&str, &str, &str)]) -> anyhow::Res
     for &(name, image, tag) in images {
         let (binary, archive) = (folder.join(name), archives.join(format!("{}-{tag}.tar", image.replace('/', "-"))));
         ensure!(binary.exists(), "failed to build {image}:{tag}: {} is missing", binary.display());
-        // Each node unpacks them.
+        // Binaries are stripped, because each node unpacks them.
         let small = archives.join(name);
         let mut command = Command::new("strip");
         command.arg("--strip-debug").arg("-o").arg(&small).arg(binary);
@@ -51,7 +51,7 @@ async fn build_from(folder: &Path, images: &[(&str, &str, &str)]) -> anyhow::Res
     Ok(built)
 }
 
-/// The path of the `chatctl` under test; the other programs lie beside it.
+/// The path of the `chatctl` under test. The other programs are in the same directory.
 pub(crate) fn chatctl() -> anyhow::Result<String> {
     std::env::var("CHATCTL").context("CHATCTL names no `chatctl`: run ./test, or set it")
 }

@@ -1,4 +1,5 @@
-//! A real Kubernetes for tests, and what people do with one: `kubectl`, `helm`, a load that checks every promise, faults of nodes.
+//! A real Kubernetes cluster for tests, with `kubectl`, `helm`, node faults, and a load that checks every delivery
+//! guarantee.
 
 mod cluster;
 mod external_metric;

@@ -1,4 +1,4 @@
-//! Chat as a pod: it connects to the gateway's Service like any client, and checks every promise about messages.
+//! Chat load in a pod. It connects to the gateway Service like any client, and checks every guarantee about messages.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -9,41 +9,41 @@ use serde_json::{Value, json};
 
 use crate::{Cluster, tell, until};
 
-/// Reading the histories, and whatever is still on its way.
+/// The timeout for deliveries in flight and for reading the histories.
 const TAIL_MAX: Duration = Duration::from_secs(90);
 
-/// Longer than any scenario: a load that ended by itself would have missed some of it, and fails the test.
+/// Longer than any scenario. A load that stops by itself has missed part of the scenario, and fails the test.
 const SECONDS_MAX: u64 = 900;
 
-/// Times without any ack are told from this length on, so that they can be held against the cluster's events.
+/// Periods without any ack are reported from this length on, so that they can be compared with the cluster's events.
 const GAP_TOLD_MS: u64 = 500;
 
-/// A load that runs, or has run.
+/// A running or finished load.
 pub struct Load<'a> {
     cluster: &'a Cluster,
     pod: String,
     probe: StallProbe,
 }
 
-/// What it found.
+/// The results of a load.
 #[derive(Debug)]
 pub struct Outcome {
     pub acked: u64,
     /// Commands that were answered with an error.
     pub refused: u64,
-    /// The longest time in which nobody's send was acked, without stalls of the machine.
+    /// The longest time in which no send at all was acked, excluding stalls of the machine.
     pub longest_gap: Duration,
     /// The longest time that one sender waited.
     pub sender_gap: Duration,
-    /// The longest time in which the machine stood still during one long wait.
+    /// The longest total stall of the machine during one long wait.
     pub stalled: Duration,
     pub failed_connects: u64,
-    /// From the end of a device's session to its next one, at most.
+    /// The longest time from the end of a device's session to its next session.
     pub longest_return: Duration,
 }
 
 impl<'a> Load<'a> {
-    /// 200 messages a second between 20 users, until [`Self::end`]. Returns when they chat.
+    /// Starts 200 messages a second between 20 users, until [`Self::finish`]. Returns when messages flow.
     ///
     /// # Errors
     /// If the pod does not start.
@@ -51,7 +51,7 @@ impl<'a> Load<'a> {
         Self::on(cluster, "demo", name).await
     }
 
-    /// The same on this `ChatCluster`.
+    /// Like [`Self::start`], on this `ChatCluster`.
     ///
     /// # Errors
     /// If the pod does not start.
@@ -62,7 +62,7 @@ impl<'a> Load<'a> {
         Self::through(cluster, chat, name, &format!("{address}:{}", gateway["spec"]["ports"][0]["port"])).await
     }
 
-    /// The same through `address`, which is `host:port` of a proxy.
+    /// Like [`Self::on`], through `address`, which is the `host:port` of a proxy.
     ///
     /// # Errors
     /// If the pod does not start.
@@ -79,7 +79,7 @@ impl<'a> Load<'a> {
             "spec": {
                 "restartPolicy": "Never",
                 "automountServiceAccountToken": false,
-                // Not where nodes are killed.
+                // Tests never kill this node.
                 "nodeSelector": { "kubernetes.io/hostname": "n1" },
                 "tolerations": [{ "operator": "Exists" }],
                 "securityContext": {
@@ -109,10 +109,10 @@ impl<'a> Load<'a> {
         self.cluster.kubectl(&format!("logs {}", self.pod)).await
     }
 
-    /// Ends the sending, and waits until everything has arrived and was checked.
+    /// Stops sending, and waits until everything is delivered and checked.
     ///
     /// # Errors
-    /// If a promise was broken: with what the checker says.
+    /// If a guarantee was violated. The error includes the checker's findings.
     pub async fn end(self) -> anyhow::Result<Outcome> {
         self.cluster.control("container-kill", &[self.cluster.namespace(), &self.pod, "load", "SIGINT"]).await?;
         let get = format!("pod {}", self.pod);
@@ -154,14 +154,16 @@ impl<'a> Load<'a> {
     }
 }
 
-/// The result in a load's log. Progress comes through another pipe, so its last lines may stand within the result or after it.
+/// Extracts the result from a load's log. Progress is written to another pipe, so its last lines may appear inside or
+/// after the result.
 fn summary(logs: &str) -> Option<Value> {
     let result: String =
         logs.lines().skip_while(|line| *line != "{").filter(|line| !line.contains(" s  sent ")).collect();
     serde_json::Deserializer::from_str(&result).into_iter().next()?.ok()
 }
 
-/// The name, with a number if a load has had it. Users are named after their load, and scenarios count on the ranges that they fall into.
+/// The name, with a number appended if an earlier load used it. Users are named after their load, and scenarios rely on
+/// the ranges that they fall into.
 fn unused(name: &str) -> String {
     static USED: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let mut used = USED.lock().expect("no panic happens under this lock");

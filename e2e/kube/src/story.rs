@@ -1,4 +1,4 @@
-//! What a run prints. Scenarios run side by side, so each line names its own.
+//! The output of a test run. Scenarios run concurrently, so each line starts with its scenario's name.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -10,10 +10,10 @@ tokio::task_local! {
     static SCENARIO: &'static str;
 }
 
-/// Lives through a scenario, and tells how long that took.
+/// Runs a scenario, and reports how long it took.
 ///
 /// # Errors
-/// The scenario's, with its name.
+/// The scenario's error, with its name as context.
 pub async fn scenario(name: &'static str, steps: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     let told = async {
         let began = Instant::now();
@@ -24,12 +24,12 @@ pub async fn scenario(name: &'static str, steps: impl Future<Output = anyhow::Re
     SCENARIO.scope(name, told).await
 }
 
-/// A line of the scenario that calls.
+/// Prints a line for the current scenario.
 pub fn tell(what: impl Display) {
     println!("{:<39} {what}", SCENARIO.try_with(|name| *name).unwrap_or_default());
 }
 
-/// The same for something that took time.
+/// Like [`report`], with a duration.
 pub fn tell_time(took: Duration, what: &str) {
     tell(format!("{:>6.1} s  {what}", took.as_secs_f64()));
 }

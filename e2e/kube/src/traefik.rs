@@ -92,7 +92,7 @@ impl<'a> Traefik<'a> {
     /// Creates a TLS Secret with a self-signed certificate for `host`.
     ///
     /// # Errors
-    /// With what `openssl` or `kubectl` says.
+    /// If `openssl` or `kubectl` fails.
     pub async fn create_certificate(&self, secret: &str, host: &str) -> anyhow::Result<()> {
         let folder = self.folder.path().display();
         let line = format!(
@@ -109,7 +109,7 @@ impl<'a> Traefik<'a> {
     /// Stops Traefik and removes what [`Self::start`] installed.
     ///
     /// # Errors
-    /// With what `kubectl` says.
+    /// If `kubectl` fails.
     pub async fn uninstall(self) -> anyhow::Result<()> {
         let cluster = self.cluster;
         drop(self);

@@ -1,4 +1,4 @@
-//! Waiting for what a cluster comes to by itself.
+//! Waits for a cluster to reach a state.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use crate::tell_time;
 
 const BETWEEN_LOOKS_MIN: Duration = Duration::from_millis(200);
 
-/// A look that hung says nothing about the machine.
+/// Caps the interval, because a poll that hung is no measure of the machine's load.
 const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(1);
 
-/// Beyond the limit of its wait: one that hangs would else hold the whole test up.
+/// How far a single poll may exceed the limit of its wait. A hung poll would otherwise block the whole test.
 const LOOK_MAX: Duration = Duration::from_secs(120);
 
-/// Looks until it is so; says how long that took.
+/// Polls until the condition holds, and reports how long that took.
 ///
 /// # Errors
-/// If it is not so within the limit; with the last error, if looking failed.
+/// If it does not hold within the limit. Includes the last poll's error, if there was one.
 pub async fn until(
     what: &str,
     limit: Duration,
@@ -40,7 +40,7 @@ pub async fn until(
             })
             .context("waited in vain");
         }
-        // Each look starts a `kubectl`: on a busy machine they must not take the cores from what they wait for.
+        // Each poll starts `kubectl`. On a busy machine, polls must not starve the processes that they wait for.
         sleep((asked.elapsed() * 3).clamp(BETWEEN_LOOKS_MIN, BETWEEN_LOOKS_MAX)).await;
     }
 }

@@ -1,4 +1,5 @@
-//! What the chart installs, written out: a change of a template shows in `golden` what it does to people's clusters.
+//! The chart's rendered output is checked in under `golden`, so that a template change shows its effect on users'
+//! clusters.
 
 use std::process::Command;
 

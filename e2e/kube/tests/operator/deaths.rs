@@ -1,4 +1,4 @@
-//! Single processes and volumes die, and somebody chats meanwhile.
+//! Single processes and volumes fail under chat load.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use tokio::time::Instant;
 
 use crate::{HEAL_LIMIT, leader, settles, wish};
 
-/// An election, and a machine that also runs all the rest.
+/// An election, plus a margin for a machine that runs the whole cluster.
 const FAILOVER_MAX: Duration = Duration::from_secs(4);
 
-/// The next process of the operator acts after that.
+/// The time within which the standby operator must take over.
 pub(crate) const TAKEOVER_MAX: Duration = Duration::from_secs(8);
 
 pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
@@ -21,12 +21,12 @@ pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
     let old = leader(cluster).await?;
     let term = term_of_the_leader(cluster).await?;
     cluster.control("container-kill", &[cluster.namespace(), &old]).await?;
-    // The same replica may be back in time to win.
+    // The same replica may restart in time to win the election.
     until("a new leader is known", HEAL_LIMIT, async || Ok(term_of_the_leader(cluster).await? > term)).await?;
     settles(cluster).await?;
     let outcome = load.end().await?;
     ensure!(outcome.longest_gap < FAILOVER_MAX, "nobody was answered for {:?}", outcome.longest_gap);
-    // Where this is repeated, the kubelet would wait twice as long each time.
+    // If the scenario is repeated, the kubelet would double its restart backoff each time.
     if cluster.get(&format!("pod {old}")).await?["status"]["containerStatuses"][0]["restartCount"] != 1 {
         cluster.kubectl(&format!("delete pod {old}")).await?;
         settles(cluster).await?;
@@ -34,7 +34,7 @@ pub(crate) async fn of_the_leader(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Of the replica that the status names, if it does lead.
+/// The Raft term of the replica that the status names as leader, if it does lead.
 async fn term_of_the_leader(cluster: &Cluster) -> anyhow::Result<Option<u64>> {
     let metrics = cluster.ask(&format!("{}:9090", leader(cluster).await?), "/metrics").await?;
     let leads = metrics.lines().any(|line| line == r#"chatcells_raft_role{role="leader"} 1"#);
@@ -47,7 +47,8 @@ async fn holder(cluster: &Cluster) -> anyhow::Result<String> {
     Ok(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
 }
 
-/// SIGKILL for the process that acts, which so cannot hand its lease over. Returns when another one has it.
+/// Kills the active operator with SIGKILL, so that it cannot release its lease. Returns when another process holds the
+/// lease.
 pub(crate) async fn kill_the_operator(cluster: &Cluster) -> anyhow::Result<()> {
     let killed = kill_the_holder(cluster).await?;
     until("another process has the lease", HEAL_LIMIT, async || {
@@ -58,7 +59,7 @@ pub(crate) async fn kill_the_operator(cluster: &Cluster) -> anyhow::Result<()> {
     killed.clear_away(cluster).await
 }
 
-/// The same while another process stands by, and timed to that one's answer to a wish.
+/// Kills the active operator while a standby runs, and measures the time until the standby observes a spec change.
 pub(crate) async fn time_a_takeover(cluster: &Cluster, limit: Duration) -> anyhow::Result<()> {
     until("two processes of the operator run", HEAL_LIMIT, async || {
         Ok(cluster.get("deployment chatcells-operator").await?["status"]["readyReplicas"] == 2)
@@ -86,7 +87,7 @@ struct Killed {
 
 async fn kill_the_holder(cluster: &Cluster) -> anyhow::Result<Killed> {
     let killed = OnceLock::new();
-    // The holder may just have gone with its node: then it is the next one's turn.
+    // The holder may just have failed with its node. The retry then kills its successor.
     until("the operator is killed", HEAL_LIMIT, async || {
         let identity = holder(cluster).await?;
         let pod = identity.rsplit_once('.').context("nobody acts")?.0.to_owned();
@@ -98,7 +99,7 @@ async fn kill_the_holder(cluster: &Cluster) -> anyhow::Result<Killed> {
 }
 
 impl Killed {
-    /// A container that is killed again and again is started later each time.
+    /// Deletes the pod, because the restart backoff of a container grows with every kill.
     async fn clear_away(self, cluster: &Cluster) -> anyhow::Result<()> {
         cluster.kubectl(&format!("delete pod {} --ignore-not-found --wait=false", self.pod)).await.map(drop)
     }
@@ -109,7 +110,7 @@ pub(crate) async fn of_the_operator(cluster: &Cluster) -> anyhow::Result<()> {
     settles(cluster).await.map(drop)
 }
 
-/// Its replica comes back on an empty one, and fetches everything from the others.
+/// A volume is deleted. Its replica restarts on an empty one, and resynchronizes from its peers.
 pub(crate) async fn of_a_volume(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "volume").await?;
     let leader = leader(cluster).await?;

@@ -1,4 +1,4 @@
-//! Deleting a cluster, with and without what people wrote.
+//! Deleting a cluster, with and without its data.
 
 use anyhow::ensure;
 use e2e_kube::{Cluster, Load, tell, until};
@@ -19,7 +19,7 @@ async fn no_pods(cluster: &Cluster) -> anyhow::Result<bool> {
     Ok(pods["items"].as_array().is_some_and(Vec::is_empty))
 }
 
-/// The API server refuses, whoever asks.
+/// The API server refuses the deletion, regardless of the caller.
 pub(crate) async fn not_while_it_is_protected(cluster: &Cluster) -> anyhow::Result<()> {
     let protect = async |is_wished: bool| wish(cluster, &format!(r#"{{"deletionProtection":{is_wished}}}"#)).await;
     protect(true).await?;
@@ -29,7 +29,7 @@ pub(crate) async fn not_while_it_is_protected(cluster: &Cluster) -> anyhow::Resu
     Ok(())
 }
 
-/// Volumes stay, and a cluster of the same name goes on with them.
+/// The volumes are retained, and a new cluster with the same name continues with them.
 pub(crate) async fn and_another_beginning(cluster: &Cluster) -> anyhow::Result<()> {
     let before = volumes(cluster).await?;
     cluster.kubectl("delete chatcluster demo").await?;
@@ -42,7 +42,7 @@ pub(crate) async fn and_another_beginning(cluster: &Cluster) -> anyhow::Result<(
     asks_of_one_user(cluster).await
 }
 
-/// The chat has just ended, and this user was in it.
+/// Runs the `users` commands on a user of the load that has just finished.
 async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
     const USER: &str = "again-0a";
     let folder = tempfile::tempdir()?;
@@ -98,7 +98,7 @@ pub(crate) async fn of_everything(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes room for the scenarios that need all of Kubernetes.
+/// Removes a team's installation, to make room for the scenarios that need the whole Kubernetes cluster.
 pub(crate) async fn of_another_team(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("delete chatcluster demo").await?;
     cluster.helm("uninstall chatcells").await?;
@@ -106,7 +106,7 @@ pub(crate) async fn of_another_team(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl(&format!("delete namespace {} --wait=false", cluster.namespace())).await.map(drop)
 }
 
-/// The first day of somebody who never had an earlier chart.
+/// A first installation, without any earlier chart.
 pub(crate) async fn and_a_fresh_install(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("delete -f crds/generated/chatcells.yaml").await?;
     cluster.helm("install chatcells charts/chatcells --create-namespace").await?;

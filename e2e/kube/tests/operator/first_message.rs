@@ -1,4 +1,4 @@
-//! From an empty namespace to a first message, as a new user gets there.
+//! A new user's path from an empty namespace to a first message.
 
 use anyhow::{Context, ensure};
 use e2e_conformance::Client;

@@ -1,4 +1,4 @@
-//! Gateways behind the client Service: switched on, scaled by an autoscaler, rolled and switched off while people chat.
+//! Gateways behind the client Service are enabled, autoscaled, updated and disabled under chat load.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The first day: the chart, its rights, a cluster.
+//! Installation: the chart, its RBAC permissions, and a first cluster.
 
 use std::time::Duration;
 
@@ -13,14 +13,14 @@ use crate::{is_settled, settles};
 /// From `apply` to `Ready`, with the images on the nodes.
 const READY_MAX: Duration = Duration::from_secs(20);
 
-/// As it was before its version was raised.
+/// The chart as it was before its version was raised.
 pub(crate) const PREVIOUS_CHART: &str = "e2e/kube/tests/operator/chatcells-0.1.0.tgz";
 
 /// Makes [`PREVIOUS_CHART`] run the images under test. The nodes have none with its own `appVersion`.
 pub(crate) const CURRENT_IMAGES: &str =
     concat!("--set image.tag=", env!("CARGO_PKG_VERSION"), ",cellImage.tag=", env!("CARGO_PKG_VERSION"));
 
-/// By way of the previous chart, as `docs/operations/upgrades.md` says that one upgrades.
+/// Installs the previous chart, and upgrades it as `docs/operations/upgrades.md` describes.
 pub(crate) async fn the_operator(cluster: &Cluster) -> anyhow::Result<()> {
     make_namespace(cluster).await?;
     cluster.helm(&format!("install chatcells {PREVIOUS_CHART} {CURRENT_IMAGES}")).await?;
@@ -33,9 +33,9 @@ pub(crate) async fn the_operator(cluster: &Cluster) -> anyhow::Result<()> {
 pub(crate) async fn for_another_team(cluster: &Cluster) -> anyhow::Result<()> {
     make_namespace(cluster).await?;
     cluster.helm("install chatcells charts/chatcells --set replicas=1").await?;
-    // With the usual half of a core for each replica, the nodes have room for one team.
+    // With the default of half a core per replica, the nodes have room for only one team.
     let chat = chat_cluster("demo", r#"{"resources":{"cpu":"50m"}}"#);
-    // In a chart of the team's own. Helm waits by the rules of kstatus, as Flux does.
+    // The cluster is part of the team's own chart. Helm waits by the rules of kstatus, as Flux does.
     let chart = tempfile::tempdir()?;
     std::fs::create_dir(chart.path().join("templates"))?;
     std::fs::write(chart.path().join("Chart.yaml"), "{ apiVersion: v2, name: team, version: 1.0.0 }")?;
@@ -53,13 +53,13 @@ pub(crate) async fn make_namespace(cluster: &Cluster) -> anyhow::Result<String> 
     cluster.kubectl_with("apply -f -", &namespace.to_string()).await
 }
 
-/// Whether the operator has a right.
+/// Whether the operator has this RBAC permission.
 pub(crate) async fn may(cluster: &Cluster, what: &str) -> bool {
     let asked = format!("auth can-i {what} --as=system:serviceaccount:{}:chatcells-operator", cluster.namespace());
     cluster.kubectl(&asked).await.is_ok_and(|said| said.trim() == "yes")
 }
 
-/// What it needs, and no more.
+/// The operator has the permissions that it needs, and no more.
 pub(crate) async fn few_rights(cluster: &Cluster) -> anyhow::Result<()> {
     for what in ["patch statefulsets.apps", "get secrets"] {
         ensure!(may(cluster, what).await, "the operator may not {what}");

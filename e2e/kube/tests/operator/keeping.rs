@@ -61,7 +61,7 @@ pub(crate) async fn while_hibernated(cluster: &Cluster) -> anyhow::Result<()> {
     get_rid_of(cluster, CHAT).await
 }
 
-/// A cell of three and a cell of one, at the same time.
+/// Covers a cell of three replicas and a cell of one, concurrently.
 pub(crate) async fn when_all_pvcs_are_deleted(cluster: &Cluster) -> anyhow::Result<()> {
     const SINGLE: &str = "single";
     cluster.kubectl_with("apply -f -", &chat_cluster(SINGLE, r#"{"replicas":1,"resources":{"cpu":"50m"}}"#)).await?;
@@ -106,7 +106,7 @@ pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::
     settles(cluster).await?;
     let (kept, messages) = (uids(cluster, "pvc,secret,configmap", "demo").await?, export(cluster).await?);
 
-    // As when the API server has not found the CRD yet.
+    // Simulates an API server that has not discovered the CRD yet.
     cluster.kubectl("delete validatingadmissionpolicybinding chatcells-doomed-deletion-of-namespaces").await?;
     until("the namespace is terminating", HEAL_LIMIT, async || {
         cluster.kubectl("delete namespace doomed --wait=false").await.map(|_| true)
@@ -127,7 +127,7 @@ pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::
     crate::end::of_another_team(cluster).await
 }
 
-/// What an export says about a user of the load.
+/// The number of messages in the export of one of the load's users.
 async fn export(cluster: &Cluster) -> anyhow::Result<String> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("export").display().to_string();
@@ -160,7 +160,7 @@ async fn move_to_a_new_namespace(cluster: &Cluster) -> anyhow::Result<()> {
     reclaim("Delete").await.map(drop)
 }
 
-/// With the runbook's own filter.
+/// Saves objects, cleaned with the runbook's own filter.
 async fn save(cluster: &Cluster, what: &str) -> anyhow::Result<String> {
     let filter = RUNBOOK.split_once("clean='").and_then(|(_, rest)| rest.split('\'').next());
     let file = tempfile::NamedTempFile::new()?;

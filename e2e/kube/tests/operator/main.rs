@@ -1,4 +1,5 @@
-//! A platform team's weeks in some minutes: install, chat, failures, upgrades, other sizes, the end. One Kubernetes for all of it.
+//! The life cycle of a deployment, on a single Kubernetes cluster: installation, chat, failures, upgrades, scaling and
+//! deletion.
 
 mod backend;
 mod chart;
@@ -32,10 +33,10 @@ use std::time::Duration;
 
 use e2e_kube::{Cluster, scenario, until};
 
-/// For what the operator does by itself.
+/// The timeout for anything that the operator does automatically.
 const HEAL_LIMIT: Duration = Duration::from_secs(90);
 
-/// A name, and what happens.
+/// A scenario's name and function.
 type Scenario = (&'static str, for<'a> fn(&'a Cluster) -> Pin<Box<dyn Future<Output = anyhow::Result<()>> + 'a>>);
 
 macro_rules! scenarios {
@@ -46,7 +47,7 @@ macro_rules! scenarios {
 
 const FIRST_DAY: &[Scenario] = scenarios![install::the_operator, install::few_rights, install::a_small_cluster];
 
-/// These measure how long people wait, so nothing runs beside them.
+/// These measure interruptions, so nothing runs concurrently with them.
 const TIMED: &[Scenario] = scenarios![
     deaths::of_the_leader,
     deaths::of_the_operator,
@@ -54,7 +55,8 @@ const TIMED: &[Scenario] = scenarios![
     sizes::five_replicas_and_three_again,
 ];
 
-/// These stay within their namespace, so another team lives through [`NEXT_DOOR`] meanwhile. A third one would be too much for two cores.
+/// These stay within their namespace, so [`SECOND_NAMESPACE`] runs concurrently in another. A third namespace would
+/// overload two cores.
 const AT_HOME: &[Scenario] = scenarios![
     watched::by_events,
     watched::by_alerts,
@@ -67,11 +69,13 @@ const AT_HOME: &[Scenario] = scenarios![
     sizes::three_cells_and_second_thoughts,
 ];
 
-/// `that_fill_up` also keeps the StorageClass from growing volumes for a while: nothing at home may need that.
+/// `fill_up_and_grow` also disables volume expansion in the StorageClass for a while, so nothing in [`FIRST_NAMESPACE`]
+/// may need it.
 const NEXT_DOOR: &[Scenario] =
     scenarios![sizes::another_cell_and_back, volumes::that_fill_up, secured::by_tls_and_published_keys];
 
-/// Nodes and definitions are everybody's. A recovery can leave two replicas on one node, so the node scenarios come first.
+/// These affect nodes and CRDs, which all namespaces share. A recovery can leave two replicas on one node, so the node
+/// scenarios come first.
 const ALONE: &[Scenario] = scenarios![
     upgrade::by_way_of_a_canary,
     sizes::one_replica_and_three_again,
@@ -126,7 +130,7 @@ const WITH_OLD_IMAGES: &[Scenario] = scenarios![mutual_tls::with_the_previous_im
 /// Needs a Kubernetes without the CRDs.
 const QUICK_START: &[Scenario] = scenarios![first_message::by_the_quick_start];
 
-/// Those of the lists above that run only with `./test --long`, or by name.
+/// The scenarios from the lists above that run only with `./test --long`, or by name.
 const LONG: &[Scenario] = scenarios![
     upgrade::by_way_of_a_canary,
     sizes::one_replica_and_three_again,
@@ -162,12 +166,13 @@ const LONG: &[Scenario] = scenarios![
     restore::of_a_deleted_namespace,
 ];
 
-/// In a new namespace, both or none. The outage comes last: after it kubelets wait up to a minute before they ask again.
+/// These run in a new namespace, both or neither. The outage comes last, because kubelets then back off for up to a
+/// minute.
 const LAST_DAY: &[Scenario] = scenarios![end::and_a_fresh_install, nodes::without_an_api_server];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_looks_after_a_chat_cluster() -> Result<(), String> {
-    // Without a backtrace, which would push the reason out of the end of a log.
+    // Formats the error without a backtrace, which would push the reason out of the log's tail.
     live().await.map_err(|error| format!("{error:#}"))
 }
 
@@ -198,8 +203,8 @@ async fn live() -> anyhow::Result<()> {
     if chosen(LAST_DAY).is_empty() { Ok(()) } else { run(&cluster.within("fresh").await?, LAST_DAY).await }
 }
 
-/// For whoever works on some of them: `SCENARIOS=upgrade,power_cut`, by files or functions. One that is named several times
-/// runs as often.
+/// Selects scenarios by file or function name, as in `SCENARIOS=upgrade,power_cut`. A scenario runs as often as it is
+/// named.
 fn chosen(scenarios: &[Scenario]) -> Vec<Scenario> {
     let wanted = wanted();
     let is_long = |name: &str| [LONG, LAST_DAY].concat().iter().any(|(long, _)| *long == name);
@@ -239,7 +244,7 @@ async fn run_as_another_team(cluster: &Cluster, scenarios: &[Scenario]) -> anyho
     run(&cluster, scenarios![end::of_another_team]).await
 }
 
-/// Changes a part of the spec, given as JSON without spaces. Returns the generation that it has then.
+/// Merges `spec`, which is JSON without spaces, into the spec of `demo`. Returns the new generation.
 async fn wish(cluster: &Cluster, spec: &str) -> anyhow::Result<String> {
     wish_of(cluster, "demo", spec).await
 }
@@ -251,7 +256,7 @@ async fn wish_of(cluster: &Cluster, chat: &str, spec: &str) -> anyhow::Result<St
         .await
 }
 
-/// As wished, with nothing left to do.
+/// Whether the cluster matches its spec, and no operation is in progress.
 async fn is_settled(cluster: &Cluster) -> anyhow::Result<bool> {
     let chat = cluster.get("chatcluster demo").await?;
     let status = &chat["status"];
@@ -264,7 +269,7 @@ async fn is_settled(cluster: &Cluster) -> anyhow::Result<bool> {
         && is("Progressing", "False"))
 }
 
-/// And every pod is ready: the next scenario may take one away.
+/// Waits until the cluster has settled and every pod is ready, because the next scenario may remove one.
 async fn settles(cluster: &Cluster) -> anyhow::Result<Duration> {
     until("the cluster is as wished", HEAL_LIMIT, async || {
         let ready = "get pods -l chatcells.dev/cluster=demo -o jsonpath={.items[*].status.containerStatuses[0].ready}";

@@ -1,4 +1,4 @@
-//! Whole machines go, and the control plane.
+//! Failures of whole nodes, and of the control plane.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,16 +12,17 @@ use crate::refusals::refusal;
 use crate::runbook::says;
 use crate::{HEAL_LIMIT, is_settled, leader, settles, wish};
 
-/// An election, and connections that hang until somebody gives them up.
+/// An election, plus the time until hung connections time out.
 const FAILOVER_MAX: Duration = Duration::from_secs(6);
 
-/// The operator waits a second for a replica that is silent, and looks twice before it answers a wish.
+/// The operator waits a second for an unresponsive replica, and reconciles twice before it reports a spec change as
+/// observed.
 const ASKED_IN_VAIN: Duration = Duration::from_secs(2);
 
-/// Nobody needs the API server to chat.
+/// The length of the API server's outage. Chat does not depend on it.
 const OUTAGE: Duration = Duration::from_secs(60);
 
-/// The leader's node, and the operator dies meanwhile. One of its two pods may have been on that node.
+/// The leader's node loses power, and the operator is killed meanwhile. One of its two pods may have been on that node.
 pub(crate) async fn power_cut(cluster: &Cluster) -> anyhow::Result<()> {
     let node = node_of_the_leader(cluster).await?;
     let load = Load::start(cluster, "node").await?;
@@ -32,7 +33,8 @@ pub(crate) async fn power_cut(cluster: &Cluster) -> anyhow::Result<()> {
     heals(cluster, load).await
 }
 
-/// The leader's node hears nobody, and its replica goes on running: it must not be believed when it is back.
+/// The leader's node is partitioned while its replica keeps running. The stale leader must not be trusted when it
+/// returns.
 pub(crate) async fn partitioned(cluster: &Cluster) -> anyhow::Result<()> {
     let node = node_of_the_leader(cluster).await?;
     let load = Load::start(cluster, "partition").await?;
@@ -42,7 +44,7 @@ pub(crate) async fn partitioned(cluster: &Cluster) -> anyhow::Result<()> {
     heals(cluster, load).await
 }
 
-/// Never n1, where the load runs: a leader there makes way first.
+/// The leader's node. A leader on n1, where the load runs, is restarted until another node has the leader.
 async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
     for _ in 0..3 {
         let pod = leader(cluster).await?;
@@ -56,7 +58,7 @@ async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
     anyhow::bail!("the leader is on n1 again and again")
 }
 
-/// By Kubernetes, and by the operator.
+/// Waits until both Kubernetes and the operator report the failure.
 async fn is_missed(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     cluster.kubectl(&format!("wait node/{node} --for=condition=Ready=Unknown --timeout=60s")).await?;
     says(cluster, "Degraded", "ReplicasDown").await
@@ -69,7 +71,8 @@ async fn heals(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A node that never comes back, with its volume. Kubernetes gives its pod up after five minutes; here somebody does it at once.
+/// A node is lost permanently, with its volume. Kubernetes would evict its pod after five minutes, so the test deletes
+/// it immediately.
 pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
     let volumes = async || {
         let claims = cluster.get("pvc").await?;
@@ -83,7 +86,7 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
     let pod = pods["items"][0]["metadata"]["name"].as_str().context("no replica is on n3")?;
     let load = Load::start(cluster, "lost").await?;
     cluster.control("node-kill", &["n3"]).await?;
-    // Kubernetes may miss the node later than the operator its replica, and would put the next one there.
+    // Kubernetes may detect the node's failure later than the operator does, and would schedule the replacement there.
     cluster.kubectl("cordon n3").await?;
     cluster.kubectl(&format!("delete pod {pod} --grace-period=1 --wait=false")).await?;
     until("another replica has taken its place", HEAL_LIMIT, async || {
@@ -99,7 +102,7 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Somebody empties a node for maintenance. Of a cell's replicas one may go at a time, so a second node has to wait.
+/// An administrator drains a node. Only one replica of a cell may be down at a time, so a second drain has to wait.
 pub(crate) async fn drained(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "drain").await?;
     let drain = "drain --ignore-daemonsets --delete-emptydir-data";
@@ -115,7 +118,7 @@ pub(crate) async fn without_an_api_server(cluster: &Cluster) -> anyhow::Result<(
     cluster.control("stop", &["apiserver"]).await?;
     sleep(OUTAGE).await;
     cluster.control("start", &["apiserver"]).await?;
-    // Only an operator that acts again says that it has seen this.
+    // The new generation is observed only if the operator reconciles again.
     until("a wish is taken", HEAL_LIMIT, async || wish(cluster, r#"{"replaceAfterS":599}"#).await.map(|_| true))
         .await?;
     settles(cluster).await?;

@@ -1,10 +1,11 @@
-//! Mistakes are refused at the door, each with a message that says what is possible. Every rule of the definitions has one here.
+//! The API server refuses invalid objects, with a message that explains what is allowed. Every validation rule of the
+//! CRDs has a case here.
 
 use anyhow::{Context, ensure};
 use e2e_kube::Cluster;
 use serde_json::Value;
 
-/// Name, spec, and a part of what is said.
+/// Name, spec, and a part of the expected error.
 const NEW: &[(&str, &str, &str)] = &[
     ("new", r#"{"replicas":2}"#, "expected 1, 3 or 5"),
     ("new", r#"{"cells":0}"#, "spec.cells"),
@@ -63,7 +64,7 @@ const NEW: &[(&str, &str, &str)] = &[
     ("a-name-that-has-just-one-letter-too-many1", "{}", "40 characters at most"),
 ];
 
-/// Object, change of its spec, and a part of what is said.
+/// Object, change of its spec, and a part of the expected error.
 const CHANGED: &[(&str, &str, &str)] = &[
     ("chatcluster/demo", r#"{"storage":{"size":"9Gi"}}"#, "volumes cannot shrink"),
     ("chatcluster/demo", r#"{"storage":{"size":10000000000}}"#, "volumes cannot shrink"),
@@ -113,14 +114,14 @@ pub(crate) fn chat_cluster(name: &str, spec: &str) -> String {
     )
 }
 
-/// What was said, if it was refused with these words.
+/// Expects an error that contains `why`, and returns its text.
 pub(crate) fn refusal(outcome: anyhow::Result<String>, why: &str) -> anyhow::Result<String> {
     let said = format!("{:#}", outcome.err().with_context(|| format!("expected `{why}`, and it was taken"))?);
     ensure!(said.contains(why), "expected `{why}`: {said}");
     Ok(said)
 }
 
-/// Of all rules, at any depth.
+/// The messages of all validation rules, at any depth.
 fn messages(schema: &Value) -> Vec<&str> {
     match schema {
         Value::Object(fields) if fields.contains_key("rule") => schema["message"].as_str().into_iter().collect(),

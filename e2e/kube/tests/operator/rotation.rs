@@ -128,7 +128,7 @@ async fn is_refused(cluster: &Cluster, token: &str) -> anyhow::Result<bool> {
     Ok(answers(cluster, token).await?.iter().all(|answer| answer["code"] == 401))
 }
 
-/// What each replica answers to a `hello`.
+/// Each replica's response to a `hello`.
 async fn answers(cluster: &Cluster, token: &str) -> anyhow::Result<Vec<Value>> {
     let mut answers = Vec::new();
     for pod in PODS {

@@ -1,4 +1,4 @@
-//! What needs a person, brought about on purpose, and ended as `docs/operations/troubleshooting.md` says.
+//! Causes failures that need an administrator, and resolves them as `docs/operations/troubleshooting.md` describes.
 
 use std::sync::OnceLock;
 
@@ -13,7 +13,7 @@ use crate::{HEAL_LIMIT, leader, settles, wish, wish_of};
 
 const VICTIMS: [&str; 2] = ["demo-c0-1", "demo-c0-2"];
 
-/// The definitions were upgraded and the operator was not. What it said before stays.
+/// The CRDs were upgraded, but the operator was not. The previous status is kept.
 pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Result<()> {
     const FIELD: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/later";
     let define = async |op: &str| {
@@ -37,7 +37,8 @@ pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Res
     settles(cluster).await.map(drop)
 }
 
-/// A volume goes before its cell is known to be founded. That is a fraction of a second, so the record is put back to it.
+/// A volume is lost before its cell's bootstrap is recorded. That window is a fraction of a second, so the test resets
+/// the cluster-state ConfigMap to it.
 pub(crate) async fn a_founder_is_gone(cluster: &Cluster) -> anyhow::Result<()> {
     let begin = async || {
         cluster.kubectl_with("apply -f -", &chat_cluster("young", r#"{"replicas":1}"#)).await?;
@@ -47,7 +48,7 @@ pub(crate) async fn a_founder_is_gone(cluster: &Cluster) -> anyhow::Result<()> {
     delete_with_volumes(cluster, &["young-c0-0"]).await?;
     says_of(cluster, "young", "Blocked", "QuorumLost").await?;
     cluster.kubectl(r#"patch configmap/young-cells --type=merge -p {"data":{"c0.founded":null}}"#).await?;
-    // The record is not watched.
+    // The operator does not watch that ConfigMap, so this triggers a reconciliation.
     wish_of(cluster, "young", r#"{"paused":false}"#).await?;
     says_of(cluster, "young", "Blocked", "FoundingOnce").await?;
     get_rid_of(cluster, "young").await?;
@@ -55,7 +56,7 @@ pub(crate) async fn a_founder_is_gone(cluster: &Cluster) -> anyhow::Result<()> {
     get_rid_of(cluster, "young").await
 }
 
-/// Every cell is offline, and one would have to take what they have.
+/// Every cell is offline, so no cell can accept their ranges.
 pub(crate) async fn nobody_takes(cluster: &Cluster) -> anyhow::Result<()> {
     wish(cluster, r#"{"offline":["c0"]}"#).await?;
     says(cluster, "Blocked", "NobodyTakes").await?;
@@ -73,7 +74,7 @@ pub(crate) async fn no_node_takes(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// One replica restarts and cannot; the others go on, and wait for it.
+/// One replica fails to restart. The others keep serving, and the rolling update waits for it.
 pub(crate) async fn a_missing_secret(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "secret").await?;
     wish(cluster, r#"{"gateway":{"tlsSecret":"nowhere"}}"#).await?;
@@ -84,7 +85,7 @@ pub(crate) async fn a_missing_secret(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Somebody spoils what the operator keeps, and puts it back.
+/// Corrupts the operator's ConfigMap and Secret, and restores them.
 pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result<()> {
     for (object, key, reason) in
         [("configmap/demo-cells", "nextCell", "RecordDamaged"), ("secret/demo-keys", "peer-token", "KeysUnusable")]
@@ -92,7 +93,7 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
         let good = cluster.get(object).await?["data"][key].clone();
         let write = async |value: Value, mark: &str| {
             cluster.kubectl(&format!("patch {object} --type=merge -p {}", json!({ "data": { key: value } }))).await?;
-            // Neither is watched: this has them read now, not within ten minutes.
+            // The operator watches neither object. The annotation makes it read them now instead of within ten minutes.
             cluster.kubectl(&format!("annotate chatcluster/demo --overwrite tried={mark}")).await
         };
         write(json!("junk"), "spoiled").await?;
@@ -104,7 +105,7 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
     Ok(())
 }
 
-/// A quota does not allow what is wished.
+/// A quota forbids what the spec requires.
 pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("create quota ports --hard=services.nodeports=0").await?;
     cluster.kubectl("wait quota/ports --for=jsonpath={.status.hard} --timeout=60s").await?;
@@ -119,7 +120,7 @@ pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> 
     settles(cluster).await.map(drop)
 }
 
-/// Somebody deletes two claims of three. Their volumes were kept, and are given back.
+/// Two of three PVCs are deleted. Their volumes were retained, and are bound again.
 pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "volumes").await?;
     let mut volumes = Vec::new();
@@ -130,7 +131,7 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
         cluster.kubectl(&format!("patch pv {volume} --type=merge -p {keep}")).await?;
         volumes.push((victim, volume));
     }
-    // Otherwise the first one is back, with everything from the others, before the second one goes.
+    // Otherwise the first replica would be rebuilt from its peers before the second volume is deleted.
     cluster.kubectl("cordon n1 n2 n3").await?;
     delete_with_volumes(cluster, &VICTIMS).await?;
     until("both volumes are given up", HEAL_LIMIT, async || {
@@ -150,7 +151,7 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
         let patch = format!(r#"[{{"op":"replace","path":"/spec/claimRef","value":{claim}}}]"#);
         cluster.kubectl(&format!("patch pv {volume} --type=json -p {patch}")).await?;
     }
-    // A pod that is placed before its claim is bound may get another node than its volume has, and never starts.
+    // A pod that is scheduled before its PVC is bound may land on a different node than its volume, and never start.
     cluster.kubectl("cordon n1 n2 n3").await?;
     delete_with_volumes(cluster, &VICTIMS).await?;
     until("the claims have the volumes that were kept", HEAL_LIMIT, async || {
@@ -168,16 +169,16 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
     Ok(())
 }
 
-/// Two volumes of three are lost for good, and only the leader's is left. The cell goes on from that.
+/// Two of three volumes are lost permanently. The cell is recovered from the leader's.
 pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<()> {
     let leader = leader(cluster).await?;
-    // Too early. It must not be carried out later, when the volumes are gone.
+    // This recovery is premature. It must not run later, when the volumes are lost.
     let early = format!("recover c0 --accept-loss --from {}", leader.trim_start_matches("demo-"));
     refusal(timeout(HEAL_LIMIT, cluster.chatctl(&early)).await?, "does not need recovery")?;
     let lost: Vec<&str> =
         ["demo-c0-0", "demo-c0-1", "demo-c0-2"].into_iter().filter(|replica| *replica != leader).collect();
     lose_together(cluster, "demo", &lost).await?;
-    // It is refused while a new replica has not said yet that its volume is empty.
+    // It is refused while a new replica has not reported yet that its volume is empty.
     until("the cell is recovered", HEAL_LIMIT, async || {
         cluster.kubectl("chat recover c0 --accept-loss").await.map(|_| true)
     })
@@ -187,7 +188,7 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
     Ok(())
 }
 
-/// The same beside another cell, of whose ranges the replicas are told.
+/// Like [`most_volumes_are_lost`], with a second cell, whose ranges are passed to the recovering replicas.
 pub(crate) async fn one_of_two_cells_is_lost(cluster: &Cluster) -> anyhow::Result<()> {
     wish(cluster, r#"{"cells":2}"#).await?;
     has_cells(cluster, 2).await?;
@@ -219,7 +220,7 @@ pub(crate) async fn a_cell_is_given_up(cluster: &Cluster) -> anyhow::Result<()> 
     has_cells(cluster, 1).await
 }
 
-/// Until the operator says that their cell cannot go on.
+/// Deletes these replicas' volumes together, and waits until the operator reports the loss of quorum.
 pub(crate) async fn lose_together(cluster: &Cluster, chat: &str, lost: &[&str]) -> anyhow::Result<()> {
     let claims = async || {
         let mut uids = Vec::new();
@@ -246,12 +247,12 @@ async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Res
     Ok(())
 }
 
-/// The operator names it within a minute.
+/// Waits until `demo` has a true condition of this type and reason.
 pub(crate) async fn says(cluster: &Cluster, kind: &str, reason: &str) -> anyhow::Result<()> {
     says_of(cluster, "demo", kind, reason).await.map(drop)
 }
 
-/// Returns the condition's message.
+/// Like [`wait_condition`], for any cluster. Returns the condition's message.
 pub(crate) async fn says_of(cluster: &Cluster, chat: &str, kind: &str, reason: &str) -> anyhow::Result<String> {
     let message = OnceLock::new();
     until(&format!("{kind} says {reason}"), HEAL_LIMIT, async || {
@@ -266,7 +267,7 @@ pub(crate) async fn says_of(cluster: &Cluster, chat: &str, kind: &str, reason: &
     Ok(message)
 }
 
-/// Deletes a cluster with all that it keeps.
+/// Deletes a cluster and its retained PVCs, ConfigMaps and Secrets.
 pub(crate) async fn get_rid_of(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
     cluster.kubectl(&format!("delete chatcluster {chat}")).await?;
     cluster.kubectl(&format!("delete pvc,configmap,secret -l chatcells.dev/cluster={chat}")).await.map(drop)

@@ -1,4 +1,4 @@
-//! A certificate of the platform's own on the clients' port, tokens signed with its keys, and its provider of pushes.
+//! A custom certificate on the client port, tokens from an identity provider, and a push provider.
 
 use anyhow::ensure;
 use e2e_conformance::Client;
@@ -50,13 +50,13 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
 
     let (second, two) = (Certificate::new()?, SigningKey::new("two")?);
     publish(cluster, &second, &two).await?;
-    // A kubelet renews a pod's files within a minute or two, and at once when the pod changes.
+    // A kubelet refreshes a pod's files within a minute or two, and immediately when the pod changes.
     cluster.kubectl(&format!("annotate pod {} renewed=true", PODS[0])).await?;
     until("the renewed certificate and the new key are taken", HEAL_LIMIT, async || {
         Ok(answer(cluster, &second, &two).await?["t"] == "welcome")
     })
     .await?;
-    // On the connections from before.
+    // Uses the connections that were opened before the renewal.
     write(&mut alice, &mut bob, 2).await?;
 
     wish(cluster, r#"{"gateway":null,"tokens":null,"push":null,"authoritiesConfigMap":null}"#).await?;
@@ -81,7 +81,7 @@ async fn publish(cluster: &Cluster, certificate: &Certificate, key: &SigningKey)
     cluster.kubectl_with("apply -f -", &list.to_string()).await.map(drop)
 }
 
-/// To a `hello`, on a way of its own: a refused handshake may end that.
+/// The response to a `hello`, over a new port-forward, because a refused handshake may close it.
 async fn answer(cluster: &Cluster, trusted: &Certificate, key: &SigningKey) -> anyhow::Result<Value> {
     let way = cluster.forward(PODS[0]).await?;
     Client::connect_trusting(way.address, trusted).await?.greet(&key.token("carol"), "phone").await
@@ -90,7 +90,7 @@ async fn answer(cluster: &Cluster, trusted: &Certificate, key: &SigningKey) -> a
 /// Returns when Bob has the message.
 pub(crate) async fn write(alice: &mut Client, bob: &mut Client, number: u32) -> anyhow::Result<()> {
     let mid = format!("00000000-0000-4000-8000-{number:012}");
-    // Whoever says nothing for long is sent away.
+    // The server closes a connection that is idle for too long.
     bob.send(&json!({})).await?;
     alice.send(&json!({ "t": "send", "id": number, "to": { "user": "bob" }, "mid": mid, "body": "hello" })).await?;
     bob.expect_that(|frame| frame["k"] == "msg" && frame["mid"] == *mid).await.map(drop)

@@ -1,4 +1,4 @@
-//! What no other scenario asks for: Kubernetes must take all that follows from it, and give it back as it was written.
+//! Settings that no other scenario uses. Kubernetes must accept all resulting objects, and return them unchanged.
 
 use anyhow::ensure;
 use e2e_kube::Cluster;
@@ -12,7 +12,7 @@ use crate::{HEAL_LIMIT, wish_of};
 const CHAT: &str = "fancy";
 
 pub(crate) async fn of_the_samples(cluster: &Cluster) -> anyhow::Result<()> {
-    // Where no cluster has their names.
+    // Uses a namespace in which no cluster has the samples' names.
     cluster.kubectl("create --dry-run=server -n default -f charts/chatcells/samples").await.map(drop)
 }
 

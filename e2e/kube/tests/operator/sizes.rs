@@ -1,4 +1,4 @@
-//! More cells, and fewer again, while people chat.
+//! Scaling cells and replicas up and down under chat load.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use crate::{HEAL_LIMIT, settles};
 /// A sixteenth of the key space. By their names, some users of the load `sizes` are in it.
 const RANGE: &str = "0-1000000000000000";
 
-/// Less than a replica that has left its cell takes to send its clients away: until then it has to serve them.
+/// Shorter than the time that a removed replica takes to disconnect its clients, during which it must still serve them.
 const LEAVING_WAIT_MAX: Duration = Duration::from_millis(2_500);
 
 pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "sizes").await?;
     cluster.kubectl("scale chatcluster/demo --replicas=2").await?;
     has_cells(cluster, 2).await?;
-    // Names of cells that have ended are not given again.
+    // The names of decommissioned cells are not reused.
     let second = cluster.kubectl("get chatcluster demo -o jsonpath={.status.members[1].name}").await?;
     a_range_goes_and_comes_back(cluster, &second).await?;
     settles(cluster).await?;
@@ -41,7 +41,7 @@ pub(crate) async fn another_cell_and_back(cluster: &Cluster) -> anyhow::Result<(
     Ok(())
 }
 
-/// Out, half-way in, out again, and in; the operator dies while ranges move.
+/// Scales out, partly in, out again, and in. The operator is killed while ranges move.
 pub(crate) async fn three_cells_and_second_thoughts(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "three").await?;
     begins_to_scale(cluster, 3).await?;
@@ -57,7 +57,7 @@ pub(crate) async fn three_cells_and_second_thoughts(cluster: &Cluster) -> anyhow
     Ok(())
 }
 
-/// Returns when the first range has set out.
+/// Requests this many cells, and returns when the first move has started.
 async fn begins_to_scale(cluster: &Cluster, cells: usize) -> anyhow::Result<()> {
     let begun = async || {
         let logs = cluster.kubectl("logs -l chatcells.dev/cluster=demo --tail=-1").await?;
@@ -81,11 +81,11 @@ pub(crate) async fn has_cells(cluster: &Cluster, cells: usize) -> anyhow::Result
     settles(cluster).await.map(drop)
 }
 
-/// By the command of those who are on call.
+/// Takes a cell offline and back with `drain`, as an on-call engineer would.
 async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
     let said = cluster.chatctl(&format!("drain {cell}")).await?;
     ensure!(said.contains(&format!("{cell} is offline")), "{said}");
-    // An election may come between.
+    // An election may happen in between.
     until("the cluster is ready without it", HEAL_LIMIT, async || {
         let status = cluster.chatctl("status").await?;
         ensure!(status.contains("cluster demo: ready") && status.contains(&format!("{cell} (offline)")), "{status}");
@@ -102,7 +102,7 @@ async fn offline_and_back(cluster: &Cluster, cell: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Where only people decide when ranges move.
+/// Rebalances on request, with automatic rebalancing turned off.
 async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
     crate::wish(cluster, r#"{"balance":"manual"}"#).await?;
     for options in ["--dry-run", ""] {
@@ -121,7 +121,7 @@ async fn an_even_load(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A move that somebody approves first, and then thinks better of.
+/// A held move is approved, and then reverted.
 async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow::Result<()> {
     let is_in = async |name: &str, phase: &str| {
         until(&format!("the RangeMove {name} is {phase}"), HEAL_LIMIT, async || {
@@ -152,14 +152,14 @@ async fn a_range_goes_and_comes_back(cluster: &Cluster, second: &str) -> anyhow:
     Ok(())
 }
 
-/// Those that were there must be told of the new ones, one after the other.
+/// The existing replicas must learn of the new ones, one at a time.
 pub(crate) async fn five_replicas_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
     let outcome = other_numbers_of_replicas(cluster, [5, 3]).await?;
     ensure!(outcome.sender_gap < LEAVING_WAIT_MAX, "a sender waited too long: {outcome:?}");
     Ok(())
 }
 
-/// The one that is left was started alone, and must restart before it can have company.
+/// The remaining replica was started without peers, and must restart before others can join it.
 pub(crate) async fn one_replica_and_three_again(cluster: &Cluster) -> anyhow::Result<()> {
     other_numbers_of_replicas(cluster, [1, 3]).await.map(drop)
 }

@@ -1,4 +1,4 @@
-//! The status, events, logs and pod labels say what is really going on. Each scenario has a small cluster of its own.
+//! The status, events, logs and pod labels reflect the actual state. Each scenario has a small cluster of its own.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Another image, one replica at a time, though the operator dies half-way; and another chart.
+//! A rolling update to another image, during which the operator is killed, and an upgrade of the chart.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::{HEAL_LIMIT, settles, wish};
 
 const NEXT: &str = "docker.io/chatcells/cell:next";
 
-/// What a sender feels: leadership changes hands once, in order.
+/// The longest pause for senders, who see one orderly leadership transfer.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// An upgrade that was not halted would have taken the next replica by then.
+/// An upgrade that was not halted would have restarted the next replica by then.
 const HALTED_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<()> {
@@ -41,8 +41,8 @@ pub(crate) async fn one_replica_at_a_time(cluster: &Cluster) -> anyhow::Result<(
     Ok(())
 }
 
-/// Images that cannot be pulled, end at once, or hang each cost one replica of nine, until they are taken back. A good one is in
-/// all of the first cell before it comes to another.
+/// An image that cannot be pulled, exits immediately or hangs affects only one of nine replicas until it is reverted. A
+/// working image is rolled out to the whole first cell before any other.
 pub(crate) async fn by_way_of_a_canary(cluster: &Cluster) -> anyhow::Result<()> {
     let of_pods = async |field: &str, cells: &str| {
         let line = format!(
@@ -82,7 +82,8 @@ pub(crate) async fn by_way_of_a_canary(cluster: &Cluster) -> anyhow::Result<()> 
     has_cells(cluster, 1).await
 }
 
-/// Back to the previous chart, whose rights are too few for this operator, and on to all namespaces. No replica notices.
+/// Rolls back to the previous chart, whose RBAC permissions are insufficient for this operator, and then upgrades to
+/// all namespaces. No replica restarts.
 pub(crate) async fn of_the_chart(cluster: &Cluster) -> anyhow::Result<()> {
     const UPGRADE: &str = "upgrade chatcells charts/chatcells --wait --timeout 90s --set allNamespaces=";
     let pods =

@@ -1,4 +1,4 @@
-//! Volumes that have a real size, and too little of it.
+//! Volumes whose size is enforced, and that run out of space.
 
 use anyhow::ensure;
 use e2e_kube::{Cluster, Load, tell, until};
@@ -9,12 +9,13 @@ use crate::{HEAL_LIMIT, wish_of};
 
 const CHAT: &str = "tight";
 
-/// Those of kind cannot.
+/// Whether volumes can be expanded. Those of kind cannot.
 pub(crate) async fn can_grow(cluster: &Cluster) -> anyhow::Result<bool> {
     Ok(cluster.get("storageclasses").await?["items"][0]["allowVolumeExpansion"] == true)
 }
 
-/// A cell of one, so that nobody else can say how full it is: it stops at its limit, and goes on when that is raised.
+/// Uses a cell of one replica, so that no peer can report its usage. It stops at its size limit, and recovers when the
+/// limit is raised.
 pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
     if !can_grow(cluster).await? {
         tell("not tried: the volumes of this Kubernetes have no size");
@@ -42,10 +43,10 @@ pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
     get_rid_of(cluster, CHAT).await
 }
 
-/// After the `StorageClass` a limit and a quota are in the way, and the operator names each.
+/// After the `StorageClass`, a LimitRange and a quota block the expansion, and the operator reports each.
 async fn allow_growth_step_by_step(cluster: &Cluster) -> anyhow::Result<()> {
     let limit = r#"{"limits":[{"type":"PersistentVolumeClaim","max":{"storage":"70Mi"}}]}"#;
-    // In the order in which the API server asks them.
+    // In the order in which the API server checks them.
     let obstacles = [("LimitRange", limit), ("ResourceQuota", r#"{"hard":{"requests.storage":"1Mi"}}"#)];
     for (kind, spec) in obstacles {
         let object = format!(r#"{{"apiVersion":"v1","kind":"{kind}","metadata":{{"name":"small"}},"spec":{spec}}}"#);

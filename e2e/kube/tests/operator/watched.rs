@@ -1,4 +1,4 @@
-//! What people see who do not look at the cluster itself: events, and alerts on metrics that there are.
+//! Monitoring a cluster from outside: events, and alerts that refer only to existing metrics.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,12 +20,12 @@ pub(crate) async fn by_events(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// An alert on a metric that nobody writes never fires, and a panel stays empty.
+/// An alert on a metric that is not exported never fires, and a dashboard panel stays empty.
 pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.helm("lint --strict charts/chatcells").await?;
     let chart = cluster.helm("template chatcells charts/chatcells --set monitoring=true").await?;
     ensure!(chart.contains("kind: PodMonitor") && chart.contains("kind: PrometheusRule"), "{chart}");
-    // Only with TLS, which this cluster has not: the protocol's test `secured` reads them.
+    // These exist only with TLS, which this cluster lacks. The protocol test `tls_and_keys` reads them.
     let mut written = metrics("chatcells_certificate_start_time_seconds chatcells_certificate_end_time_seconds");
     // Only with a backup: the test of the metrics reference reads them.
     written.extend(metrics("chatcells_backup_lag_seconds chatcells_backup_base_age_seconds"));
@@ -52,7 +52,7 @@ pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// For somebody who is to help: everything but secrets.
+/// A support bundle contains everything except secrets.
 pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
     let context = cluster.kubectl("config current-context").await?;
     let top = timeout(HEAL_LIMIT, cluster.chatctl_repeats(&format!("top --context {context}"), "MESSAGES/S")).await??;
@@ -80,19 +80,19 @@ pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// An operator with nothing to do asks the API server for nothing, apart from the lease, the watches that it renews,
-/// and the keys Secret, which it polls.
+/// An idle operator makes no API calls, except for its lease, the watches that it renews, and the keys Secret, which it
+/// polls.
 pub(crate) async fn while_nothing_happens(cluster: &Cluster) -> anyhow::Result<()> {
     let before = (calls(cluster, "GET").await?, calls(cluster, "WATCH").await?);
     sleep(QUIET).await;
     let (reads, watches) = (calls(cluster, "GET").await? - before.0, calls(cluster, "WATCH").await? - before.1);
-    // Three looks at least came in between, of twelve calls each.
+    // At least three reconciliations ran in between, with twelve calls each.
     ensure!(reads < 11.0, "a quiet cluster was read {reads} times in {QUIET:?}");
     ensure!(watches <= 12.0, "twelve watches began anew {watches} times in {QUIET:?}");
     Ok(())
 }
 
-/// What the process of the operator that acts has asked so far. The other one looks at the lease.
+/// The number of API calls of the active operator so far. The standby only polls the lease.
 async fn calls(cluster: &Cluster, method: &str) -> anyhow::Result<f64> {
     let mut sum = 0.0;
     let pods = cluster.get("pods -l app.kubernetes.io/name=chatcells-operator").await?;
@@ -111,7 +111,7 @@ async fn calls(cluster: &Cluster, method: &str) -> anyhow::Result<f64> {
     Ok(sum)
 }
 
-/// Names that begin as ours do; labels that come from a pod's labels do too.
+/// The words with the prefix of the project's metrics, except for labels that are derived from pod labels.
 fn metrics(text: &str) -> BTreeSet<String> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     let ours = words.filter(|word| word.starts_with("chatcells_") && !word.starts_with("chatcells_dev_"));
