@@ -1,4 +1,5 @@
-//! Each alert of the chart fires on what it is about, and says so; none fires while all is well. Prometheus's own tool decides.
+//! Each alert of the chart fires on its condition with the expected summary, and none fires for a healthy cluster.
+//! `promtool` evaluates the rules.
 
 use std::fs;
 use std::process::Command;
@@ -7,10 +8,10 @@ use serde_json::{Value, json};
 
 use crate::tree;
 
-/// When rules are looked at: after the longest `for`.
+/// The evaluation time, which is after the longest `for`.
 const AT: &str = "40m";
 
-/// What pods and cells are called in the tests.
+/// The labels of the pod and the cell in the tests.
 const CELL: &str = r#"namespace="chat",pod="demo-c0-0",chatcells_dev_cluster="demo",chatcells_dev_cell="c0""#;
 const CLUSTER: &str = r#"cluster_namespace="chat",cluster="demo""#;
 
@@ -55,7 +56,7 @@ fn cases() -> Vec<Case> {
     };
     vec![
         without_leader("0x200", "0x200"),
-        // Its followers are gone, so nobody tells it that it leads no more.
+        // A leader that has lost its followers never learns that it is no longer the leader.
         without_leader("1x200", "1x200"),
         Case {
             alert: "ChatcellsClusterUnavailable",
@@ -216,7 +217,7 @@ fn cases() -> Vec<Case> {
         },
         Case {
             alert: "ChatcellsCertificateExpires",
-            // Time begins at 0: twelve days of ninety are left.
+            // Time starts at 0, so twelve of ninety days are left.
             series: vec![
                 (cell("chatcells_certificate_start_time_seconds", ""), "-6700000x200"),
                 (cell("chatcells_certificate_end_time_seconds", ""), "1000000x200"),
@@ -299,7 +300,7 @@ fn cases() -> Vec<Case> {
             alert: "ChatcellsOperatorFails",
             series: vec![(
                 r#"chatcells_operator_reconciliations_total{namespace="chat",outcome="Failed"}"#.to_owned(),
-                // One cluster that fails is looked at every 11 s.
+                // A failing cluster is reconciled every 11 s.
                 "0+1.36x200",
             )],
             labels: whole(&json!({ "namespace": "chat" }), warning),
@@ -328,24 +329,24 @@ fn no_alert_fires_while_all_is_well() {
     let rules = tree::read("charts/chatcells/alerts.yaml");
     let new = r#"namespace="chat",pod="demo-c1-0",chatcells_dev_cluster="demo",chatcells_dev_cell="c1""#;
     let well = [
-        // It has waited for its other founders for some minutes.
+        // This replica has been waiting some minutes for the other initial members.
         (format!(r#"chatcells_raft_role{{{new},role="leader"}}"#), "_x150 0x50"),
         (format!("chatcells_raft_cut_off{{{new}}}"), "_x150 0x50"),
         (format!(r#"chatcells_raft_role{{{CELL},role="leader"}}"#), "1x200"),
         (format!("chatcells_ranges{{{CELL}}}"), "1x200"),
-        // It gets a snapshot.
+        // It is receiving a snapshot.
         (format!("chatcells_raft_committed_index{{{new}}}"), "900000x200"),
         (format!("chatcells_raft_last_log_index{{{new}}}"), "0x200"),
         (format!("chatcells_raft_applied_index{{{new}}}"), "0x200"),
-        // One device of few cannot be reached.
+        // One of a few devices is unreachable.
         (format!(r#"chatcells_pushes_total{{{CELL},provider="webpush",outcome="later"}}"#), "0+0.25x200"),
         // The hook rejects half of the messages, and rarely times out.
         (format!(r#"chatcells_hook_calls_total{{{CELL},outcome="allow"}}"#), "0+50x200"),
         (format!(r#"chatcells_hook_calls_total{{{CELL},outcome="reject"}}"#), "0+50x200"),
         (format!(r#"chatcells_hook_calls_total{{{CELL},outcome="failure"}}"#), "0+1x200"),
-        // Balancers look whether the port is open.
+        // Load balancers probe whether the port is open.
         (format!(r#"chatcells_connections_shed_total{{{CELL},reason="gone"}}"#), "0+150x200"),
-        // Two days of six are left of one certificate, a month of a year of another.
+        // One certificate has two of six days left, and another has a month of a year.
         (format!("chatcells_certificate_start_time_seconds{{{CELL}}}"), "-345000x200"),
         (format!("chatcells_certificate_end_time_seconds{{{CELL}}}"), "173000x200"),
         (format!("chatcells_certificate_start_time_seconds{{{new}}}"), "-29000000x200"),

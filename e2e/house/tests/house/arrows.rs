@@ -1,4 +1,4 @@
-//! Arrows between crates: only those of the table in `docs/dev/code-map.md`.
+//! Crates may depend on each other only as the table in `docs/dev/code-map.md` allows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use crate::tree;
 
-/// Crate -> the crates of this workspace that it may name.
+/// Maps a crate to the workspace crates that it may depend on.
 type Arrows = BTreeMap<String, BTreeSet<String>>;
 
-/// What a replica's dependency tree may not hold: the operator's side would bring a Kubernetes client into every cell.
+/// Crates that a replica must not depend on. The operator's crates would bring a Kubernetes client into every cell.
 const NOT_IN_A_CELL: [&str; 7] =
     ["crds", "operator-adapter", "operator-plan", "operator-controller", "chatctl", "kube", "k8s-openapi"];
 
@@ -75,7 +75,8 @@ fn the_operator_deep_in_a_cells_tree_is_caught() {
     assert_eq!(forbidden_below("cell-server", &["kube"], &locked(lock)), ["cell-server -> x -> kube"]);
 }
 
-/// The rows of the section "Arrows": the first cell names a crate, the second the crates that it may name.
+/// Parses the section "Crate dependencies". The first column names a crate, and the second the crates that it may
+/// depend on.
 fn table(document: &str) -> Arrows {
     let section = document
         .lines()
@@ -142,7 +143,8 @@ fn name_of(value: &Value) -> String {
     value["name"].as_str().expect("everything has a name").to_owned()
 }
 
-/// Package -> dependencies, from a lock file. It holds every feature and platform, so it errs on the safe side.
+/// Maps each package in a lock file to its dependencies. The file covers every feature and platform, so the check errs
+/// on the safe side.
 fn locked(lock: &str) -> Arrows {
     let mut packages = Arrows::new();
     for package in lock.split("[[package]]").skip(1) {

@@ -1,14 +1,14 @@
-//! The shape of a Rust file: it says first what it is for, and it stays small.
+//! Every Rust file starts with a module comment that states its purpose, and stays small.
 
 use crate::tree;
 
-/// Lines after which a file is a question.
+/// A longer file must be split, or justified in `LONGER`.
 const LINES_MAX: usize = 500;
 
-/// One word repeats the file's name.
+/// A single word would only repeat the file's name.
 const WORDS_MIN: usize = 2;
 
-/// Files that may be longer, each with the answer to the question.
+/// Files that may be longer, each with its justification.
 const LONGER: [(&str, &str); 0] = [];
 
 #[test]

@@ -1,5 +1,5 @@
-//! Generated files that are checked in: each lies in a folder `golden` or `generated`, or is called `golden.…`, and a
-//! test of its own crate makes it anew and compares. This rule catches the file that no test reads.
+//! A generated file that is checked in is in a folder `golden` or `generated`, or is named `golden.…`. A test of its
+//! own crate must regenerate and compare it. This rule catches files that no test reads.
 
 use crate::tree::{self, GENERATED, TextFile};
 
@@ -32,7 +32,7 @@ fn unread(files: &[TextFile]) -> Vec<String> {
     lonely.map(|file| file.path.clone()).collect()
 }
 
-/// Whether a file was made by a program; the pages and tests about golden ones were not.
+/// Whether a file is generated. Pages and tests about golden files are not.
 fn is_generated(path: &str) -> bool {
     let is_golden = ["/golden/", "/golden."].iter().any(|mark| path.contains(mark));
     path.contains(GENERATED) || (is_golden && ![".md", ".rs", ".ts"].iter().any(|end| path.ends_with(end)))

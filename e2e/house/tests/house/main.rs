@@ -1,6 +1,7 @@
-//! The house rules that no lint can say, as ordinary tests: `cargo test -p e2e-house`.
+//! Repository conventions that no lint can express, as ordinary tests: `cargo test -p e2e-house`.
 //!
-//! Each rule is a pure function from text to violations, and each is shown a planted violation, so that it can fail.
+//! Each rule is a pure function from text to violations, and is tested with a planted violation to prove that it can
+//! fail.
 
 mod alerts;
 mod arrows;

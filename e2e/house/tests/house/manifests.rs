@@ -56,7 +56,7 @@ fn own_ways(path: &str, manifest: &str) -> Vec<String> {
     violations
 }
 
-/// Each line with the section it stands in, without blank lines and comments.
+/// Each line with its section, without blank lines and comments.
 fn lines_with_sections(manifest: &str) -> Vec<(&str, &str)> {
     let mut section = "";
     let mut lines = Vec::new();

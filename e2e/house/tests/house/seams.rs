@@ -1,12 +1,12 @@
-//! Sockets, files, clocks, threads and random sources are touched behind the seams only (`docs/dev/code-map.md`,
-//! "Seams"): the rest of a cell runs on a simulated machine as it is.
+//! Sockets, files, clocks, threads and random sources are used only behind the seams (`docs/dev/code-map.md`, "Seams"),
+//! so that the rest of a cell runs unchanged on a simulated machine.
 
 use crate::tree::{self, TextFile};
 
 /// Crates that run inside a cell or a client; everything else (operator, e2e, build scripts) is not simulated this way.
 const SIMULATED: &str = "cell/";
 
-/// Where a machine may be touched, and why. A folder ends with `/`.
+/// The files that may use the operating system, each with the reason. A folder ends with `/`.
 const ALLOWED: [(&str, &str); 17] = [
     ("cell/admin/src/input.rs", "reads an administrator's files for commands and at startup; no simulation calls it"),
     ("cell/admin/src/tls/stream.rs", "dials and accepts TLS for the production wire and the admin client"),
@@ -27,7 +27,7 @@ const ALLOWED: [(&str, &str); 17] = [
     ("cell/client/src/store/file.rs", "the client's own machine"),
 ];
 
-/// How something of the machine is named.
+/// A pattern that matches a use of the operating system.
 enum Name {
     /// A path that starts with these words.
     Path(&'static [&'static str]),
@@ -44,7 +44,7 @@ impl Name {
     }
 }
 
-/// What touches a machine.
+/// The APIs that use the operating system.
 const MACHINE: [(&str, Name); 25] = [
     ("a file", Name::Path(&["std", "fs"])),
     ("a file", Name::Path(&["tokio", "fs"])),
@@ -58,7 +58,7 @@ const MACHINE: [(&str, Name); 25] = [
     ("a socket", Name::Path(&["std", "os", "unix"])),
     ("a clock", Name::Word("SystemTime")),
     ("a clock", Name::Path(&["std", "time", "Instant"])),
-    // A generator that was handed over as an argument is data; these draw from the machine.
+    // A generator that is passed as an argument is data. These draw from the operating system.
     ("a random source", Name::Path(&["rand", "rng"])),
     ("a random source", Name::Path(&["rand", "random"])),
     ("a random source", Name::Word("SysRng")),
@@ -175,10 +175,10 @@ fn code(text: &str) -> String {
     text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
-/// Every path in the code; groups in braces are multiplied out.
+/// Every path in the code, with groups in braces expanded.
 fn paths(code: &str) -> Vec<Vec<String>> {
     let mut found = Vec::new();
-    // What stands before each open brace that continues a path.
+    // The prefix before each open brace that continues a path.
     let mut stack: Vec<Option<Vec<String>>> = Vec::new();
     let mut current: Vec<String> = Vec::new();
     let mut tokens = tokens(code).into_iter().peekable();
@@ -205,7 +205,7 @@ fn paths(code: &str) -> Vec<Vec<String>> {
     found
 }
 
-/// Words, `::` and single signs.
+/// Splits code into words, `::` and single punctuation characters.
 fn tokens(code: &str) -> Vec<String> {
     let mut tokens: Vec<String> = Vec::new();
     let mut in_word = false;

@@ -25,7 +25,7 @@ pub(crate) fn text_files() -> Vec<TextFile> {
     files
 }
 
-/// All Rust files that people wrote.
+/// All Rust files that are not generated.
 pub(crate) fn rust_files() -> Vec<TextFile> {
     text_files().into_iter().filter(|file| file.path.ends_with(".rs") && !file.path.contains(GENERATED)).collect()
 }

@@ -1,11 +1,11 @@
-//! Unsafe code: the compiler refuses it everywhere (`Cargo.toml`), and one file may say otherwise.
+//! The compiler refuses unsafe code everywhere (`Cargo.toml`), and only one file may override that.
 
 use crate::tree;
 
 /// Replaces the C library's random source on threads that simulate.
 const ALLOWED: &str = "e2e/sim/src/machine/getrandom.rs";
 
-/// Part of every attribute that lifts the lint; put together, so that this file has none.
+/// Part of every attribute that overrides the lint. It is concatenated, so that this file does not contain it.
 const LIFTED: &str = concat!("(", "unsafe_code");
 
 #[test]

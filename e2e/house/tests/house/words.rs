@@ -1,4 +1,4 @@
-//! Words that no file may hold: places on somebody's own machine, and documents that are not in this repository.
+//! No file may refer to a path on a developer's machine, or to a document that is not in this repository.
 
 use crate::tree;
 
