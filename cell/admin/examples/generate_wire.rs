@@ -1,4 +1,4 @@
-//! Writes the Rust code of `proto/admin.proto` into the folder that is named.
+//! Generates the Rust code for `proto/admin.proto` into the given directory.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let folder = std::env::args().nth(1).ok_or("specify an output directory, for example cell/admin/src/generated")?;

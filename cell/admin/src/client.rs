@@ -1,4 +1,4 @@
-//! A planner's side: one replica's admin port, asked in typed terms, with a time-out on every call.
+//! The planner's typed client for one replica's admin port. Every call has a timeout.
 
 use std::error::Error as _;
 use std::time::Duration;
@@ -13,19 +13,20 @@ use crate::wire::admin_client::AdminClient;
 use crate::wire::users_client::UsersClient;
 use crate::{Refusal, Token, convert, field, wire};
 
-/// A dial within one machine or data centre takes milliseconds; a planner that waits longer looks stuck.
+/// Connecting within one machine or data center takes milliseconds, and a planner that waits longer appears stuck.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Includes the handshake, which may go through the port forwarding of a distant API server.
 const TLS_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A status is answered from memory.
+/// A replica serves its status from memory.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A change waits for a quorum and, in the worst case, for one election.
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A call's own time-out ends where its answer begins. A replica that falls silent after that is pinged, and given up.
+/// A call's timeout stops applying when the response begins. If the replica stalls after that, an unanswered ping
+/// closes the connection.
 const PING_AFTER: Duration = Duration::from_secs(2);
 
 /// Why a call did not succeed.
@@ -33,27 +34,27 @@ const PING_AFTER: Duration = Duration::from_secs(2);
 pub enum Error {
     #[error("invalid address `{address}`: expected host:port")]
     Address { address: String, source: tonic::transport::Error },
-    /// The replica answered, and refused.
+    /// The replica refused the request.
     #[error(transparent)]
     Refused(Refusal),
-    /// The replica does not know this token.
+    /// The replica does not accept this token.
     #[error("the replica rejected the cluster token")]
     Unauthenticated,
-    /// Nothing answers there, or it broke off. A change may or may not have been made; all of them may be repeated.
+    /// The connection failed or broke. A change may or may not have been applied; every call is safe to retry.
     #[error("failed to reach the replica: {0}")]
     Unreachable(String),
-    /// As for [`Error::Unreachable`].
+    /// The outcome is unknown, as with [`Error::Unreachable`].
     #[error("the request timed out")]
     TimedOut,
     /// The replica runs a release that does not have this call.
     #[error("the replica does not support this request: upgrade it to this version first")]
     Unsupported,
-    /// The answer makes no sense: another version, or another service.
+    /// The response is invalid, probably because it comes from another version or another service.
     #[error("invalid response: {0}")]
     Malformed(String),
 }
 
-/// Asks one replica. Cheap to clone; connects at the first call and again whenever the connection broke.
+/// A client for one replica. It is cheap to clone, connects on the first call, and reconnects when necessary.
 #[derive(Debug, Clone)]
 pub struct Client {
     channel: Channel,
@@ -80,7 +81,8 @@ impl Client {
         Self::with_authority(address, address, token, tls, fence)
     }
 
-    /// As [`Self::with_tls`], with another `host:port` in the requests than the one that is dialed. A service mesh routes by it.
+    /// Like [`Self::with_tls`], but sends `authority` (`host:port`) in requests instead of the dialed address. A
+    /// service mesh routes by it.
     pub fn with_authority(
         address: &str,
         authority: &str,
@@ -109,7 +111,7 @@ impl Client {
         self.status_on(None).await
     }
 
-    /// The same, and reports the UID of the replica's PVC to it.
+    /// Like [`Self::status`], and also reports the UID of the replica's PVC to the replica.
     pub async fn status_on(&self, pvc: Option<String>) -> Result<Status, Error> {
         let message = wire::StatusRequest { fence: Some((&self.fence).into()), pvc };
         let answer = call!(self.admin.status(message), STATUS_TIMEOUT).await?;
@@ -137,19 +139,19 @@ impl Client {
         call!(self.admin.activate(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
-    /// Makes two ranges of the one that holds this key; the key begins the second.
+    /// Splits the range that contains this key. The key becomes the start of the second range.
     pub async fn split(&self, at: PlacementKey) -> Result<(), Error> {
         let message = wire::SplitRequest { fence: Some((&self.fence).into()), at: at.get() };
         call!(self.admin.split(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
-    /// Makes one range of the two that meet at this key.
+    /// Merges the two ranges that meet at this key.
     pub async fn merge(&self, at: PlacementKey) -> Result<(), Error> {
         let message = wire::MergeRequest { fence: Some((&self.fence).into()), at: at.get() };
         call!(self.admin.merge(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
-    /// Success means that the move has begun, or that the range is there already; the status tells how far it is.
+    /// Succeeds if the move has started or is already complete. The status shows its progress.
     pub async fn move_range(&self, move_range: &MoveRange) -> Result<(), Error> {
         let MoveRange { range, to } = move_range;
         let (fence, range) = (Some((&self.fence).into()), Some((*range).into()));
@@ -157,13 +159,13 @@ impl Client {
         call!(self.admin.move_range(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
-    /// Gives the move of this range up, if it is not gone yet.
+    /// Aborts the move of this range, unless its ownership has already changed.
     pub async fn take_back(&self, range: KeyRange) -> Result<(), Error> {
         let message = wire::TakeBackRequest { fence: Some((&self.fence).into()), range: Some(range.into()) };
         call!(self.admin.take_back(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
-    /// Ends the cell for ever.
+    /// Decommissions the cell permanently.
     pub async fn retire(&self) -> Result<(), Error> {
         let message = wire::RetireRequest { fence: Some((&self.fence).into()) };
         call!(self.admin.retire(message), CHANGE_TIMEOUT).await.map(drop)
@@ -177,8 +179,9 @@ impl Client {
         UsersClient::new(self.channel.clone())
     }
 
-    /// Sends a message with each value of the token until the replica accepts one. A replica of release 0.1.0 knows only the
-    /// value that it was started with. The time-out travels with the request, so that the replica gives up too.
+    /// Sends a message with each value of the token until the replica accepts one. A replica of release 0.1.0 knows
+    /// only the value that it was started with. The timeout is sent with the request, so that the replica enforces it
+    /// too.
     pub(crate) async fn call<M: Clone, A, F>(
         &self,
         message: M,
@@ -217,7 +220,7 @@ impl From<&tonic::Status> for Error {
     }
 }
 
-/// What went wrong first says most: that a connection was refused, or that there are too many.
+/// Returns the root cause, which is the most informative: for example, a refused connection or too many connections.
 fn cause(rpc: &tonic::Status) -> String {
     let (mut text, mut next) = (rpc.message().to_owned(), rpc.source());
     while let Some(error) = next {

@@ -1,4 +1,4 @@
-//! Wire values to typed ones and back. Whatever a peer sent wrong is named here and goes no further.
+//! Converts between wire types and domain types. Invalid input is rejected here, with the name of the field.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -198,7 +198,7 @@ fn level(number: u32) -> Level {
     Level::new(number).max(Level::FIRST)
 }
 
-/// A founding and the fence it came with.
+/// Builds the wire request for a bootstrap.
 pub(crate) fn found_request(fence: &Fence, found: &Found) -> wire::FoundRequest {
     let founders = found.founders.iter();
     wire::FoundRequest {

@@ -1,8 +1,8 @@
-//! One field of the wire, and what can be wrong with it.
+//! Parsing of a single wire field, and its errors.
 
 use std::str::FromStr;
 
-/// A value on the wire that is not one of its type.
+/// A wire field is missing or invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("field {0} is missing")]

@@ -31,7 +31,7 @@ pub struct LoadedKeys {
     pub files: BTreeMap<String, String>,
     /// See [`crate::rotation::Rotation::fingerprint`].
     pub peer_token: Option<String>,
-    /// Likewise. None if user tokens are verified with a key set.
+    /// The same for the token key. `None` if user tokens are verified with a key set.
     pub token_key: Option<String>,
     /// Why present files cannot be used. The fingerprints are then those of the last good ones.
     pub errors: Vec<String>,

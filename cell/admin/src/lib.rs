@@ -1,6 +1,6 @@
-//! What a planner may ask of a cell, over gRPC: one call surface for every planner, local or on Kubernetes.
+//! The gRPC admin API of a cell. The local planner and the Kubernetes operator both use it.
 //!
-//! Users of this crate see typed terms only; the wire's strings and numbers are checked in `convert.rs` and `ranges.rs`, once.
+//! This crate exposes only domain types. Wire strings and numbers are validated once, in `convert.rs` and `ranges.rs`.
 
 pub mod backup;
 mod capacity;

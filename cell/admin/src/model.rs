@@ -1,4 +1,4 @@
-//! Questions and answers in typed terms.
+//! The domain types of admin requests and responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,7 +11,7 @@ use cell_types::{
 use crate::Durability;
 use crate::keys::LoadedKeys;
 
-/// Which cell a call is meant for, and which one a process belongs to.
+/// Identifies the cell that a call is addressed to, or that a process belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CellIdentity {
     pub cluster: ClusterId,
@@ -25,7 +25,7 @@ impl fmt::Display for CellIdentity {
     }
 }
 
-/// Grows with every planner that takes over; an older planner's changes are refused.
+/// A fencing token that increases whenever another planner takes over. Changes with an older term are refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct OperatorTerm(u64);
 
@@ -45,14 +45,14 @@ impl fmt::Display for OperatorTerm {
     }
 }
 
-/// What every call carries.
+/// The cell identity and operator term that every call carries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fence {
     pub identity: CellIdentity,
     pub term: OperatorTerm,
 }
 
-/// A range that a cell owns, and the epoch at which it does.
+/// A range that a cell owns, with its ownership epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OwnedRange {
     pub range: KeyRange,
@@ -73,49 +73,50 @@ pub struct Status {
     pub leader: Option<ReplicaName>,
     pub raft_term: u64,
     pub ranges: Vec<OwnedRange>,
-    /// From the leader: how heavy each owned range is.
+    /// Leader only: the load of each owned range.
     pub loads: Vec<RangeLoad>,
-    /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
+    /// Leader only: it was elected so recently that the message and session figures in `loads` are unreliable.
     pub measuring: bool,
-    /// Unfinished moves to other cells. Only the leader knows how far they are.
+    /// Unfinished moves to other cells. Only the leader knows their progress.
     pub moves: Vec<MoveStatus>,
-    /// From the leader: moves to other cells that arrived since its process started, the last ones.
+    /// Leader only: the latest moves to other cells that have completed since this process started.
     pub arrived: Vec<ArrivedMove>,
-    /// From the leader: ranges that could not be handed over in time lately, and are to be cut before they move.
+    /// Leader only: ranges whose cutover timed out recently. They must be split before they move.
     pub took_too_long: Vec<KeyRange>,
-    /// From the leader: what it has heard of other cells that own some of its ranges by a later epoch.
+    /// Leader only: other cells' claims to own some of this cell's ranges at a later epoch.
     pub outranked: Vec<Claim>,
     /// Ranges that other cells are sending here.
     pub receives: Vec<KeyRange>,
-    /// The cell has ended: it owns nothing and never will again.
+    /// The cell is decommissioned: it owns no range and never will again.
     pub retired: bool,
     /// Slots that vote, as far as this replica knows.
     pub voters: BTreeSet<ReplicaName>,
-    /// How many voters the cell is to have; none before it is founded.
+    /// The desired number of voters. `None` before bootstrap.
     pub voters_wanted: Option<ReplicaCount>,
     pub log_index: u64,
     pub committed_index: u64,
     pub applied_index: u64,
-    /// Applied and in a durable checkpoint.
+    /// The last index that is both applied and in a durable checkpoint.
     pub durable_index: u64,
-    /// How full its volume is, where that is known.
+    /// The usage of the replica's volume, if known.
     pub space: Option<Space>,
-    /// Takes client connections and can serve them.
+    /// The replica accepts client connections and can serve them.
     pub serving: bool,
-    /// No leader has brought it up to date since it started, or it is cut off: its cell cannot spare another replica yet.
+    /// The replica has not caught up with a leader since it started, or is partitioned. The cell cannot tolerate the
+    /// loss of another replica yet.
     pub catching_up: bool,
-    /// It knows no key of the identity provider: only who resumes gets in there.
+    /// The replica has no key of the identity provider, so it admits only clients that resume.
     pub lacks_token_keys: bool,
-    /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
+    /// A scrub has detected damage in the replica's state. It keeps running only because the cell still needs it.
     pub damaged: bool,
     /// The cell's feature level, as this replica has applied it.
     pub level: Level,
-    /// The highest feature level that its program supports.
+    /// The highest feature level that the replica's binary supports.
     pub level_supported: Level,
     pub durability: Durability,
     /// None from a release that reads its key files only at startup and has no mutual TLS.
     pub keys: Option<LoadedKeys>,
-    /// For people: what is wrong, or what it waits for.
+    /// Human-readable descriptions of problems, and of what the replica is waiting for.
     pub messages: Vec<String>,
     pub connections: u32,
     pub capacity: CapacityReport,
@@ -124,37 +125,38 @@ pub struct Status {
     pub operator_term: OperatorTerm,
 }
 
-/// Founds a cell. May be repeated: a replica that was founded so answers as it did the first time.
+/// Bootstraps a cell. The call is idempotent: a replica that has applied the same request responds as it did then.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// The founders' slots and volumes. A replica whose own volume is not listed refuses.
+    /// The slots and volumes of the initial members. A replica refuses the request if its own volume is not listed.
     pub founders: BTreeMap<ReplicaName, VolumeId>,
-    /// How many voters the cell is to have.
+    /// The desired number of voters.
     pub voters: ReplicaCount,
-    /// The first cell is born with everything at epoch 1, every later one with nothing.
+    /// The first cell starts with the whole key space at epoch 1, and every later cell with no range.
     pub ranges: Vec<OwnedRange>,
-    /// The feature level at which the cell starts. A founder keeps that of the first request.
+    /// The feature level at which the cell starts. An initial member keeps the level of the first request.
     pub level: Level,
 }
 
-/// Hands leadership over.
+/// Transfers leadership to another voter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HandOver {
-    /// None: the most caught-up other voter.
+    /// `None` selects the most up-to-date other voter.
     pub to: Option<ReplicaName>,
 }
 
-/// Sets how many voters the cell has. With too many the cell chooses who leaves: silent ones first, then the last slots, never
-/// its leader; so a planner that wants the leader to leave hands over first. With too few, whoever has joined gets the vote.
+/// Sets the number of voters. If the cell has too many, it removes unresponsive voters first, then the highest slots,
+/// and never its leader. To remove the leader, transfer leadership first. If it has too few, it promotes replicas that
+/// have joined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SetVoters {
     pub voters: ReplicaCount,
 }
 
-/// Hands a range to another cell, while both serve. The range must be owned as a whole: split first.
+/// Moves a range to another cell while both serve. It must match an owned range exactly, so split first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MoveRange {
     pub range: KeyRange,
-    /// The cell that is to own it.
+    /// The target cell.
     pub to: CellName,
 }

@@ -1,4 +1,4 @@
-//! Ranges, how heavy they are and where they go: wire values to typed ones and back.
+//! Converts ranges, their loads and their moves between wire types and domain types.
 
 use cell_types::{ArrivedMove, Claim, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
 
@@ -11,7 +11,7 @@ fn range_of(start: u64, last: u64) -> Result<KeyRange, Error> {
         .map_err(|error| Error::Invalid { field: "range", why: error.to_string() })
 }
 
-/// A range that must be there.
+/// Parses a required range.
 pub(crate) fn parse(range: Option<wire::Range>) -> Result<KeyRange, Error> {
     let wire::Range { start, last } = range.ok_or(Error::Missing("range"))?;
     range_of(start, last)

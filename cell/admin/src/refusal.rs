@@ -1,4 +1,4 @@
-//! Why a replica did not do what a planner asked.
+//! The reasons for which a replica refuses an admin request.
 
 use cell_types::ReplicaName;
 use tonic::{Code, Status as Rpc};
@@ -9,7 +9,7 @@ const KIND: &str = "chatcells-refusal";
 /// Metadata key that names the leader in [`Refusal::NotLeader`].
 const LEADER: &str = "chatcells-leader";
 
-/// A replica's refusal. All but [`Refusal::Unavailable`] and [`Refusal::NotLeader`] stay until something else changes.
+/// A replica's refusal. Only [`Refusal::Unavailable`] and [`Refusal::NotLeader`] are transient.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The call was meant for another cluster, cell or incarnation.
@@ -18,13 +18,13 @@ pub enum Refusal {
     /// A planner with a higher term has taken over.
     #[error("a newer planner has taken over: {0}")]
     StaleTerm(String),
-    /// What was asked contradicts what this cell is: another founding, a volume that is not listed, an unknown slot.
+    /// The request conflicts with the cell's state: a different bootstrap, an unlisted volume or an unknown slot.
     #[error("refused: {0}")]
     Conflict(String),
     /// Only the leader can do this.
     #[error("not the leader{}", .leader.as_ref().map(|leader| format!(" (the leader is {leader})")).unwrap_or_default())]
     NotLeader { leader: Option<ReplicaName> },
-    /// Try again: no quorum now, or in the middle of a change.
+    /// The cell has no quorum, or another change is in progress. The caller should retry.
     #[error("temporarily unavailable: {0}")]
     Unavailable(String),
 }
@@ -55,7 +55,7 @@ impl Refusal {
         rpc
     }
 
-    /// None if the status is not a replica's refusal but the transport's.
+    /// Returns `None` if the status is a transport error and not a replica's refusal.
     pub(crate) fn from_rpc(rpc: &Rpc) -> Option<Self> {
         let why = rpc.message().to_owned();
         Some(match rpc.metadata().get(KIND)?.to_str().ok()? {

@@ -40,7 +40,7 @@ pub fn state_path(key_file: &Path) -> PathBuf {
     path.into()
 }
 
-/// A key without what editors add around it.
+/// Strips the byte order mark and the white space that editors add around a key.
 fn bare(key: &str) -> &str {
     key.trim_start_matches('\u{feff}').trim()
 }
@@ -78,10 +78,10 @@ pub struct Rotation {
     /// See [`Self::revoked_at`].
     #[serde(default)]
     revoked_at: u64,
-    /// As of the last step, so that replicas can end an overlap by themselves.
+    /// The overlap at the last step, so that replicas can end an overlap by themselves.
     #[serde(default)]
     overlap_s: Option<u32>,
-    /// The overlap of so many of the oldest values is over, although the state file still has them.
+    /// How many of the oldest values have expired, although the state file still lists them.
     #[serde(skip)]
     lapsed: usize,
 }
@@ -97,13 +97,13 @@ struct Previous {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loaded {
     All,
-    /// All that answer, but some do not answer.
+    /// All replicas that respond, but some do not respond.
     AllThatAnswer,
     NotAll,
 }
 
 impl Rotation {
-    /// From the contents of the key file and the state file. White space and a byte order mark do not count.
+    /// Parses the contents of the key file and the state file. White space and a byte order mark are ignored.
     ///
     /// # Errors
     /// If the key is empty or the state is damaged.
@@ -122,7 +122,7 @@ impl Rotation {
         Ok(rotation)
     }
 
-    /// From the state file alone.
+    /// Parses the state file alone.
     ///
     /// # Errors
     /// If it is damaged.
@@ -300,7 +300,7 @@ impl Follower {
             }
             _ => Rotation::read_at(desired, state, now)?,
         };
-        // Whoever writes the state file may be down.
+        // The process that writes the state file may be down.
         let overlap_s = rotation.overlap_s.filter(|_| state.is_some()).map_or(u64::MAX, u64::from);
         rotation.lapsed = rotation
             .previous

@@ -1,4 +1,5 @@
-//! A replica's side: checks token, identity and operator term, then calls the replica in typed terms.
+//! The server side of the admin API. It checks the token, the cell identity and the operator term, and then calls
+//! [`Admin`].
 
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,12 +16,12 @@ use crate::model::{CellIdentity, Fence, Found, HandOver, MoveRange, OperatorTerm
 use crate::wire::admin_server::{Admin as WireAdmin, AdminServer};
 use crate::{Refusal, SharedToken, field, ranges, wire};
 
-/// What a replica answers. Token, identity and term have been checked before any of these is called.
+/// The admin calls that a replica implements. The token, identity and term are checked before any of them is called.
 pub trait Admin: Send + Sync + 'static {
-    /// The cell this process was started for; never changes.
+    /// The cell that this process was started for. It never changes.
     fn identity(&self) -> CellIdentity;
 
-    /// Answers from memory, in any state of the replica.
+    /// Responds from memory, in any state of the replica.
     fn status(&self) -> impl Future<Output = Status> + Send;
 
     fn found(&self, found: Found) -> impl Future<Output = Result<(), Refusal>> + Send;
@@ -29,34 +30,34 @@ pub trait Admin: Send + Sync + 'static {
 
     fn set_voters(&self, set: SetVoters) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Makes two ranges of the one that holds this key; success also if it begins a range already.
+    /// Splits the range that contains this key. Also succeeds if a range already starts there.
     fn split(&self, at: PlacementKey) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Makes one range of the two that meet at this key; success also if it lies inside one already.
+    /// Merges the two ranges that meet at this key. Also succeeds if the key already lies inside a range.
     fn merge(&self, at: PlacementKey) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Begins to hand a whole range over, which then goes on by itself; success also if it is under way or done.
+    /// Starts moving a whole range; the move continues in the background. Also succeeds if it is in progress or done.
     fn move_range(&self, move_range: MoveRange) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Gives the move of this range up; success also if none is under way and the range is owned.
+    /// Aborts the move of this range. Also succeeds if the cell owns the range and no move is in progress.
     fn take_back(&self, range: KeyRange) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Ends the cell for ever; success also if it has ended.
+    /// Decommissions the cell permanently. Also succeeds if it is already decommissioned.
     fn retire(&self) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Raises the cell's feature level, if all its members support that one.
     fn activate(&self, level: Level) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Commits a step of a restore; success also if the cell has taken that step.
+    /// Commits a step of a restore. Also succeeds if the cell has already taken that step.
     fn restore_step(&self, era: Era, step: RestoreStep) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Reports what a source holds for this cell, or why it cannot be loaded. Changes nothing.
     fn inspect(&self, source: LoadSource) -> impl Future<Output = Result<Loaded, Refusal>> + Send;
 
-    /// Starts loading a source into a staged file; success also if that is under way or done.
+    /// Starts loading a source into a staged file. Also succeeds if that is in progress or done.
     fn load(&self, era: Era, source: LoadSource) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Takes the UID of the PVC of a process that has one.
+    /// Receives the UID of this replica's PVC, if it has one.
     fn report_pvc(&self, _uid: String) {}
 
     /// Lists the store that the cluster is restored from. Changes nothing.
@@ -71,21 +72,21 @@ pub trait Admin: Send + Sync + 'static {
     /// Requests a compaction of this replica's state file, or joins the one that is under way. See [`Compaction::ended`].
     fn compact(&self) -> impl Future<Output = Result<Compaction, Refusal>> + Send;
 
-    /// Changes nothing.
+    /// Reports the state of compaction. Changes nothing.
     fn compaction(&self) -> impl Future<Output = Result<Compaction, Refusal>> + Send;
 }
 
 /// The tower service of a replica, for [`tonic::transport::Server::add_service`].
 pub type Service<A> = InterceptedService<AdminServer<Checked<A>>, TokenCheck>;
 
-/// Serves `admin` to callers that show `token`.
+/// Serves `admin` to callers that present `token`.
 pub fn service<A: Admin>(admin: A, token: SharedToken) -> Service<A> {
     let checked = Checked { admin, term_seen: AtomicU64::new(0) };
     let server = AdminServer::new(checked).max_decoding_message_size(crate::backup::MESSAGE_BYTES_MAX);
     InterceptedService::new(server, TokenCheck { token })
 }
 
-/// Refuses calls that do not show the token.
+/// Refuses calls that do not present the token.
 #[derive(Debug, Clone)]
 pub struct TokenCheck {
     pub(crate) token: SharedToken,
@@ -257,7 +258,7 @@ impl<A: Admin> WireAdmin for Checked<A> {
     }
 }
 
-/// Whether a call is for the cell that this process is of.
+/// Checks that a call is addressed to this process's cell.
 pub(crate) fn check_identity(fence: &Fence, own: &CellIdentity) -> Result<(), Refusal> {
     if fence.identity == *own {
         Ok(())

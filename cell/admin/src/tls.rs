@@ -33,7 +33,7 @@ pub enum Mode {
 }
 
 impl Mode {
-    /// As in the file.
+    /// The mode as it is written in the file.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Off => "off",

@@ -1,4 +1,4 @@
-//! The proof of belonging that every call between a cluster's processes carries.
+//! The cluster token, which authenticates every call between a cluster's processes.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,7 +12,7 @@ use crate::rotation::Rotation;
 /// Below this a token could be guessed: 32 hexadecimal digits hold 128 bits.
 const TOKEN_LEN_MIN: usize = 32;
 
-/// A header longer than this is refused by HTTP/2 peers with default settings long before.
+/// HTTP/2 peers limit the size of headers by default.
 const TOKEN_LEN_MAX: usize = 1024;
 
 /// A shared secret of visible ASCII characters. Its debug form does not show it.
@@ -41,7 +41,7 @@ impl Token {
         })
     }
 
-    /// Takes the same time wherever the two differ, so that a caller learns nothing from how long a refusal took.
+    /// Compares in constant time, so that the duration of a refusal reveals nothing about the token.
     pub fn matches(&self, header: &[u8]) -> bool {
         let Some(shown) = header.strip_prefix(b"Bearer ") else { return false };
         self.0.iter().any(|value| shown.ct_eq(value.as_bytes()).into())
@@ -51,7 +51,7 @@ impl Token {
 impl FromStr for Token {
     type Err = Error;
 
-    /// Takes the text of a token file; a line end after it does not count.
+    /// Parses the content of a token file. A trailing newline is ignored.
     fn from_str(text: &str) -> Result<Self, Error> {
         Ok(Self(vec![checked(text.trim_end_matches(['\r', '\n']))?]))
     }

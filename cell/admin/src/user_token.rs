@@ -7,7 +7,7 @@ use cell_types::UserId;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde::Serialize;
 
-/// A token that is expired when it arrives helps nobody.
+/// A token with a shorter lifetime would expire before it can be used.
 pub const TTL_MIN: Duration = Duration::from_secs(1);
 
 /// A year: the key of a local cluster protects no more than its machine does.
@@ -21,10 +21,10 @@ pub enum Error {
     Sign(#[from] jsonwebtoken::errors::Error),
 }
 
-/// What a cluster's tokens have in common.
+/// The key and the claims that all of a cluster's user tokens share.
 #[derive(Clone)]
 pub struct Signer {
-    /// The text itself, not what its digits stand for.
+    /// Used as text, not decoded from hexadecimal.
     pub key: String,
     pub issuer: Option<String>,
     pub audience: Option<String>,
@@ -44,10 +44,10 @@ struct Claims<'a> {
 }
 
 impl Signer {
-    /// A JWT for this user, from `now` (Unix seconds) on.
+    /// Signs a JWT for this user that is valid from `now` (Unix seconds).
     ///
     /// # Errors
-    /// When it would last less than a second or more than a year.
+    /// If the lifetime is less than a second or more than a year.
     pub fn sign(&self, user: &UserId, now: u64, ttl: Duration) -> Result<String, Error> {
         self.sign_as("sub", user, now, ttl)
     }

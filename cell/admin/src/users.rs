@@ -1,7 +1,7 @@
-//! What an administrator does to one user: both sides, in typed terms.
+//! The client and the service for administrative calls about one user.
 //!
-//! [`Export`] and [`Erasure`] combine these calls across cells. The command-line tools and the server API share them, each with its
-//! own [`Leaders`].
+//! [`Export`] and [`Erasure`] combine these calls across cells. The command-line tools and the server API share them,
+//! each with its own [`Leaders`].
 
 mod client;
 mod erase;
@@ -31,41 +31,43 @@ pub use model::{
     Undelivered,
 };
 
-/// What a replica answers. Token and identity have been checked before any of these is called; all may be repeated.
+/// The user calls that a replica implements. The token and identity are checked first. Every call is safe to retry.
 pub trait Users: Send + Sync + 'static {
-    /// The cell this process was started for; never changes.
+    /// The cell that this process was started for. It never changes.
     fn identity(&self) -> CellIdentity;
 
-    /// Refuses tokens of this user, or of one device, that were issued before the time that is answered.
+    /// Revokes the tokens of this user, or of one device, that were issued before the returned time.
     fn revoke_tokens(
         &self,
         user: UserId,
         device: Option<DeviceId>,
     ) -> impl Future<Output = Result<Timestamp, Refusal>> + Send;
 
-    /// Devices, and conversations after one of them.
+    /// Returns the user's devices and a page of the conversations, starting after `after`.
     fn describe_user(
         &self,
         user: UserId,
         after: Option<ConversationId>,
     ) -> impl Future<Output = Result<Person, Refusal>> + Send;
 
-    /// Conversations that the user's home may not know, from a key on, within its range. If the user's tokens were revoked recently,
-    /// the cell refuses their writes from now on, and removes deleted bodies from its mailboxes.
+    /// Lists conversations that the user's home cell may not know, from the key `from` to the end of its range. If the
+    /// user's tokens were revoked recently, the cell refuses their writes from now on, and removes deleted bodies from
+    /// its mailboxes.
     fn list_undelivered(
         &self,
         user: UserId,
         from: PlacementKey,
     ) -> impl Future<Output = Result<Undelivered, Refusal>> + Send;
 
-    /// The user's conversations among some of one range, from an id on.
+    /// Scans part of one range for the user's conversations, starting at `from`.
     fn search_conversations(
         &self,
         user: UserId,
         from: ConversationId,
     ) -> impl Future<Output = Result<Found, Refusal>> + Send;
 
-    /// What a user can read in a conversation; of a group that the user has left, what the user said there.
+    /// Lists the messages that the user can read in a conversation. In a group that the user has left, these are the
+    /// user's own.
     fn list_messages(
         &self,
         user: UserId,
@@ -73,7 +75,7 @@ pub trait Users: Send + Sync + 'static {
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Refusal>> + Send;
 
-    /// Who is in a group; nobody if the user is not.
+    /// Lists the members of a group. The list is empty if the user is not a member.
     fn list_members(
         &self,
         user: UserId,
@@ -81,8 +83,8 @@ pub trait Users: Send + Sync + 'static {
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Refusal>> + Send;
 
-    /// Takes some of what a user said and of the reactions out of a conversation, and at the end the user. With `before`, it repeats
-    /// an erasure that ended then, and keeps what is newer.
+    /// Erases a batch of the user's messages and reactions from a conversation, and finally the membership. With
+    /// `before`, it repeats an erasure that ended at that time, and keeps newer data.
     fn erase_conversation(
         &self,
         user: UserId,
@@ -91,7 +93,7 @@ pub trait Users: Send + Sync + 'static {
         before: Option<Timestamp>,
     ) -> impl Future<Output = Result<ErasedPart, Refusal>> + Send;
 
-    /// Takes conversations of which nothing is left, the mailbox and the devices out of the user's own rows.
+    /// Removes the fully erased conversations, the mailbox and the devices from the user's own rows.
     fn erase_user(
         &self,
         user: UserId,
@@ -99,10 +101,10 @@ pub trait Users: Send + Sync + 'static {
         before: Option<Timestamp>,
     ) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    /// Push notifications that were given up, oldest first.
+    /// Lists the push notifications that failed permanently, oldest first.
     fn dead_pushes(&self, user: UserId) -> impl Future<Output = Result<Vec<DeadPush>, Refusal>> + Send;
 
-    /// Tries those again.
+    /// Retries those push notifications.
     fn replay_pushes(&self, user: UserId) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Compares a page of the attachment store with the records of all cells.
@@ -116,12 +118,12 @@ pub trait Users: Send + Sync + 'static {
 /// The tower service of a replica, for [`tonic::transport::Server::add_service`].
 pub type UsersService<U> = InterceptedService<UsersServer<Checked<U>>, TokenCheck>;
 
-/// Serves `users` to callers that show `token`.
+/// Serves `users` to callers that present `token`.
 pub fn users_service<U: Users>(users: U, token: SharedToken) -> UsersService<U> {
     InterceptedService::new(UsersServer::new(Checked(users)), TokenCheck { token })
 }
 
-/// Adds the check of the cell's identity. No planner asks these, so that there is no term to check.
+/// Adds the check of the cell's identity. Planners do not make these calls, so there is no term to check.
 #[derive(Debug)]
 pub struct Checked<U>(U);
 

@@ -1,4 +1,4 @@
-//! Client and service over a real socket: what passes, what is refused, and what a client is told.
+//! Tests the client and the service over a real socket: accepted calls, refusals and the errors that a client sees.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ use tokio_stream::wrappers::TcpListenerStream;
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 const ERA: Era = Era::new(1_800_000_000);
 
-/// A replica that writes down what it is asked, and leads nothing.
+/// A replica that records its calls and is never the leader.
 #[derive(Clone, Default)]
 struct Recorder {
     asked: Arc<Mutex<Vec<String>>>,

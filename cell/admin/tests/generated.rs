@@ -1,4 +1,4 @@
-//! The generated code is that of the proto.
+//! Checks that the generated code matches the proto file.
 
 #[test]
 fn the_code_is_that_of_the_proto() {

@@ -1,4 +1,4 @@
-//! What an administrator asks about one user, over a real socket.
+//! Tests the calls about one user over a real socket.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 use std::sync::{Arc, Mutex};
@@ -16,7 +16,7 @@ use tokio_stream::wrappers::TcpListenerStream;
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
-/// Writes down what it is asked.
+/// Records its calls.
 #[derive(Clone, Default)]
 struct Recorder(Arc<Mutex<Vec<String>>>);
 

@@ -1,4 +1,4 @@
-//! The requests and responses of a restore: wire values to typed ones and back.
+//! Converts the requests and responses of a restore between wire types and domain types.
 
 use std::str::FromStr;
 

@@ -1,4 +1,4 @@
-//! The status fields for backup and restore: wire values to typed ones and back.
+//! Converts the status fields for backup and restore between wire types and domain types.
 
 use cell_types::restore::{
     BackupProblem, BackupProgress, BackupStatus, CellRestore, CopiedVolume, Load, LoadState, RestoreStage, StoreUse,

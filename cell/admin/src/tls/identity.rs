@@ -22,7 +22,7 @@ use x509_cert::ext::pkix::name::GeneralName;
 
 use super::Error;
 
-/// Of a chain or a bundle. A rotation needs two CAs, and every handshake lists the subjects of all.
+/// The limit for a chain or a bundle. A rotation needs two CAs, and every handshake lists the subjects of all.
 const CERTIFICATES_MAX: usize = 16;
 
 /// The contents of the files.
@@ -36,7 +36,7 @@ pub(super) struct Files<'a> {
 pub(super) struct Identity {
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    /// Of the certificate, in Unix seconds.
+    /// When the certificate expires, in Unix seconds.
     pub(super) expires: u64,
     name: DnsName<'static>,
     /// Never empty.
@@ -139,7 +139,7 @@ pub fn validity(pem: &[u8]) -> Result<RangeInclusive<u64>, Error> {
     Ok(validity.not_before.to_unix_duration().as_secs()..=validity.not_after.to_unix_duration().as_secs())
 }
 
-/// At least one.
+/// Parses a PEM file with at least one certificate.
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let found = found.map_err(|_| "it is not well-formed PEM".to_owned())?;

@@ -1,4 +1,4 @@
-//! An administrator's side.
+//! The client's calls about one user.
 
 use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 
@@ -16,10 +16,10 @@ fn malformed(error: field::Error) -> Error {
     Error::Malformed(error.to_string())
 }
 
-/// Each is for the leader of the cell that owns the user's key, or the conversation's.
+/// Each call must go to the leader of the cell that owns the key of the user or conversation.
 impl Client {
-    /// Refuses the tokens that a user was given so far, and ends the sessions that they opened; with a device, only where that shows
-    /// them. Tokens are taken again that were issued from the time on that is returned.
+    /// Revokes all tokens issued to a user so far, and closes their sessions. With `device`, only that device is
+    /// affected. Tokens issued at or after the returned time are accepted.
     pub async fn revoke_tokens(&self, user: &UserId, device: Option<&DeviceId>) -> Result<Timestamp, Error> {
         let (fence, device) = (Some((&self.fence).into()), device.map(ToString::to_string));
         let message = wire::RevokeTokensRequest { fence, user: user.to_string(), device };
@@ -27,7 +27,7 @@ impl Client {
         answer.map(|answer| Timestamp::from_millis(answer.before))
     }
 
-    /// Devices, and conversations after one of them.
+    /// Returns the user's devices and a page of the conversations, starting after `after`.
     pub async fn describe_user(&self, user: &UserId, after: Option<ConversationId>) -> Result<Person, Error> {
         let (fence, after) = (Some((&self.fence).into()), after.map(|after| after.to_string()));
         let message = wire::DescribeUserRequest { fence, user: user.to_string(), after };
@@ -35,7 +35,8 @@ impl Client {
         answer?.try_into().map_err(malformed)
     }
 
-    /// Conversations with events that the user's home has not taken, from a key on, within its range. For the owner of that key.
+    /// Lists conversations with events that the user's home cell has not accepted, from the key `from` to the end of
+    /// its range. The call must go to the owner of that key.
     pub async fn list_undelivered(&self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Error> {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
         let message = wire::ListUndeliveredRequest { fence, user, from: from.get() };
@@ -43,7 +44,8 @@ impl Client {
         answer?.try_into().map_err(malformed)
     }
 
-    /// The user's conversations among some of one range, from an id on. For the owner of that id's home.
+    /// Scans part of one range for the user's conversations, starting at `from`. The call must go to the home cell of
+    /// `from`.
     pub async fn search_conversations(&self, user: &UserId, from: ConversationId) -> Result<Found, Error> {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
         let message = wire::SearchConversationsRequest { fence, user, from: from.to_string() };
@@ -51,13 +53,14 @@ impl Client {
         answer?.try_into().map_err(malformed)
     }
 
-    /// What a user can read in a conversation; of a group that the user has left, what the user said there.
+    /// Lists the messages that the user can read in a conversation. In a group that the user has left, these are the
+    /// user's own.
     pub async fn list_messages(&self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Error> {
         let message = self.page_request(user, of, after);
         page(call!(self.users.list_messages(message), CHANGE_TIMEOUT).await)
     }
 
-    /// Who is in a group; nobody if the user is not.
+    /// Lists the members of a group. The list is empty if the user is not a member.
     pub async fn list_members(&self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Error> {
         let message = self.page_request(user, of, after);
         page(call!(self.users.list_members(message), CHANGE_TIMEOUT).await)
@@ -68,7 +71,7 @@ impl Client {
         wire::PageRequest { fence: Some((&self.fence).into()), user, conversation, after }
     }
 
-    /// Takes some of what a user said and of the reactions out of a conversation, and at the end the user.
+    /// Erases a batch of the user's messages and reactions from a conversation, and finally the membership.
     pub async fn erase_conversation(
         &self,
         user: &UserId,
@@ -88,7 +91,7 @@ impl Client {
         answer?.try_into().map_err(malformed)
     }
 
-    /// Takes conversations of which nothing is left, the mailbox and the devices out of the user's own rows.
+    /// Removes the fully erased conversations, the mailbox and the devices from the user's own rows.
     pub async fn erase_user(
         &self,
         user: &UserId,
@@ -106,7 +109,7 @@ impl Client {
         answer.map(drop)
     }
 
-    /// Push notifications that were given up, oldest first.
+    /// Lists the push notifications that failed permanently, oldest first.
     pub async fn dead_pushes(&self, user: &UserId) -> Result<Vec<DeadPush>, Error> {
         let message = wire::ListDeadPushesRequest { fence: Some((&self.fence).into()), user: user.to_string() };
         let answer = call!(self.users.list_dead_pushes(message), CHANGE_TIMEOUT).await;
@@ -114,7 +117,7 @@ impl Client {
         pushes.map(|push| push.try_into().map_err(malformed)).collect()
     }
 
-    /// Tries those again.
+    /// Retries those push notifications.
     pub async fn replay_pushes(&self, user: &UserId) -> Result<(), Error> {
         let message = wire::ReplayPushesRequest { fence: Some((&self.fence).into()), user: user.to_string() };
         let answer = call!(self.users.replay_pushes(message), CHANGE_TIMEOUT).await;

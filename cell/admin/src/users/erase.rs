@@ -1,6 +1,6 @@
 //! Erases a user in all cells. It may be interrupted and run again at any time.
 //!
-//! The order is [`Erasure::shut_out`], then [`Erasure::erase_all`].
+//! The order is [`Erasure::lock_out`], then [`Erasure::erase_all`].
 
 use std::time::Duration;
 
@@ -10,22 +10,23 @@ use tokio::time::{Instant, sleep};
 use super::ErasedConversation;
 use super::{BackupNote, ErasedPart, Leaders, Person, PersonsConversation, Rest, Undelivered};
 
-/// A healthy cluster has written or abandoned by then what the user or the backend has sent: a request is retried for 10 s, and a
-/// cell lets it wait for 5 more. What a user's device sends later is fenced (ADR 0055).
+/// Within this time, a healthy cluster commits or abandons every request from the user or the backend: a request is
+/// retried for 10 s, and a cell queues it for up to 5 s more. Later requests from the user's devices are fenced (ADR
+/// 0055).
 pub const SHUT_OUT_FOR: Duration = Duration::from_secs(20);
 
-/// Well within the 5 s for which a revocation refuses new tokens, too.
+/// Much less than the 5 s for which a revocation also refuses new tokens.
 const REVOKED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// Before each round: what was being delivered has arrived by then.
+/// The wait before each round, so that deliveries in flight can arrive.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
-/// A sender who keeps writing to the user makes new conversations as fast as they are erased.
+/// A sender who keeps writing to the user creates conversations as fast as they are erased.
 const ROUNDS_MAX: u32 = 5;
 
 /// Conversations that are erased at once.
 const CONCURRENT_MAX: usize = 64;
-/// After each part, so that the leader serves others as well.
+/// The pause after each part, so that the leader can serve other requests.
 const PAUSE: Duration = Duration::from_millis(5);
 
 pub struct Erasure<'a, L> {
@@ -50,7 +51,7 @@ pub enum Ending<E> {
     Empty,
     /// Everything from before the last round is erased, but others have written to the user since.
     KeptArriving,
-    /// What the user's home knows is erased, but a cell that may have more did not answer.
+    /// Everything that the user's home cell knows is erased, but a cell that may have more did not respond.
     CellMissed(E),
 }
 
@@ -69,9 +70,9 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     }
 
     /// Revokes the user's tokens, calls `revoked`, and waits until none of the user's commands is in flight. That takes
-    /// [`SHUT_OUT_FOR`], less the time for which the user has `already` been shut out.
+    /// [`LOCKOUT_DURATION`], less the time for which the user has `already` been locked out.
     ///
-    /// Nothing may be erased before, because a later round may not find what came late.
+    /// Erasing must not start earlier, because a later round may miss a late write.
     pub async fn shut_out(
         &mut self,
         already: Duration,
@@ -95,7 +96,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     ) -> Result<Ending<L::Error>, L::Error> {
         for _ in 0..ROUNDS_MAX {
             sleep(SETTLED_AFTER).await;
-            // First: what is delivered in between is known at home then. What the home knows goes even if a cell is down.
+            // This comes first, so that the home cell knows of everything delivered in between. What the home cell
+            // knows is erased even if another cell is down.
             let asked_all = self.undelivered().await;
             let listed: Vec<_> = self.listed().await?.iter().map(|known| (known.conversation, Cseq::ZERO)).collect();
             for some in listed.chunks(16 * CONCURRENT_MAX) {
@@ -108,7 +110,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
             }
             let Person { devices, conversations, .. } = self.leaders.describe_user(self.user, None).await?;
             if devices.is_empty() && conversations.is_empty() {
-                // The deletions have reached other users' mailboxes by then, and this has every cell remove the bodies there.
+                // After this wait the deletions have reached other users' mailboxes, and the call makes every cell
+                // remove the bodies there.
                 sleep(SETTLED_AFTER).await;
                 return Ok(self.undelivered().await.map_or_else(Ending::CellMissed, |()| Ending::Empty));
             }
@@ -129,8 +132,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
         }
     }
 
-    /// Erases the messages after a number in each conversation, and then the membership. The user's home then forgets the
-    /// conversations for which `forgets` is true.
+    /// Erases the messages after the given `cseq` in each conversation, and then the membership. The user's home cell
+    /// then forgets the conversations for which `forgets` is true.
     pub async fn conversations(
         &mut self,
         mut left: Vec<(ConversationId, Cseq)>,
@@ -162,7 +165,7 @@ impl<'a, L: Leaders> Erasure<'a, L> {
         Ok(())
     }
 
-    /// Erases the conversations that the user's home may not have heard of.
+    /// Erases the conversations that the user's home cell may not know yet.
     async fn undelivered(&mut self) -> Result<(), L::Error> {
         let mut rest = Some(PlacementKey::new(0));
         while let Some(from) = rest {

@@ -1,6 +1,6 @@
-//! Collects everything that the cluster keeps of a user, from all cells, as [`super::lines`].
+//! Collects everything that the cluster stores about a user, from all cells, as [`super::lines`].
 //!
-//! The order is [`Export::listed`], optionally [`Export::found`], then [`Export::end`].
+//! The order is [`Export::add_listed`], optionally [`Export::add_search_result`], then [`Export::finish`].
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -15,12 +15,12 @@ use tokio::time::sleep;
 use super::lines::{Ban, Counts, FORMAT, Header, Line, Settings, Tally};
 use super::{Leaders, Page, Person, PersonsCompany, PersonsConversation};
 
-/// After each page of a hundred messages, so that the leader serves others as well.
+/// The pause after each page of a hundred messages, so that the leader can serve other requests.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Where an export goes.
 pub trait Output<E> {
-    /// Takes whole lines, about a page at a time. The first call comes after the user's home has answered.
+    /// Writes whole lines, about a page at a time. The first call comes after the user's home cell has responded.
     fn write(&mut self, lines: Vec<u8>) -> impl Future<Output = Result<(), E>>;
 
     /// Called after each conversation.
@@ -72,7 +72,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         }
     }
 
-    /// The conversations that the user's home does not know.
+    /// Exports the conversations that the user's home cell does not know.
     async fn unlisted(&mut self) -> Result<(), L::Error> {
         let mut rest = Some(cell_types::PlacementKey::new(0));
         while let Some(from) = rest {
@@ -89,7 +89,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         Ok(())
     }
 
-    /// Exports a conversation that a search has found, unless it is there already.
+    /// Exports a conversation that a search returned, unless it is already exported.
     pub async fn found(&mut self, known: &PersonsConversation) -> Result<(), L::Error> {
         // A former group without messages would reveal where an earlier owner of this ID was before an erasure.
         let is_due = !self.exported.contains(&known.conversation)
@@ -97,7 +97,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         if is_due { self.conversation(known).await } else { Ok(()) }
     }
 
-    /// Without this the export counts as truncated.
+    /// Writes the closing line. Without it, the export counts as truncated.
     pub async fn end(&mut self) -> Result<Counts, L::Error> {
         self.add(&Line::End(self.tally.end()));
         self.flush().await?;

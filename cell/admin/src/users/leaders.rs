@@ -1,4 +1,4 @@
-//! The calls from which an export and an erasure are made, whichever way they reach a leader.
+//! The calls that exports and erasures need, independent of the transport to the leaders.
 
 use std::future::Future;
 
@@ -14,7 +14,7 @@ pub trait Leaders {
     /// The error for a response that cannot be read.
     fn malformed(what: &'static str, error: serde_json::Error) -> Self::Error;
 
-    /// On all devices.
+    /// Revokes the tokens of all devices.
     fn revoke_tokens(&mut self, user: &UserId) -> impl Future<Output = Result<BackupNote, Self::Error>>;
 
     fn describe_user(
@@ -43,7 +43,7 @@ pub trait Leaders {
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Self::Error>>;
 
-    /// Concurrently: the next part of each conversation, after a message.
+    /// Erases the next part of each conversation, after the given message, concurrently.
     fn erase_conversations(
         &mut self,
         user: &UserId,
@@ -61,8 +61,8 @@ pub trait Leaders {
 /// Whether a restore would repeat a change that took effect.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum BackupNote {
-    /// Also if none is needed.
+    /// The note is stored, or none is needed.
     Stored,
-    /// With the leader's explanation.
+    /// The note is not stored. The text is the leader's explanation.
     Missing(String),
 }

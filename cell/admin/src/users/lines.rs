@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
-/// A reader refuses a higher one, whose meaning is unknown.
+/// The format version. A reader refuses higher versions.
 pub const FORMAT: u32 = 1;
 
 /// A line is an object whose only key gives its kind.
@@ -14,13 +14,13 @@ pub const FORMAT: u32 = 1;
 pub enum Line<'a> {
     Export(Header),
     Settings(Settings),
-    /// As the server API has it.
+    /// In the format of the server API.
     Profile(#[serde(borrow)] &'a RawValue),
     Ban(Ban),
     Device(#[serde(borrow)] &'a RawValue),
     Conversation(#[serde(borrow)] &'a RawValue),
     Member(#[serde(borrow)] &'a RawValue),
-    /// As the client protocol has it, byte for byte.
+    /// In the format of the client protocol, byte for byte.
     Message(#[serde(borrow)] &'a RawValue),
     /// An attachment, without its bytes.
     File(#[serde(borrow)] &'a RawValue),
@@ -62,7 +62,7 @@ pub struct Counts {
 pub struct End {
     #[serde(flatten)]
     counts: Counts,
-    /// Of all bytes before this line.
+    /// The hash of all bytes before this line.
     sha256: String,
 }
 

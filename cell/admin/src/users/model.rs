@@ -1,6 +1,6 @@
-//! Questions about one user and their answers, in typed terms.
+//! The domain types of the calls about one user.
 //!
-//! Replicas exchange the answers as JSON, so a new field needs a default.
+//! Replicas exchange the responses as JSON, so a new field needs a default.
 
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::field::{Error, parse};
 use crate::wire;
 
-/// What a user's home knows: the devices, and a page of the conversations.
+/// What the home cell stores about a user: the devices, and a page of the conversations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
-    /// When each was last heard of.
+    /// Each device with the time at which it was last seen.
     pub devices: Vec<(DeviceId, Timestamp)>,
     /// Who may see when the user is online.
     pub shown_to: Audience,
@@ -24,20 +24,21 @@ pub struct Person {
     pub next: Option<ConversationId>,
 }
 
-/// A conversation that a user is in, or was.
+/// A current or former conversation of a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PersonsConversation {
     pub conversation: ConversationId,
     pub with: PersonsCompany,
     pub head: Cseq,
     pub read: Cseq,
-    /// What the user has set there: the other one may not write; muted until then, zero if not; in the archive.
+    /// This field and the next two are the user's settings for the conversation. `mute_until` is zero if it is not
+    /// muted.
     pub blocked: bool,
     pub mute_until: Timestamp,
     pub archived: bool,
 }
 
-/// Whom a conversation is with.
+/// The other side of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PersonsCompany {
     User(UserId),
@@ -49,32 +50,33 @@ pub enum PersonsCompany {
     Left,
 }
 
-/// Conversations of one range that a user's home may not know of yet.
+/// Conversations in one range that a user's home cell may not know yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undelivered {
     pub conversations: Vec<ConversationId>,
-    /// Where to go on.
+    /// The key at which the next page starts.
     pub next: Option<PlacementKey>,
 }
 
-/// A user's conversations among some of one range, whatever the user's home knows. Also groups from which the user was erased.
+/// A user's conversations in part of one range, whether or not the home cell knows them. It includes groups from which
+/// the user was erased.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     pub conversations: Vec<PersonsConversation>,
-    /// Where to go on; none at the end of the key space.
+    /// Where the next page starts. `None` at the end of the key space.
     pub next: Option<ConversationId>,
 }
 
 /// A page of a conversation's messages or members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
-    /// What the client protocol answers with: `page` or `members`.
+    /// A `page` or `members` frame of the client protocol.
     pub frame: String,
-    /// Where the next one goes on.
+    /// The cursor of the next page.
     pub next: Option<u64>,
 }
 
-/// What was taken out of a conversation.
+/// What one call erased from a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasedPart {
     pub messages: u32,
@@ -82,7 +84,7 @@ pub struct ErasedPart {
     pub rest: Rest,
 }
 
-/// What is left of a user in a conversation.
+/// What remains to be erased from a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rest {
     /// The next part begins after this message.
@@ -90,7 +92,7 @@ pub enum Rest {
     Nothing(ErasedConversation),
 }
 
-/// How far a conversation had got when a user was taken out of it.
+/// The position of a conversation when a user was erased from it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasedConversation {
     pub conversation: ConversationId,
@@ -252,14 +254,14 @@ impl TryFrom<wire::ErasedConversation> for ErasedConversation {
     }
 }
 
-/// A push notification that was given up.
+/// A push notification that failed permanently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeadPush {
     pub device: DeviceId,
     pub conversation: ConversationId,
-    /// When it was given up.
+    /// When it was abandoned.
     pub at: Timestamp,
-    /// What the provider said last.
+    /// The provider's last error.
     pub why: String,
 }
 
