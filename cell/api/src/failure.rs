@@ -22,7 +22,7 @@ pub struct Failure {
     pub retry_ms: Option<u64>,
     /// The conversation's head, in a conflict of an import.
     pub head: Option<Cseq>,
-    /// The replica that was asked is not, or is no longer, the responsible leader. The request may be repeated elsewhere.
+    /// The replica is not the responsible leader. The request may be retried on another replica.
     pub elsewhere: bool,
 }
 

@@ -110,7 +110,7 @@ impl Input<'_> {
         MessageId::from_u128(uuid::Builder::from_random_bytes(bytes).as_uuid().as_u128())
     }
 
-    /// The JSON object in the body, whatever `Content-Type` says. An empty body is `{}`.
+    /// Parses the body as a JSON object, regardless of `Content-Type`. An empty body is `{}`.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let malformed =
             |why: &dyn Display| Failure::of(ErrorCode::BadRequest, format!("invalid request: {}", cut(why)));

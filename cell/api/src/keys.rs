@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::{Failure, Problem};
 
-/// A key that was idle may spend its rate for this long at once.
+/// A key that was idle may use this much time's worth of its rate in one burst.
 const BURST: Duration = Duration::from_secs(10);
 
 /// The keys in use, by hash. Clones share them.
@@ -22,7 +22,7 @@ pub struct Keys(Arc<RwLock<BTreeMap<String, Arc<Key>>>>);
 
 pub(crate) struct Key {
     stored: ApiKey,
-    /// When the key has its whole burst again.
+    /// When the key's burst allowance is fully refilled.
     refilled_at: Mutex<Option<Instant>>,
 }
 

@@ -30,7 +30,7 @@ use crate::op::{ConversationOp, Request};
 pub(crate) struct Route {
     pub(crate) method: Method,
     pub(crate) path: String,
-    /// Of a successful response.
+    /// The status of a successful response.
     pub(crate) status: StatusCode,
     /// `None` if the route needs no key.
     pub(crate) scope: Option<Scope>,

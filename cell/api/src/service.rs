@@ -23,23 +23,23 @@ use crate::op::{EventsOp, Request};
 use crate::routes::{self, Action, Route};
 use crate::{Backend, Failure, Json, Keys, Outcome, Problem, openapi, transfer};
 
-/// Per replica. Each may hold a request of 256 KiB and a response of 1 MiB.
+/// The limit per replica. Each request may hold 256 KiB, and its response 1 MiB.
 const CONCURRENT_MAX: usize = 1024;
 
-/// Callers are promised a response within 15 s. The backend normally gives up earlier, with a better message.
+/// The API guarantees a response within 15 s. The backend normally times out earlier, with a better message.
 const BACKEND_TIMEOUT: Duration = Duration::from_millis(14_800);
 
 /// Fills a buffer with random bytes.
 pub type Random = dyn Fn(&mut [u8]) + Send + Sync;
 
-/// Everything that the API needs from its machine.
+/// The dependencies that the host process supplies to the API.
 pub struct Parts {
     pub backend: Arc<dyn Backend>,
     pub keys: Keys,
     /// Requests per second and key.
     pub rate: Option<NonZeroU32>,
     pub random: Box<Random>,
-    /// Is called once for every request.
+    /// Called once for every request.
     pub observe: Box<dyn Fn(Served) + Send + Sync>,
 }
 
@@ -117,7 +117,7 @@ impl Api {
             Ok(slot) => slot,
             Err(failure) => return refuse(failure.into_response(), body).await,
         };
-        // A route without a key has no slot, so it must not occupy memory.
+        // A route without a key holds no permit, so its body must not occupy memory.
         let keep = |data: &[u8]| input.body.extend_from_slice(if slot.is_some() { data } else { &[] });
         if let Err(failure) = transfer::receive(body, keep).await {
             return closing(failure.into_response());

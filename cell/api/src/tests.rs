@@ -1,4 +1,4 @@
-//! The router in front of a backend that records what it is asked.
+//! Tests the router against a backend that records its requests.
 
 mod access;
 mod audit;
@@ -101,7 +101,7 @@ impl TestApi {
         Reply { status: head.status.as_u16(), headers: head.headers, json }
     }
 
-    /// What the backend is asked for a request that must succeed.
+    /// Sends an HTTP request that must succeed, and returns what the backend received.
     async fn parsed(&self, line: &str, body: &str) -> Request {
         let reply = self.call(line, body).await;
         assert!(reply.status < 300, "{line}: {}", reply.json);

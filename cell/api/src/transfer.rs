@@ -16,7 +16,7 @@ use crate::Failure;
 
 const REQUEST_LEN_MAX: usize = 262_144;
 
-/// Enough for the largest request at 26 kB/s. A slower one must not keep one of the concurrent requests.
+/// Enough for the largest request at 26 kB/s. A slower one must not occupy a concurrency permit.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) const NDJSON: &str = "application/x-ndjson";

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Search, SearchStep};
 
-/// Each variant names the type in [`crate::model`] that answers it, unless that is `{}`.
+/// The comment on each variant names its response type in [`crate::model`], unless the response is `{}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConversationOp {
     /// `Sent`.

@@ -4,7 +4,7 @@ use cell_types::backend::SubscriptionName;
 use cell_types::{ConversationId, Eseq};
 use serde::{Deserialize, Serialize};
 
-/// Each variant names the type in [`crate::model`] that answers it, unless that is `{}`.
+/// The comment on each variant names its response type in [`crate::model`], unless the response is `{}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventsOp {
     /// `Subscriptions`.
@@ -19,7 +19,7 @@ pub enum EventsOp {
     Cell(CellEventsOp),
 }
 
-/// One cell's part of an [`EventsOp`]. Its leader answers, unless stated.
+/// One cell's part of an [`EventsOp`]. The cell's leader executes it, unless stated otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CellEventsOp {
     /// Any replica answers with the subscriptions that it is configured with.

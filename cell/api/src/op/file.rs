@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NewMessage;
 
-/// Each variant names the type that answers it.
+/// The comment on each variant names its response type.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileOp {
     /// [`crate::model::Reservation`].

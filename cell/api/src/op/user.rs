@@ -3,7 +3,7 @@
 use cell_types::{Body, ConversationId, Cseq, DeviceId, Eseq, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Each variant names the type in [`crate::model`] that answers it, unless that is `{}`.
+/// The comment on each variant names its response type in [`crate::model`], unless the response is `{}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UserOp {
     /// `Profile`.
@@ -49,12 +49,13 @@ pub enum UserOp {
     Record(RecordOp),
 }
 
-/// What other cells ask of an account's home. Each variant names the JSON that answers it, unless that is `{}`.
+/// Requests from other cells to an account's home cell. The comment on each variant describes its JSON response, unless
+/// that is `{}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordOp {
     /// The time before which the user's tokens are revoked.
     RevokedBefore,
-    /// The time before which nothing of the user may be stored.
+    /// The time before which none of the user's data may be stored.
     ErasedBefore,
     /// For the account of a push address: its owner, or `null`.
     PushOwner,

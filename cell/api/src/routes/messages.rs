@@ -1,4 +1,4 @@
-//! Routes for messages, reactions, pins and read marks.
+//! Routes for messages, reactions, pins and read receipts.
 
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 use serde::Deserialize;

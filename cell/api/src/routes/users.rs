@@ -138,8 +138,8 @@ fn on_user(input: &Input<'_>, op: UserOp) -> Parsed {
     Ok(Action::Call(Request::User(input.path("user")?, op)))
 }
 
-/// The server never fetches the URL. The check keeps other schemes, such as `javascript:`, away from clients.
-/// Checks the limits of a profile's name and avatar.
+/// Checks the limits of a profile's name and avatar. The server never fetches the avatar's URL; the check keeps other
+/// schemes, such as `javascript:`, away from clients.
 pub fn check_profile(name: Option<&str>, avatar: Option<&str>) -> Result<(), Failure> {
     if name.is_some_and(|name| name.chars().count() > NAME_CHARS_MAX) {
         return Err(too_large("name", format_args!("must have at most {NAME_CHARS_MAX} characters")));
