@@ -20,7 +20,8 @@ pub struct Catalog {
 pub(crate) struct CellObjects {
     /// Sorted by era, index and time.
     pub(crate) bases: Vec<Base>,
-    /// Sorted by era and first index. Of those that begin together, a heartbeat is first, and then the longest.
+    /// Sorted by era and first index. Among those with the same first index, a heartbeat comes first, and then the
+    /// longest.
     pub(crate) logs: Vec<StoredLog>,
 }
 
@@ -136,7 +137,7 @@ impl Base {
         self.is_done && self.missing_chunk().is_none()
     }
 
-    /// `done` comes first, so that a partly deleted base does not look complete.
+    /// `done` comes first, so that a partly deleted base does not appear complete.
     pub(crate) fn names(&self) -> impl Iterator<Item = String> {
         let done = self.is_done.then(|| self.name.done());
         done.into_iter().chain(self.chunks.iter().map(|&number| self.name.chunk(number)))

@@ -1,8 +1,8 @@
 //! The stores for attachments: a folder or a bucket, written and read as streams.
 //!
-//! Every upload writes an object of its own, `<file>.<conversation>/<upload>`, and the file's row says which one counts. No
-//! upload can therefore replace another's bytes, and a partial object is never served. A name contains neither a cell nor a
-//! cluster, so that range moves and restores copy no bytes.
+//! Every upload writes a separate object, `<file>.<conversation>/<upload>`, and the file's row records which one is
+//! valid. No upload can therefore replace another's bytes, and a partial object is never served. A name contains
+//! neither a cell nor a cluster, so that range moves and restores copy no bytes.
 
 mod copies;
 mod folder;
@@ -28,13 +28,14 @@ use crate::store::{Error, Store};
 /// The bytes of an object, or of a range of it. An error ends the stream.
 pub type Chunks = BoxStream<'static, Result<Bytes, Error>>;
 
-/// The caller of `put` and `get` limits their time, which depends on a client. The other calls end within a bounded time.
+/// The caller must set a timeout on `put` and `get`, whose duration depends on a client. The other calls take bounded
+/// time.
 #[async_trait]
 pub trait FileStore: Send + Sync {
     /// The same folder or bucket, for the small objects that name its owner and schedule its deletions.
     fn records(&self) -> &dyn Store;
 
-    /// Of a folder's file system. `None` for a bucket.
+    /// The usage of a folder's file system. `None` for a bucket.
     fn space(&self) -> Option<cell_types::Space> {
         None
     }
@@ -45,7 +46,7 @@ pub trait FileStore: Send + Sync {
     /// `range` is not empty and lies within the object.
     async fn get(&self, object: Object, range: Range<u64>) -> Result<Chunks, Error>;
 
-    /// A URL at which anybody can read the object from the store itself, if the store has such URLs.
+    /// A URL at which a client can read the object directly from the store, if the store supports that.
     async fn presign(&self, object: Object, presigned: Presigned<'_>) -> Result<Option<String>, Error>;
 
     async fn exists(&self, object: Object) -> Result<bool, Error>;

@@ -9,13 +9,13 @@ use cell_types::{CellName, Timestamp};
 use crate::catalog::StoredLog;
 use crate::{Catalog, Log, LogName, State};
 
-/// The objects of such a period of log time become one, once the next period has passed too or a base follows them.
+/// The objects of one such period of log time are merged once the next period has passed too, or a base follows them.
 const PERIOD: Duration = Duration::from_secs(600);
 
-/// Of the sealed objects in one run.
+/// The maximum size of the sealed objects in one run.
 const RUN_BYTES_MAX: u64 = 8 << 20;
 
-/// Of the entries in one merged object.
+/// The maximum size of the entries in one merged object.
 const ENTRY_BYTES_MAX: usize = 32 << 20;
 
 impl Catalog {
@@ -54,7 +54,7 @@ impl Catalog {
     }
 }
 
-/// Each object, and whether every chain can do without it.
+/// Pairs each object with whether it is redundant for every chain.
 fn coverage(logs: &[StoredLog]) -> impl Iterator<Item = (&StoredLog, bool)> {
     let mut reached = (0, 0);
     logs.iter().enumerate().map(move |(position, log)| {
@@ -84,10 +84,10 @@ pub struct Merged {
 }
 
 impl Merger {
-    /// Returns a merged object if this one does not fit into it.
+    /// Adds an object. If it does not fit into the current merged object, that one is finished and returned.
     ///
-    /// A restore to a moment inside an object takes the ranges and the level from its predecessor. So an object in which they
-    /// change stays apart.
+    /// A restore to a moment inside an object takes the ranges and the level from its predecessor. An object in which
+    /// they change is therefore not merged.
     pub fn push(&mut self, name: LogName, log: Log) -> Option<Merged> {
         let bytes = log.entries.iter().map(|entry| entry.len()).sum();
         let is_alike = |State { level, ranges, .. }: &State| (level, ranges) == (&log.state.level, &log.state.ranges);

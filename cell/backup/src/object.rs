@@ -52,7 +52,7 @@ pub struct Note {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NoteKind {
     Erasure,
-    /// Of the tokens issued before the note's time plus `skew_millis`, on one device or on all.
+    /// Revokes the tokens issued before the note's time plus `skew_millis`, on one device or on all.
     Revocation {
         device: Option<DeviceId>,
         skew_millis: u64,

@@ -13,7 +13,7 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// A deposed leader has stopped writing its base this long after its successor began one.
 const DEPOSED_AFTER: Duration = Duration::from_secs(600);
 
-/// A note's time comes from another cell's clock than the base that needs it.
+/// A note's time and the time of the base that needs it come from different cells' clocks.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(3_600);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,13 +38,14 @@ impl Retention {
 }
 
 impl Catalog {
-    /// What a cell's leader deletes of the cell's own objects. The newest complete chain always stays.
+    /// The cell's own objects that its leader must delete. The newest complete chain is always kept.
     pub fn expired(&self, cell: &CellName, retention: Retention) -> Vec<String> {
         self.cells.get(cell).map(|objects| objects.expired(retention)).unwrap_or_default()
     }
 
-    /// What the lowest-numbered cell deletes: the expired objects of decommissioned cells, and the notes that no stored
-    /// base precedes. The catalog must list the whole store, and `living` must include lost cells that await a restore.
+    /// The objects that the lowest-numbered cell deletes: the expired objects of decommissioned cells, and the notes
+    /// that no stored base precedes. The catalog must list the whole store, and `active` must include lost cells that
+    /// await a restore.
     pub fn expired_shared(&self, living: &BTreeSet<CellName>, retention: Retention) -> Vec<String> {
         let mut expired = Vec::new();
         for (_, objects) in self.cells.iter().filter(|(cell, _)| !living.contains(cell)) {

@@ -4,9 +4,9 @@
 //! "CCBK"  format (1 byte)  key id (8)  salt (16)  checksum of these (4)  ciphertext  tag (16)
 //! ```
 //!
-//! Each object has its own AES key, derived with HKDF-SHA256 from the backup key, the salt and the name, so the nonce is
-//! constant and the number of objects is unlimited. The key id distinguishes a wrong key from damage. The checksum keeps
-//! a damaged header from looking like a wrong key or a newer format.
+//! Each object has its own AES key, derived with HKDF-SHA256 from the backup key, the salt and the name, so the nonce
+//! is constant and the number of objects is unlimited. The key id distinguishes a wrong key from damage. The checksum
+//! prevents a damaged header from being reported as a wrong key or a newer format.
 
 use std::fmt;
 use std::str::FromStr;

@@ -129,7 +129,7 @@ pub fn decode(object: &str, pieces: &[Bytes]) -> Result<Decoded, Error> {
     }
 }
 
-/// Among several encodings of one object, the greatest has all its pieces, or else the most to spare.
+/// Ranks the encodings of one object. The best has all its pieces, or else the most spare ones.
 pub(super) fn rank(code: Code, found: usize) -> impl Ord {
     (found == code.pieces(), found as isize - isize::from(code.k))
 }

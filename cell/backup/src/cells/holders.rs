@@ -43,7 +43,7 @@ pub enum HolderState {
     Up,
     /// Serves its pieces, but gets no new ones.
     Retiring,
-    /// Is not called, so that no call waits for its timeout.
+    /// Not called, so that no call waits for its timeout.
     Down,
 }
 

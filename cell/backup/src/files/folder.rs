@@ -106,7 +106,7 @@ impl FileStore for FolderFiles {
     }
 }
 
-/// Of the file system that a folder is in, or would be made in.
+/// The usage of the file system that contains the folder, or would contain it once created.
 pub fn space(folder: &Path) -> Option<Space> {
     let found = folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok())?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use crate::cluster::{ClusterFile, Error};
 use crate::store::Store;
 
-/// What a store means to one cluster.
+/// A cluster's role in an attachment store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Role {
     Owner,
-    /// With the owner, if the store names one. A store of release 0.2.0 does not.
+    /// Holds the owner, if the store records one. A store of release 0.2.0 does not.
     Guest(Option<ClusterFile>),
     /// The cluster may claim the store if the files in it are its own.
     Undecided,

@@ -112,7 +112,7 @@ impl S3Store {
             return Ok(response);
         }
         let (status, mut chunks, mut body) = (response.status(), response.into_body(), Vec::new());
-        // The status is enough if the explanation breaks off.
+        // If the error body is truncated, the status is enough.
         while body.len() < REFUSAL_LEN_MAX
             && let Some(Ok(chunk)) = chunks.next().await
         {

@@ -28,7 +28,7 @@ pub struct Trashed {
 }
 
 impl<'a> Trash<'a> {
-    /// Of a bucket with attachments.
+    /// The trash of an attachment bucket.
     pub fn new(store: &'a dyn Store) -> Self {
         Self::below(store, "")
     }
@@ -37,7 +37,7 @@ impl<'a> Trash<'a> {
         Self { store, root }
     }
 
-    /// The queue comes first: a file that counts as discarded is always in one.
+    /// Writes the queue entry first, so that a file that is marked as discarded is always in a queue.
     pub async fn put(&self, cell: &CellName, key: FileKey, now: Timestamp) -> Result<(), Error> {
         let time = format!("{:013}", now.as_millis());
         self.store.put(&format!("{}{time}-{key}", self.queue(cell)), Bytes::new()).await?;

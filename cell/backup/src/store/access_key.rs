@@ -19,7 +19,7 @@ pub struct AccessKey {
     session_token: Option<String>,
 }
 
-/// It quotes nothing, because any part of the file may be a secret.
+/// The message quotes nothing, because any part of the file may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(r#"expected JSON of the form {{"accessKeyId":"...","secretAccessKey":"..."}}, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with values of visible ASCII characters"#)]
 pub struct InvalidAccessKey;

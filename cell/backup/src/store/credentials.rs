@@ -68,7 +68,8 @@ impl Credentials {
         self
     }
 
-    /// Prefers a key that can be replaced. A store then opens without credentials, and its calls fail until there are some.
+    /// Prefers a key that can be replaced. A store then opens without credentials, and its calls fail until there are
+    /// some.
     #[must_use]
     pub fn following(self, key: SharedAccessKey) -> Self {
         Self(self.0, Some(key))

@@ -19,7 +19,7 @@ const PARTIAL: &str = ".partial";
 /// A partial file of this age was left by a crash.
 const PARTIAL_AGE_MAX: Duration = Duration::from_secs(3_600);
 
-/// A network file system can block for ever.
+/// A network file system can block indefinitely.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Only the `put` of a top-level object, which is `cluster.json`, creates the folder. If the folder disappears later, for

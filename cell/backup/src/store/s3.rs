@@ -21,7 +21,7 @@ use super::transport::Transport;
 use super::{Call, Cause, Credentials, Error, Listed, Store, check_put, folder_of, is_valid_name};
 use crate::location::{self, Bucket};
 
-/// Absorbs a short burst of 503s. A longer outage is the caller's to report and retry.
+/// Absorbs a short burst of 503s. The caller reports and retries a longer outage.
 const RETRY: RetryConfig = RetryConfig {
     backoff: BackoffConfig { init_backoff: Duration::from_millis(100), max_backoff: Duration::from_secs(1), base: 2.0 },
     max_retries: 5,
@@ -36,12 +36,12 @@ const DETAIL_LEN_MAX: usize = 300;
 
 pub struct S3Store {
     pub(crate) client: AmazonS3,
-    /// The same with checksums on the parts of an upload, which not every server accepts.
+    /// A client that adds checksums to the parts of an upload, which not every server accepts.
     pub(crate) checksummed: AmazonS3,
     pub(crate) http: Client,
     /// Whether the bucket refuses an upload without a checksum, as one with Object Lock does.
     pub(crate) needs_checksums: OnceCell<bool>,
-    /// Set by the first response that shows it.
+    /// Set by the first response that shows that the bucket is versioned.
     is_versioned: AtomicBool,
     region: String,
     bucket: String,

@@ -63,7 +63,7 @@ impl S3Store {
         Err(Call::Delete.failed(name, Cause::Unreachable(format!("it has more than {VERSIONS_MAX} versions"))))
     }
 
-    /// A missing object is a response, except to a write.
+    /// Sends a request with retries. A 404 for the object counts as success, except for a write.
     async fn send(&self, change: &Change<'_>) -> Result<Response<Bytes>, Error> {
         let (deadline, mut pause) = (Instant::now() + RETRY.retry_timeout, RETRY.backoff.init_backoff);
         for _ in 0..RETRY.max_retries {
