@@ -1,4 +1,4 @@
-//! A bot that says back what people say to it: `bot <ws://host:port/v1/ws> <token>`.
+//! An echo bot: `bot <ws://host:port/v1/ws> <token>`.
 
 use cell_client::{Client, Update};
 
@@ -11,7 +11,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         let mut news = Vec::new();
         match update {
             Update::Connected { user, .. } => me = Some(user),
-            // What was said before the bot came is no event: the newest of it is in the snapshot. An answer marks it as read.
+            // Messages from before the first connection arrive in the snapshot, not as events. A reply marks them as
+            // read.
             Update::Reset { conversations, .. } => {
                 for chat in conversations {
                     news.extend(chat.last.into_iter().filter(|m| m.cseq > chat.read));
@@ -21,7 +22,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             Update::Stopped { why, .. } => return Err(why.into()),
             _ => {}
         }
-        // Two bots that answer answers would never stop.
+        // Ignore replies, or two bots would echo each other forever.
         for m in news.iter().filter(|m| Some(&m.from) != me.as_ref() && m.re.is_none()) {
             if let Some(text) = m.body_as::<String>() {
                 drop(client.reply(m.conversation, m.cseq, &text).await?);

@@ -1,4 +1,4 @@
-//! What an application does to messages that are there.
+//! Changes to existing messages: edits, deletions and reactions, and the expiry timer.
 
 use cell_protocol::{Answer, Command};
 use cell_types::{ConversationId, Cseq, MessageId, Reaction, Ttl};
@@ -8,10 +8,10 @@ use crate::body::to_body;
 use crate::client::Client;
 use crate::error::Error;
 
-/// Each may be asked for again when it fails with an error that [is temporary](Error::is_temporary).
+/// Each call can be retried after a [temporary](Error::is_temporary) error.
 impl Client {
-    /// Has one of the user's own messages say something else. `mid` is fresh ([`Self::new_mid`]), and the same when the edit is
-    /// asked for again. Returns the message's revision.
+    /// Replaces the body of one of the user's own messages, and returns the message's revision. Create `mid` with
+    /// [`Self::new_mid`], and reuse it when you retry the edit.
     ///
     /// # Errors
     /// [`Error::Body`], and as for [`Self::list_messages`].
@@ -25,7 +25,8 @@ impl Client {
         self.amend(Command::Edit { mid, conversation: Ok(conversation), cseq, body: to_body(body)? }).await
     }
 
-    /// Deletes a message for everybody: one's own, or anybody's as an admin of the group. Returns the message's revision.
+    /// Deletes a message for all members, and returns the message's revision. Users can delete their own messages, and
+    /// a group's admins can delete any.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -33,7 +34,7 @@ impl Client {
         self.amend(Command::Delete { conversation: Ok(conversation), cseq }).await
     }
 
-    /// Puts a reaction on a message, or takes it back.
+    /// Adds a reaction to a message, or removes it.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -47,8 +48,11 @@ impl Client {
         self.amend(Command::React { conversation: Ok(conversation), cseq, reaction, on }).await.map(|_| ())
     }
 
-    /// Has messages that are sent there from now on end by themselves after a time, or stay again. In a group its admins may.
-    /// It waits for what was written there before, and what is written afterwards waits for its answer, be that an error.
+    /// Sets the time after which future messages in the conversation expire. `None` turns expiry off. In a group, this
+    /// requires an admin.
+    ///
+    /// The call waits for earlier sends to the conversation, and later sends wait for its response, even if that is an
+    /// error.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].

@@ -1,4 +1,4 @@
-//! Message bodies: checked once before they enter the outbox, by the very code that the server checks them with.
+//! Message bodies. They are validated once, with the server's own parser, before they enter the outbox.
 
 use bytes::Bytes;
 use cell_protocol::{
@@ -10,28 +10,29 @@ use serde::de::DeserializeOwned;
 
 use crate::error::Error;
 
-/// Writes a value as a body.
+/// Serializes a value as a body.
 ///
 /// # Errors
-/// [`Error::Body`] when it is no JSON, too large (64 KiB) or nested too deep (32 levels).
+/// [`Error::Body`] if it cannot be serialized as JSON, or exceeds 64 KiB or 32 levels of nesting.
 pub fn to_body<T: Serialize + ?Sized>(value: &T) -> Result<Body, Error> {
     let json = serde_json::to_vec(value).map_err(|error| Error::Body { why: error.to_string() })?;
     check(Body::from_checked(Bytes::from(json)))
 }
 
-/// Reads a message's body; `None` when it was deleted or is no such value, and for one that [`smuggles_json`].
+/// Deserializes a message's body. Returns `None` if the message was deleted, or the body is not a `T` or
+/// [`smuggles_json`].
 pub fn from_body<T: DeserializeOwned>(message: &MessageView) -> Option<T> {
     message.body.as_ref().and_then(parse_body)
 }
 
-/// The same for a body alone, such as that of an edit.
+/// Like [`from_body`], for a body without its message, such as that of an edit.
 pub fn parse_body<T: DeserializeOwned>(body: &Body) -> Option<T> {
     let json = body.as_bytes();
     let is_safe = json.starts_with(b"\"") || !smuggles_json(json);
     is_safe.then(|| serde_json::from_slice(json).ok())?
 }
 
-/// A body that the server would refuse must not enter the outbox, so it is read as the server will.
+/// Parses the body as the server will, because a body that the server would refuse must not enter the outbox.
 fn check(body: Body) -> Result<Body, Error> {
     let to = Target::User("x".parse::<UserId>().expect("one letter is a user id"));
     let command = Command::Send { to, mid: MessageId::from_u128(0), body: body.clone(), after: None, re: None };

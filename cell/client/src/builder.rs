@@ -1,4 +1,4 @@
-//! How a client is put together.
+//! The builder that configures and starts a client.
 
 use std::future::Future;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ use crate::store::{FileStore, MemoryStore, Store};
 use crate::token::{TokenError, TokenProvider};
 use crate::updates::Updates;
 
-/// Collects what a client needs; ends with [`Builder::start`].
+/// Configures a client. Call [`Builder::start`] last.
 #[must_use]
 pub struct Builder {
     config: Config,
@@ -43,8 +43,8 @@ impl Builder {
         }
     }
 
-    /// Adds a server, as `ws://host:port/v1/ws`, or with `wss://` for TLS. With several, the client starts at any and goes to
-    /// the next when one fails.
+    /// Adds a server, as `ws://host:port/v1/ws`, or with `wss://` for TLS. With several servers, the client starts at a
+    /// random one and fails over to the next.
     pub fn url(mut self, url: impl Into<String>) -> Self {
         self.config.urls.push(url.into());
         self
@@ -56,13 +56,14 @@ impl Builder {
         self
     }
 
-    /// For `wss://`: believes the certificate authorities in this PEM text, instead of those of this machine.
+    /// For `wss://`: trusts this PEM CA bundle instead of the system's root certificates.
     pub fn trust(mut self, pem: impl Into<Vec<u8>>) -> Self {
         self.authorities = Some(pem.into());
         self
     }
 
-    /// Where JWTs come from. Asked at the first connection and whenever the server no longer takes what the client has.
+    /// Sets the provider of JWTs. The client calls it for the first connection, and whenever the server rejects the
+    /// client's credentials.
     pub fn tokens<F, T>(mut self, provider: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -73,7 +74,7 @@ impl Builder {
         self
     }
 
-    /// One token for good, for short-lived clients: the client stops when it has expired.
+    /// Sets a fixed token, for short-lived clients. The client stops after the token has expired.
     pub fn token(self, token: impl Into<String>) -> Self {
         let token = token.into();
         let mut builder = self.tokens(move || std::future::ready(Ok(token.clone())));
@@ -81,44 +82,45 @@ impl Builder {
         builder
     }
 
-    /// Whom the token must name; the client stops when it names another.
+    /// Sets the expected user. The client stops if the token is for another user.
     pub fn user(mut self, user: UserId) -> Self {
         self.config.user = Some(user);
         self
     }
 
-    /// Keeps unanswered sends in this file. Without it they die with the process.
+    /// Persists unacknowledged sends in this file. By default they are lost when the process exits.
     pub fn outbox(mut self, path: impl Into<PathBuf>) -> Self {
         self.store = StoreChoice::File(path.into());
         self
     }
 
-    /// Keeps unanswered sends in a store of one's own.
+    /// Persists unacknowledged sends in a custom store.
     pub fn store(mut self, store: impl Store + 'static) -> Self {
         self.store = StoreChoice::Given(Box::new(store));
         self
     }
 
-    /// Keeps the cursor beside the outbox, so that a restarted client gets what it missed instead of a
-    /// [`Reset`](crate::Update::Reset). For applications that keep what they were shown.
+    /// Persists the cursor with the outbox, so that a restarted client receives what it missed instead of a
+    /// [`Reset`](crate::Update::Reset). Use it if the application stores the updates that it receives.
     ///
-    /// The last events of a run can come again in the next: those of the last 200 ms before a crash, those taken while a large
-    /// group's messages were awaited, and those taken after the client had stopped. Know messages by conversation and `cseq`.
+    /// The last events of a run can be delivered again in the next: those of the last 200 ms before a crash, those
+    /// consumed while a large group's messages were being fetched, and those consumed after the client had stopped.
+    /// Deduplicate messages by conversation and `cseq`.
     pub fn keep_cursor(mut self) -> Self {
         self.config.keep_cursor = true;
         self
     }
 
-    /// Makes jitter and message ids follow from a seed, for tests. Never the same seed twice for one user.
+    /// Derives jitter and message IDs from a seed, for tests. Never use a seed twice for the same user.
     pub fn seed(mut self, seed: u64) -> Self {
         self.seed = Some(seed);
         self
     }
 
-    /// Starts the client on the current tokio runtime; it connects, and reconnects, by itself.
+    /// Starts the client on the current tokio runtime. It connects and reconnects automatically.
     ///
     /// # Errors
-    /// [`Error::NoUrl`]; [`Error::Authorities`]; [`Error::Store`] when the outbox's file cannot be opened.
+    /// [`Error::NoUrl`], [`Error::Authorities`], or [`Error::Store`] if the outbox file cannot be opened.
     pub async fn start(self) -> Result<(Client, Updates), Error> {
         let Self { config, tokens, store, seed, authorities } = self;
         if config.urls.is_empty() {

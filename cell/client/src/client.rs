@@ -17,14 +17,15 @@ use crate::shell::Request;
 use crate::target::SendTarget;
 use crate::view::{Conversation, ConversationList, Message, MessageList};
 
-/// A connection to a cluster that mends itself. Clones share it; it ends when all of them are gone.
+/// A connection to a cluster that reconnects automatically. Clones share it, and it closes when the last one is
+/// dropped.
 #[derive(Debug, Clone)]
 pub struct Client {
     requests: mpsc::Sender<Request>,
 }
 
 impl Client {
-    /// Starts to put a client together for this device. A device has one connection at a time: a second replaces the
+    /// Returns a builder for a client on this device. A device has one connection at a time: a second one replaces the
     /// first.
     pub fn builder(device: DeviceId) -> Builder {
         Builder::new(device)
@@ -34,9 +35,9 @@ impl Client {
         Self { requests }
     }
 
-    /// Puts a message into the outbox. It returns once the message is durable there; the handle resolves when the
-    /// server answers, which may be after any number of reconnections. Sends go out once the session is live, so keep
-    /// taking [`Updates`](crate::Updates) meanwhile.
+    /// Puts a message into the outbox, and returns once it is durable there. The handle resolves when the server
+    /// responds, which may take any number of reconnections. Messages are sent only once the session is live, so keep
+    /// reading [`Updates`](crate::Updates) meanwhile.
     ///
     /// # Errors
     /// [`Error::Body`], [`Error::OutboxFull`], [`Error::Stopped`].
@@ -44,7 +45,7 @@ impl Client {
         self.send_body(to.into(), to_body(body)?).await
     }
 
-    /// Like [`Self::send`], as an answer to the message `re` of the same conversation.
+    /// Like [`Self::send`], as a reply to the message `re` of the same conversation.
     ///
     /// # Errors
     /// As for [`Self::send`].
@@ -73,7 +74,7 @@ impl Client {
         Ok(SendHandle { mid, answer })
     }
 
-    /// A page of a conversation's messages; at most 100, 50 when `limit` is `None`.
+    /// Returns a page of a conversation's messages. `limit` is 50 by default, and at most 100.
     ///
     /// # Errors
     /// [`Error::Refused`], [`Error::Busy`], [`Error::TimedOut`], [`Error::Stopped`].
@@ -92,7 +93,8 @@ impl Client {
         }
     }
 
-    /// A page of one's conversations, those with the newest message first; at most 100, 20 when `limit` is `None`.
+    /// Returns a page of the user's conversations, most recently active first. `limit` is 20 by default, and at most
+    /// 100.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -110,7 +112,7 @@ impl Client {
         }
     }
 
-    /// Says that the user has read everything up to here. Never goes back.
+    /// Marks all messages up to and including `upto` as read. The read watermark never decreases.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -118,9 +120,9 @@ impl Client {
         self.query(Command::Read { conversation: Ok(conversation), upto }).await.map(|_| ())
     }
 
-    /// Replaces the set of users whose presence is wanted, at most 200, and says what is known of them; changes follow as
-    /// [`Update::Presence`](crate::Update::Presence). A new connection watches nobody: ask again after
-    /// [`Update::Live`](crate::Update::Live).
+    /// Replaces the set of users whose presence is watched (at most 200), and returns their current presence. Changes
+    /// arrive as [`Update::Presence`](crate::Update::Presence). A new connection watches no users, so call this again
+    /// after [`Update::Live`](crate::Update::Live).
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -131,13 +133,14 @@ impl Client {
         }
     }
 
-    /// Tells the others that the user is writing; call it every few seconds while that lasts. Without a connection nothing is told.
+    /// Notifies the other members that the user is typing. Call it every few seconds while the user types. Without a
+    /// connection it does nothing.
     pub async fn typing(&self, conversation: ConversationId) {
         // A client that has stopped has no connection.
         self.request(Request::Typing { conversation }).await.unwrap_or_default();
     }
 
-    /// The server's time: a round trip through whatever connection there is.
+    /// Makes a round trip to the server, and returns the server's time.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -156,23 +159,24 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn features(&self) -> Result<Vec<String>, Error> {
-        // The welcome precedes every answer.
+        // The welcome precedes every response.
         self.ping().await?;
         let (answered, features) = oneshot::channel();
         self.request(Request::Features { answered }).await?;
         features.await.map_err(|_| closed())
     }
 
-    /// Stops the client, for all clones; acks what the application took. Unanswered sends stay in the outbox.
+    /// Stops the client for all clones, and acknowledges the updates that the application has consumed. Unacknowledged
+    /// sends stay in the outbox.
     pub async fn close(&self) {
         let (done, closed) = oneshot::channel();
         if self.requests.send(Request::Close { done }).await.is_ok() {
-            // An error says that the client's task is gone already, which is what was wanted.
+            // An error means that the client's task has already exited.
             closed.await.unwrap_or_default();
         }
     }
 
-    /// Runs a command that is answered with a plain `ok`.
+    /// Runs a command whose response is a plain `ok`.
     pub(crate) async fn execute(&self, command: Command) -> Result<(), Error> {
         match self.query(command).await? {
             Answer::Done => Ok(()),
@@ -195,7 +199,7 @@ pub(crate) fn closed() -> Error {
     Error::Stopped(StopReason::Closed)
 }
 
-/// A message in the outbox; as a future, the server's answer to it. Dropping it changes nothing for the message.
+/// A message in the outbox. Awaiting the handle yields the server's response. Dropping it does not cancel the send.
 #[derive(Debug)]
 #[must_use = "await the handle for the result, or drop it explicitly; the message is sent either way"]
 pub struct SendHandle {
@@ -204,7 +208,7 @@ pub struct SendHandle {
 }
 
 impl SendHandle {
-    /// How the message is known in events.
+    /// The ID that identifies the message in events.
     pub fn mid(&self) -> MessageId {
         self.mid
     }

@@ -1,4 +1,5 @@
-//! The two clocks that a session is told: one for time-outs, one for message ids and the 30-day rule.
+//! The two clocks that a session receives: a monotonic one for timeouts, and the wall clock for message IDs and the
+//! 30-day retry limit.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -7,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::session::Now;
 
-/// Reads tokio's clock and the machine's calendar.
+/// Reads tokio's clock and the system's wall clock.
 #[derive(Debug)]
 pub(crate) struct Clock {
     start: Instant,
@@ -30,6 +31,6 @@ impl Clock {
 
 #[expect(clippy::disallowed_methods, reason = "the one place that reads the calendar; sessions get it as an argument")]
 fn calendar() -> Timestamp {
-    // A clock before 1970 is as wrong as one at 1970.
+    // A time before 1970 is treated as 1970; both are wrong anyway.
     Timestamp::from_millis(0).plus(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }

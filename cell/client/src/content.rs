@@ -10,7 +10,7 @@ use crate::view::Message;
 /// The server ignores further mentions.
 const MENTIONS_MAX: usize = 64;
 
-/// An entry of a body's `files`, which tells recipients about an attached file.
+/// An entry of a body's `files`, which describes an attached file to recipients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FileReference {

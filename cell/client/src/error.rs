@@ -1,4 +1,4 @@
-//! What the client's operations can fail with.
+//! The errors of the client's operations.
 
 use cell_protocol::{ErrorCode, ErrorFrame};
 use cell_types::UserId;
@@ -10,13 +10,13 @@ use crate::store;
 pub enum Error {
     #[error(transparent)]
     Send(#[from] SendFailure),
-    /// The server's answer to a query. [`Error::refusal`] also names errors that [`ErrorCode`] does not list.
+    /// The server rejected a query. [`Error::refusal`] also names errors that [`ErrorCode`] does not list.
     #[error("the server rejected the request with {}: {}", .0.code.name(), .0.message)]
     Refused(ErrorFrame),
-    /// The body is no JSON that the protocol takes (size, depth).
+    /// The body is not JSON, or exceeds the protocol's limits on size or depth.
     #[error("invalid message body: {why}")]
     Body { why: String },
-    /// A query or a change that is larger than the frames that this server takes. It was not sent.
+    /// A query or change exceeds this server's frame size limit. It was not sent.
     #[error("the request is too large for this server; split it into smaller requests")]
     TooLarge,
     /// See [`crate::session::OUTBOX_LEN_MAX`].
@@ -32,13 +32,13 @@ pub enum Error {
     /// [`Client::send`](crate::Client::send): it has not entered the outbox.
     #[error("the client has stopped: {0}")]
     Stopped(StopReason),
-    /// The server answered something else than was asked.
+    /// The server's response has the wrong type for the request.
     #[error("the server's response does not match the request")]
     UnexpectedAnswer,
     /// A client needs at least one URL.
     #[error("no server URL was given")]
     NoUrl,
-    /// Of [`Builder::trust`](crate::Builder::trust).
+    /// The CA bundle passed to [`Builder::trust`](crate::Builder::trust) is invalid.
     #[error("the CA bundle is not valid PEM: {why}")]
     Authorities { why: String },
     #[error("failed to open the outbox")]
@@ -46,9 +46,9 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the same request may succeed later. Whether it was carried out is unknown: a change is repeated with the
-    /// same `mid`. Limit the retries: a [feature](crate::Client::features) can stay unavailable until an administrator
-    /// finalizes an upgrade.
+    /// Whether the same request may succeed later. Its outcome is unknown, so retry a change with the same `mid`. Limit
+    /// the retries: a [feature](crate::Client::features) can stay unavailable until an administrator finalizes an
+    /// upgrade.
     pub fn is_temporary(&self) -> bool {
         match self {
             Self::Refused(refusal) => refusal.code.is_temporary(),
@@ -58,20 +58,21 @@ impl Error {
     }
 }
 
-/// Why a send will not be tried again.
+/// Why a send has failed permanently.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SendFailure {
     #[error("the server rejected the message with {}: {message}", .code.name())]
     Refused { code: ErrorCode, message: String },
-    /// First tried so long ago that the server may have forgotten the `mid`: sending it again could double it.
+    /// The first attempt was so long ago that the server may have forgotten the `mid`. A retry could create a
+    /// duplicate.
     #[error("the message may or may not have been stored, and it is too old to retry safely")]
     Unknown,
-    /// Larger than the frames that this server takes.
+    /// The message exceeds this server's frame size limit.
     #[error("the message is too large for this server")]
     TooLarge,
 }
 
-/// Why a client stopped for good.
+/// Why a client has stopped permanently.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StopReason {
     #[error("this connection was replaced by another connection from the same device")]
@@ -82,7 +83,7 @@ pub enum StopReason {
     /// A close code of the class 44xx.
     #[error("the server closed the connection permanently with code {code}")]
     Refused { code: u16 },
-    /// The token or the stored outbox belongs to somebody else.
+    /// The token or the stored outbox belongs to another user.
     #[error("the session is for user {got}, not for {expected}")]
     WrongUser { expected: UserId, got: UserId },
     /// Without a durable outbox nothing may be sent.

@@ -16,7 +16,7 @@ use crate::shell::{Gateway, Request};
 use crate::target::SendTarget;
 use crate::transfer_error::TransferError;
 
-/// How far a transfer has got, in bytes.
+/// The progress of a transfer, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     pub transferred: u64,

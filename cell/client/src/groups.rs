@@ -1,4 +1,4 @@
-//! What an application asks of groups. Messages go to them as to any conversation.
+//! Group management. Messages are sent to a group as to any other conversation.
 
 use cell_protocol::{Answer, Command, ErrorCode, MemberView, ReceiptView};
 use cell_types::{ConversationId, Cseq, GroupHistory, MemberRole, MessageId, UserId};
@@ -12,25 +12,26 @@ use crate::shell::Request;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MembersPage {
     pub members: Vec<MemberView>,
-    /// For the next page; `None` on the last.
+    /// The cursor of the next page; `None` on the last.
     pub next: Option<String>,
 }
 
-/// A page of how far members have got.
+/// A page of members' delivery and read receipts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReceiptsPage {
     pub receipts: Vec<ReceiptView>,
-    /// For the next page; `None` on the last.
+    /// The cursor of the next page; `None` on the last.
     pub next: Option<String>,
 }
 
-/// Changes with a `mid` are carried out once, however often they are asked for with it. So when one fails with an error
-/// that [is temporary](Error::is_temporary), ask again with the same `mid` and the same arguments.
+/// A change with a `mid` is applied at most once. After a [temporary](Error::is_temporary) error, retry it with the
+/// same `mid` and the same arguments.
 ///
-/// Later messages and changes of a group wait for the answer to a change of its members or roles; a removal waits only if those users
-/// are being added. They go also if that answer is an error: where that matters, await it first.
+/// Later messages and changes of a group wait for the response to a change of its members or roles; a removal waits
+/// only if those users are being added. They are sent even if that response is an error. Where that matters, await the
+/// response first.
 impl Client {
-    /// A fresh id for a change.
+    /// Creates an ID for a change.
     ///
     /// # Errors
     /// [`Error::Stopped`].
@@ -40,8 +41,8 @@ impl Client {
         mid.await.map_err(|_| closed())
     }
 
-    /// Makes a group of this user, its owner, and at most 256 others. `history` says what a member sees of the time
-    /// before.
+    /// Creates a group with this user as its owner and at most 256 other members. `history` determines whether members
+    /// see messages from before they joined.
     ///
     /// # Errors
     /// As for [`Self::list_messages`], and [`Error::TooLarge`].
@@ -58,7 +59,8 @@ impl Client {
         }
     }
 
-    /// Adds at most 256 members to a group, as an admin of it, once what was written there before has left the outbox.
+    /// Adds at most 256 members to a group. Requires an admin. The call waits until earlier sends to the group have
+    /// left the outbox.
     ///
     /// # Errors
     /// As for [`Self::list_messages`], and [`Error::TooLarge`].
@@ -71,7 +73,7 @@ impl Client {
         self.execute(Command::AddMembers { mid, conversation: Ok(conversation), users }).await
     }
 
-    /// Removes at most 256 members from a group, as an admin of it.
+    /// Removes at most 256 members from a group. Requires an admin.
     ///
     /// # Errors
     /// As for [`Self::list_messages`], and [`Error::TooLarge`].
@@ -84,19 +86,19 @@ impl Client {
         self.execute(Command::RemoveMembers { mid, conversation: Ok(conversation), users }).await
     }
 
-    /// Leaves a group, once nothing for it is left in the outbox. Who is no member of it any more has left it.
+    /// Leaves a group, once the outbox has no more sends for it. Also succeeds if the user is not a member.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn leave(&self, mid: MessageId, conversation: ConversationId) -> Result<(), Error> {
         match self.execute(Command::Leave { mid: Some(mid), conversation: Ok(conversation) }).await {
-            // So does the server answer who was removed, or never was a member.
+            // The server responds with `not_found` to a user who was removed or never was a member.
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::NotFound => Ok(()),
             result => result,
         }
     }
 
-    /// Gives a member of a group another role, as its owner.
+    /// Changes a member's role. Requires the group's owner.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -148,7 +150,7 @@ impl Client {
         }
     }
 
-    /// A page of how far the members of a group have got with one of its messages.
+    /// Returns a page of the members' delivery and read receipts for one message of a group.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].

@@ -1,10 +1,10 @@
-//! Message ids: version 7 UUIDs out of a given time and given randomness.
+//! Message IDs: version 7 UUIDs, built from a given time and random number generator.
 
 use cell_types::{MessageId, Timestamp};
 use rand::{Rng, RngExt};
 use uuid::Builder;
 
-/// Unique without asking anybody: 48 bits of time, 74 random ones.
+/// The ID is unique without coordination: it has 48 bits of time and 74 random bits.
 pub(crate) fn new_mid(now: Timestamp, rng: &mut impl Rng) -> MessageId {
     let random: [u8; 10] = rng.random();
     MessageId::from_u128(Builder::from_unix_timestamp_millis(now.as_millis(), &random).into_uuid().as_u128())

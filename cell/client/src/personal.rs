@@ -1,4 +1,4 @@
-//! What an application changes for its user alone. Nobody else hears of it.
+//! User settings: blocks, hidden messages, mute, archive, presence and push. Other users are not notified of changes.
 
 use cell_protocol::Command;
 use cell_types::{Audience, ConversationId, Cseq, PushRegistration, Timestamp, UserId};
@@ -6,9 +6,9 @@ use cell_types::{Audience, ConversationId, Cseq, PushRegistration, Timestamp, Us
 use crate::client::Client;
 use crate::error::Error;
 
-/// Each may be asked for again when it fails with an error that [is temporary](Error::is_temporary).
+/// Each call can be retried after a [temporary](Error::is_temporary) error.
 impl Client {
-    /// From now on `user` may not write in the direct conversation with this one, or may again. Groups are not affected.
+    /// Blocks or unblocks `user` in the direct conversation with this user. Groups are not affected.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -16,8 +16,8 @@ impl Client {
         self.execute(Command::Block { user, on }).await
     }
 
-    /// Deletes a message for this user alone: it stays in its place, without its body. Some thousand messages of a conversation can
-    /// be hidden, and any number that follow one another.
+    /// Hides a message for this user only. It keeps its position, without its body. A conversation can have a few
+    /// thousand separate hidden messages, and any number of consecutive ones.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -34,7 +34,7 @@ impl Client {
         self.execute(Command::Clear { conversation: Ok(conversation), upto }).await
     }
 
-    /// Mutes a conversation until some time; a time that is over ends that.
+    /// Mutes a conversation until the given time. A time in the past unmutes it.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -43,7 +43,7 @@ impl Client {
         self.execute(Command::Arrange { conversation, mute_until: Some(until), archived: None }).await
     }
 
-    /// Puts a conversation into the archive, or takes it out.
+    /// Archives or unarchives a conversation.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -52,7 +52,7 @@ impl Client {
         self.execute(Command::Arrange { conversation, mute_until: None, archived: Some(on) }).await
     }
 
-    /// Who may see when this user is online, and when they last were.
+    /// Sets who may see whether this user is online, and when they were last seen.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
@@ -60,15 +60,17 @@ impl Client {
         self.execute(Command::ShowPresence { to }).await
     }
 
-    /// Has this device told by push of messages that no device of the user takes. It replaces what the device registered before.
+    /// Registers this device for push notifications about messages that none of the user's devices receives. It
+    /// replaces the device's previous registration.
     ///
     /// # Errors
-    /// As for [`Self::list_messages`]; a provider that the cluster has not set up is refused.
+    /// As for [`Self::list_messages`]. A provider that the cluster has not configured is refused.
     pub async fn register_push(&self, registration: PushRegistration) -> Result<(), Error> {
         self.execute(Command::RegisterPush(registration)).await
     }
 
-    /// Ends that. Call it when the user signs out: another user's registration of the same token does not.
+    /// Removes this device's push registration. Call it when the user signs out, because another user's registration of
+    /// the same token does not remove it.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].

@@ -16,9 +16,9 @@ use crate::error::{Error, SendFailure};
 pub struct Refusal {
     /// The error's name in the protocol, such as `not_found`. Later servers add names.
     pub name: String,
-    /// An explanation for people.
+    /// A human-readable explanation.
     pub message: String,
-    /// How long to wait before a retry, if the server said so.
+    /// How long to wait before a retry, if the server specified it.
     pub retry_after: Option<Duration>,
 }
 

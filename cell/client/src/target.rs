@@ -1,11 +1,11 @@
-//! Where a message goes.
+//! The recipient of a message.
 
 use cell_protocol::Target;
 use cell_types::{ConversationId, UserId};
 use serde::{Deserialize, Serialize};
 
-/// A user (the direct conversation with them) or a conversation. Order is kept among the sends to one target as it was
-/// named.
+/// A user (meaning the direct conversation with them) or a conversation. Sends stay in order only if they name their
+/// target in the same way.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SendTarget {
     #[serde(rename = "user")]
@@ -15,7 +15,7 @@ pub enum SendTarget {
 }
 
 impl SendTarget {
-    /// Whether what `sender` sends here goes into this conversation.
+    /// Whether a message from `sender` to this target goes into this conversation.
     pub(crate) fn is(&self, conversation: ConversationId, sender: &UserId) -> bool {
         match self {
             Self::User(user) => ConversationId::direct(sender, user) == conversation,

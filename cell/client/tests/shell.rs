@@ -1,4 +1,4 @@
-//! The client against a server on loopback that drops connections wherever it likes.
+//! Tests the client against a loopback server that drops connections at random frames.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod content;
@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 const NO_FAULTS: Faults = Faults { drops: 0, refuse_one_in: 0, repeat_one_in: 0, bob_answers_one_in: 0 };
 
-/// What every wait of these tests may take.
+/// The timeout of every wait in these tests.
 const TIME_MAX: Duration = Duration::from_secs(60);
 
 async fn connect(fake: &Fake) -> (Client, Updates) {
@@ -26,7 +26,7 @@ async fn next(events: &mut Updates) -> Update {
     timeout(TIME_MAX, events.next()).await.expect("an event comes").expect("the client lives")
 }
 
-/// The next messages' bodies.
+/// The bodies of the next `count` messages.
 async fn messages(events: &mut Updates, count: usize) -> Vec<String> {
     let mut bodies = Vec::new();
     while bodies.len() < count {
@@ -39,7 +39,7 @@ async fn messages(events: &mut Updates, count: usize) -> Vec<String> {
     bodies
 }
 
-/// One run through every fault that a server may show.
+/// One run with every fault that the protocol allows a server.
 async fn run_through_faults(seed: u64) {
     const SENDS: usize = 200;
     const FROM_BOB: usize = 100;
@@ -89,7 +89,7 @@ async fn what_was_sent_without_a_server_arrives_after_a_restart_in_its_order() {
     let builder = || Client::builder("phone".parse().unwrap()).token("jwt").outbox(&outbox).keep_cursor();
     let (client, events) = builder().url("ws://127.0.0.1:1/v1/ws").start().await.unwrap();
     for n in 0..3 {
-        // Nobody waits for the answer, which does not come in this process.
+        // The handle is dropped, because the response does not arrive in this run.
         drop(client.send(user("bob"), &format!("alice {n}")).await.unwrap());
     }
     client.close().await;
@@ -210,7 +210,7 @@ async fn a_client_that_is_closed_acks_what_was_taken_and_answers_waiting_sends()
     assert!(matches!(client.ping().await, Err(Error::Stopped(StopReason::Closed))));
 }
 
-/// A disk that has room for some kinds of records only.
+/// A store that accepts only some kinds of records, and reports a full disk for the others.
 struct FullDisk(fn(&Record) -> bool);
 
 impl Store for FullDisk {

@@ -2,10 +2,12 @@
 
 use rand::{Rng, RngExt};
 
-/// A round of servers that cannot be reached doubles the back-off so many times, as that of one cell does.
+/// One round through unreachable servers doubles the backoff this many times, like a round through one cell's three
+/// replicas.
 const DOUBLINGS_PER_ROUND: usize = 3;
 
-/// But no more of them are tried at one pace: the cluster may be down, with very many clients.
+/// The maximum number of servers that are tried per backoff step, because the whole cluster may be down with very many
+/// clients.
 const AT_ONE_PACE_MAX: usize = 4;
 
 /// The configured servers in rotation, and at most one hint from a `goaway`.
@@ -17,13 +19,13 @@ pub(super) struct Addresses {
 }
 
 impl Addresses {
-    /// Starts anywhere, so that clients with the same list spread over it.
+    /// Starts at a random server, so that clients with the same list spread across it.
     pub(super) fn new(urls: Vec<String>, rng: &mut impl Rng) -> Self {
         let at = if urls.is_empty() { 0 } else { rng.random_range(0..urls.len()) };
         Self { urls, at, hint: None }
     }
 
-    /// Takes a hint, unless it would leave the protection that the configured servers have.
+    /// Accepts a hint, unless it would downgrade from the TLS that all configured servers use.
     pub(super) fn hint(&mut self, url: String) {
         let is_ours = |scheme: &str| self.urls.iter().any(|ours| ours.starts_with(scheme));
         if url.starts_with("wss://") || (url.starts_with("ws://") && is_ours("ws://")) {
@@ -31,13 +33,13 @@ impl Addresses {
         }
     }
 
-    /// Whether the back-off doubles if the last one cannot be reached. After a scale-down most of a long list are gone, side by side:
-    /// to double for each would keep a client from those that serve for a minute.
+    /// Whether the backoff doubles if the last server tried is unreachable. After a scale-down, a long list has many
+    /// consecutive dead entries. Doubling for each would keep a client away from the live servers for a minute.
     pub(super) fn ends_a_pace(&self) -> bool {
         self.at.is_multiple_of(self.urls.len().div_ceil(DOUBLINGS_PER_ROUND).min(AT_ONE_PACE_MAX))
     }
 
-    /// Where to connect now. A hint is good for one attempt; then the rotation goes on.
+    /// The next URL to connect to. A hint is used for one attempt, and then the rotation continues.
     pub(super) fn next(&mut self) -> String {
         if let Some(hint) = self.hint.take() {
             return hint;

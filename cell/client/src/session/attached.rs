@@ -1,8 +1,9 @@
 //! Keeps a message's files with its body in the outbox.
 //!
-//! Applications implement [`Store`](crate::store::Store) against records that cannot gain a field. A message with files is therefore
-//! stored as the JSON array `[MARKER,["<file>",…],<body>]`. The marker nests deeper than the protocol allows, so no real body looks like
-//! this, and an older client that finds one gets it refused instead of sending it without its files.
+//! Applications implement [`Store`](crate::store::Store) against records that cannot gain a field. A message with files
+//! is therefore stored as the JSON array `[MARKER,["<file>",…],<body>]`. The marker nests deeper than the protocol
+//! allows, so no real body has this form. If an older client sends one, the server refuses it instead of accepting it
+//! without its files.
 
 use bytes::Bytes;
 use cell_protocol::Command;

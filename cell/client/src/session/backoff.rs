@@ -1,23 +1,23 @@
-//! How long to wait before the next attempt: 0.2 s doubling, full jitter, at most 30 s.
+//! Exponential backoff with full jitter, from 0.2 s to at most 30 s.
 
 use std::time::Duration;
 
 use rand::{Rng, RngExt};
 
-/// Bound of the first wait.
+/// The upper bound of the first delay.
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(200);
 
-/// Bound of every wait: a cluster that is back serves everybody again within this time.
+/// The upper bound of every delay: all clients reconnect within this time after a cluster has recovered.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// Counts attempts in a row that failed.
+/// Counts consecutive failed attempts.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Backoff {
     failures: u32,
 }
 
 impl Backoff {
-    /// The wait after one more failure. Full jitter: anything from zero to the bound, so that a crowd spreads out.
+    /// Counts a failure and returns the delay. It is random between zero and the bound, so that clients spread out.
     pub(super) fn next(&mut self, rng: &mut impl Rng) -> Duration {
         // 0.2 s times 2^8 is past the cap.
         let bound = BACKOFF_FIRST.saturating_mul(1 << self.failures.min(8)).min(BACKOFF_MAX);
@@ -25,7 +25,7 @@ impl Backoff {
         bound.mul_f64(rng.random_range(0.0..=1.0))
     }
 
-    /// The same wait without the doubling.
+    /// Like [`Self::next`], but does not count a failure.
     pub(super) fn again(&self, rng: &mut impl Rng) -> Duration {
         self.clone().next(rng)
     }

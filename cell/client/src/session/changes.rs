@@ -1,7 +1,8 @@
-//! Changes of a conversation keep their place among its sends: its members and timer, for example, decide who gets a message and for
-//! how long.
+//! Keeps the changes of a conversation in order with its sends. Its members and timer, for example, determine who gets
+//! a message and for how long.
 //!
-//! A server keeps the order of what it is sent, but a send may be held or refused for now, and queries go out before `live`.
+//! A server preserves the order in which it receives commands, but a send may be held or temporarily refused, and
+//! queries are sent before `live`.
 
 use std::collections::BTreeSet;
 
@@ -13,9 +14,9 @@ use super::queries::Queries;
 use super::sends::Sends;
 use crate::target::SendTarget;
 
-/// Those that have no answer yet.
+/// The changes that have no response yet.
 pub(super) struct Changes<'a> {
-    /// Whose session it is.
+    /// The session's user.
     user: &'a UserId,
     unanswered: Vec<(RequestId, ConversationId, &'a Command)>,
 }
@@ -34,9 +35,10 @@ impl<'a> Changes<'a> {
     /// Whether a query has to wait.
     pub(super) fn hold_query(&self, request: RequestId, command: &Command, sends: &Sends) -> bool {
         let (conversation, sends_before) = match (command, changed_by(command)) {
-            // What is still to be sent to a group would be refused afterwards. So nothing may wait for this one.
+            // Sends to the group would be refused after the leave, so it waits for all of them. Nothing may therefore
+            // wait for a leave.
             (Command::Leave { conversation: Ok(group), .. }, _) => (*group, Some(RequestId::MAX)),
-            // Who has to go does not stay for a backlog, unless they are yet to come.
+            // A removal does not wait for a backlog of sends, only for a pending addition of the same users.
             (Command::RemoveMembers { users, .. }, Some(group)) => {
                 let going: BTreeSet<&UserId> = users.iter().collect();
                 return self.before(request, &group.into()).any(|change| {

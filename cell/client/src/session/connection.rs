@@ -1,4 +1,4 @@
-//! Connections come and go: attempts, tokens, ends and their verdicts.
+//! The connection lifecycle: attempts, tokens, disconnects and close codes.
 
 use std::time::Duration;
 
@@ -13,18 +13,18 @@ use super::{Session, State};
 use crate::error::{Error, SendFailure, StopReason};
 use crate::update::Update;
 
-/// From the start of an attempt to a WebSocket: past it, another server may be quicker.
+/// The time limit for establishing a WebSocket. After it, another server may be faster.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// What a token provider gets for its answer.
+/// The time limit for the token provider.
 const TOKEN_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// The least wait when a server asks to come back later (41xx).
+/// The minimum delay when a server asks the client to retry later (41xx).
 const LATER_WAIT_MIN: Duration = Duration::from_secs(1);
 
-/// How soon to come back.
+/// How long to wait before reconnecting.
 enum Wait {
-    /// The server chose the moment for each of its clients.
+    /// The server has scheduled the reconnection of each of its clients.
     Planned,
     Backoff,
     Later,
@@ -47,7 +47,7 @@ impl Session {
             State::Connecting { until } if *until <= now.elapsed => self.leave(now, "the connection attempt timed out"),
             State::Open(link) => {
                 if !is_reading {
-                    // What is not read says nothing about the server.
+                    // While the client does not read, silence is no evidence of a dead server.
                     link.hears(now.elapsed);
                 }
                 if link.leave_at.is_some_and(|at| at <= now.elapsed) {
@@ -61,7 +61,7 @@ impl Session {
         }
     }
 
-    /// Starts to connect, with a token at hand.
+    /// Starts connecting, or first fetches a token if there is none.
     fn attempt(&mut self, now: Now) {
         self.give_up_old(now);
         if self.tokens.is_empty() {
@@ -100,11 +100,12 @@ impl Session {
         self.outputs.push(Output::Transmit(text));
     }
 
-    /// The connection ended by itself, or did not come about.
+    /// Handles a connection that was closed by the other end or could not be established.
     pub(super) fn closed(&mut self, now: Now, code: Option<u16>, why: String) {
         let (refused, is_planned) = match &self.state {
             State::Connecting { .. } => (None, false),
-            // A server that sends everybody away at once must not be called again at once.
+            // If a server sends `goaway` before `live`, the client must back off instead of reconnecting in a tight
+            // loop.
             State::Open(link) => {
                 (link.token_refused.clone().zip(Some(link.token)), link.leave_at.is_some() && link.phase == Phase::Live)
             }
@@ -133,7 +134,7 @@ impl Session {
             }
             Verdict::Replaced => self.stop(StopReason::Replaced),
             Verdict::Terminal => match (refused, code) {
-                // The provider may have a better one.
+                // The provider may have a newer token.
                 (Some((_, Freshness::Kept)), _) => self.lost(now, Wait::Backoff, &why),
                 (Some((message, Freshness::Fresh)), _) => self.stop(StopReason::TokenRefused { message }),
                 (None, code) => self.stop(StopReason::Refused { code: code.unwrap_or_default() }),
@@ -141,7 +142,7 @@ impl Session {
         }
     }
 
-    /// Ends a connection that is no good and comes back later.
+    /// Closes a faulty connection and reconnects after a backoff.
     pub(super) fn leave(&mut self, now: Now, why: &str) {
         self.outputs.push(Output::Disconnect);
         self.lost(now, Wait::Backoff, why);
@@ -163,7 +164,7 @@ impl Session {
         self.feed.push_news(Update::Reconnecting { after, why: why.to_owned() });
     }
 
-    /// Ends the session. Sends stay in the store.
+    /// Stops the session. Sends stay in the store.
     pub(super) fn stop(&mut self, why: StopReason) {
         match &self.state {
             State::Stopped(_) => return,
@@ -171,7 +172,8 @@ impl Session {
             State::Waiting { .. } | State::FetchingToken { .. } => {}
         }
         if !matches!(why, StopReason::Store { .. }) {
-            // Who has just sent hears that the message is kept, before that there is no answer.
+            // A caller that has just sent learns first that the message is in the outbox, and then that the client has
+            // stopped.
             self.save_sends();
         }
         let stopped = || Error::Stopped(why.clone());
@@ -188,21 +190,21 @@ impl Session {
         self.state = State::Stopped(why);
     }
 
-    /// The application ends the session: what it took is acked first.
+    /// Closes the session at the application's request, after acking the events that it has taken.
     pub(super) fn close(&mut self, now: Now) {
         let last = self.final_ack(now);
         self.outputs.extend(last.map(Output::Transmit));
         self.stop(StopReason::Closed);
     }
 
-    /// Reports the sends that are too old to be sent again.
+    /// Fails the sends that are too old to be retried.
     pub(super) fn give_up_old(&mut self, now: Now) {
         for entry in self.sends.expire(now.unix) {
             self.fail(entry, SendFailure::Unknown);
         }
     }
 
-    /// A snapshot takes the place of everything that the application was not given yet.
+    /// Replaces all mailbox events that the application has not received yet with a snapshot.
     pub(super) fn reset(&mut self, event: Update, mark: Mark) {
         self.feed.push_reset(event, mark);
         self.note_taken();

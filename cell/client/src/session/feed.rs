@@ -1,6 +1,7 @@
-//! The events on their way to the application, and how far it has taken them.
+//! The queue of events for the application. An event is first queued, then *emitted* to the driver, and finally *taken*
+//! by the application.
 //!
-//! **Invariant:** a mailbox entry counts as taken only when it and all before it were handed over and taken.
+//! **Invariant:** a mailbox entry counts as taken only when it and all earlier entries have been emitted and taken.
 
 use std::collections::VecDeque;
 
@@ -9,21 +10,22 @@ use cell_types::Useq;
 
 use crate::update::Update;
 
-/// No page of a large group is asked for while so many events wait for the application.
+/// No page of a large group is requested while this many events are queued.
 const PULLED_MAX: usize = 256;
 
-/// Such pages under way in all. Beyond four for a cell that is down, gateways refuse at once.
+/// The maximum number of such pages in flight. Beyond four for a cell that is down, gateways refuse immediately.
 pub(super) const UNANSWERED_MAX: usize = 8;
 
-/// Events that wait for the application: room for those pages and twice the window that servers keep to, so only a server that keeps
-/// to none is not read any more.
+/// The queue limit. It has room for those pages and twice the servers' flow-control window, so the client stops reading
+/// only from a server that ignores the window.
 pub(super) const FEED_LEN_MAX: usize =
     PULLED_MAX + UNANSWERED_MAX * HISTORY_LIMIT_MAX as usize + 2 * WINDOW_EVENTS_MAX as usize;
 
-/// News about the connection that wait for the application; typing goes first, then the oldest: the latest say it all.
+/// The maximum number of queued status events. Typing events are dropped first, and then the oldest, because the latest
+/// supersede them.
 const NEWS_MAX: usize = 16;
 
-/// A place in the mailbox. A snapshot begins a new generation; places of earlier ones mean nothing any more.
+/// A position in the mailbox. A snapshot starts a new generation, which invalidates the offsets of earlier ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Mark {
     pub(super) generation: u64,
@@ -32,16 +34,16 @@ pub(super) struct Mark {
 
 #[derive(Debug)]
 enum Item {
-    /// About the connection.
+    /// The state of the connection, typing or presence.
     News(Update),
-    /// From the mailbox, or the snapshot that replaces it; `None` for what the application is not told here. Without a
-    /// place: a message that a large group's head told of.
+    /// A mailbox entry, or the snapshot that replaces the mailbox. The update is `None` if the entry is not reported to
+    /// the application. The offset is `None` for a message that was pulled after a large group's `head`.
     Mail(Option<Update>, Option<Mark>),
-    /// About the outbox.
+    /// The outcome of a send.
     Outcome(Update),
 }
 
-/// An event that the application has and did not take yet.
+/// An event that was emitted, but not taken yet.
 #[derive(Debug)]
 struct Handed {
     kind: Kind,
@@ -59,19 +61,19 @@ enum Kind {
 pub(super) struct Feed {
     queue: VecDeque<Item>,
     handed: VecDeque<Handed>,
-    /// The last place that was taken with all before it.
+    /// The last offset up to which everything was taken.
     taken: Option<Mark>,
     outcomes: usize,
-    /// Messages of large groups that ever waited here.
+    /// The total number of pulled messages that have been queued.
     pulled: u64,
-    /// Those of them that do not wait any more.
+    /// How many of those have been taken or discarded.
     pulled_taken: u64,
-    /// Nobody takes anything any more.
+    /// The application has dropped its event stream.
     is_unheard: bool,
 }
 
 impl Feed {
-    /// The application dropped its stream: nothing waits for it any more.
+    /// Discards all events, because the application has dropped its stream.
     pub(super) fn unheard(&mut self) {
         let queued = self.queue.drain(..).filter_map(|item| match item {
             Item::Mail(_, mark) => mark,
@@ -111,7 +113,7 @@ impl Feed {
         self.skip_silent();
     }
 
-    /// A message that has no place of its own in the mailbox.
+    /// Queues a pulled message, which has no mailbox offset of its own.
     pub(super) fn push_pulled(&mut self, event: Update) {
         if !self.is_unheard {
             self.pulled += 1;
@@ -119,7 +121,7 @@ impl Feed {
         }
     }
 
-    /// A snapshot replaces all mail that was not handed over.
+    /// Queues a snapshot, which replaces all mailbox events that were not emitted yet.
     pub(super) fn push_reset(&mut self, event: Update, mark: Mark) {
         let pulled = self.queue.iter().filter(|item| matches!(item, Item::Mail(_, None))).count();
         self.pulled_taken += pulled as u64;
@@ -135,17 +137,17 @@ impl Feed {
         self.queue.push_back(Item::Outcome(event));
     }
 
-    /// Ends of sends that the application has not taken; they count against the outbox's limit.
+    /// The number of send outcomes that the application has not taken. They count against the outbox's limit.
     pub(super) fn outcomes(&self) -> usize {
         self.outcomes
     }
 
-    /// How many messages of large groups were given to this feed.
+    /// The total number of pulled messages that have been queued.
     pub(super) fn pulled(&self) -> u64 {
         self.pulled
     }
 
-    /// How many of them the application has taken; they go in order.
+    /// How many of them the application has taken. It takes them in order.
     pub(super) fn pulled_taken(&self) -> u64 {
         self.pulled_taken
     }
@@ -154,7 +156,7 @@ impl Feed {
         self.queue.is_empty()
     }
 
-    /// Whether another page of a large group may be asked for.
+    /// Whether another page of a large group may be requested.
     pub(super) fn wants_pages(&self) -> bool {
         self.queue.len() < PULLED_MAX
     }
@@ -163,7 +165,7 @@ impl Feed {
         self.queue.len() >= FEED_LEN_MAX
     }
 
-    /// Hands the next event over.
+    /// Emits the next event.
     pub(super) fn next(&mut self) -> Option<Update> {
         let (event, kind, mark) = match self.queue.pop_front()? {
             Item::News(event) => (Some(event), Kind::Other, None),
@@ -176,7 +178,7 @@ impl Feed {
         event
     }
 
-    /// The event that [`Self::next`] just returned is not passed on. It counts as taken with the one before it.
+    /// Suppresses the event that [`Self::next`] just returned. It counts as taken together with the previous one.
     pub(super) fn skip_last_handed(&mut self) {
         if let Some(Handed { mark: Some(mark), .. }) = self.handed.pop_back() {
             self.queue.push_front(Item::Mail(None, Some(mark)));
@@ -184,7 +186,7 @@ impl Feed {
         }
     }
 
-    /// The application took this many.
+    /// Records that the application has taken `count` more events.
     pub(super) fn take(&mut self, count: u64) {
         for _ in 0..count {
             let Some(Handed { kind, mark }) = self.handed.pop_front() else { break };
@@ -198,7 +200,8 @@ impl Feed {
         self.skip_silent();
     }
 
-    /// How far the application is; or, once it listens no more, how far it would be.
+    /// The offset up to which the application has taken events. After it has dropped its stream, the last offset
+    /// received.
     pub(super) fn taken(&self) -> Option<Mark> {
         self.taken
     }
@@ -207,7 +210,7 @@ impl Feed {
         self.is_unheard
     }
 
-    /// What the application is not told counts as taken with what came before it.
+    /// Entries that are not reported to the application count as taken together with the previous event.
     fn skip_silent(&mut self) {
         while let Some(Item::Mail(None, mark)) = self.queue.front() {
             match self.handed.back_mut() {

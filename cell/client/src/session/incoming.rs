@@ -1,4 +1,4 @@
-//! What a server says, frame by frame.
+//! Handles the frames that a server sends.
 
 use cell_protocol::{
     Answer, ConversationView, ErrorCode, ErrorFrame, Event, EventKind, Extras, MessageView, PageMore, ServerFrame,
@@ -19,13 +19,13 @@ use crate::store::Record;
 use crate::update::Update;
 use crate::view::{Conversation, Message};
 
-/// A snapshot was read before the welcome was written, and cells' clocks differ a little.
+/// A snapshot is read before the welcome is written, and cells' clocks differ slightly.
 const SNAPSHOT_AGE_MAX_MS: u64 = 2_000;
 
 impl Session {
     pub(super) fn text(&mut self, now: Now, text: &str) {
         for line in split_lines(text) {
-            // A frame may end the connection; what is behind it counts no more.
+            // A frame may close the connection. The frames after it are then ignored.
             let State::Open(link) = &mut self.state else { return };
             link.hears(now.elapsed);
             match parse_extended(line) {
@@ -100,7 +100,7 @@ impl Session {
         (link.received, link.acked, link.ack_due) = (snapshot.at, snapshot.at, None);
         let (mark, why) = self.position.start_from(ep, snapshot.at, why);
         if why == WhyFresh::Epoch {
-            // Numbers may have been given a second time.
+            // History was rewritten, so sequence numbers may have been reused.
             self.pulls.forget_groups();
             self.places.forget();
             self.note_groups([Record::NoGroups]);
@@ -158,7 +158,7 @@ impl Session {
             EventKind::InlineHead { conversation, cseq, eseq, since, mut messages, extras } => {
                 self.deliver(EventKind::Head { conversation, cseq, eseq }, &extras, mark);
                 if self.feed.wants_pages() && self.pulls.accepts_inline(conversation, since, mark) {
-                    // A page may have brought the first ones already.
+                    // A page may already have delivered the first ones.
                     let shown = self.pulls.shown(conversation).cseq;
                     messages.retain(|message| message.cseq > shown);
                     self.show_page(conversation, (messages, &extras), eseq, false);
@@ -193,14 +193,14 @@ impl Session {
         self.note_taken();
     }
 
-    /// The user is in a conversation: of a group, news begin here.
+    /// Registers a conversation of the user. For a group, only messages after its current head count as new.
     fn introduce(&mut self, conversation: &ConversationView, mark: Mark) {
         if let Some(place) = self.pulls.introduced(conversation) {
             self.places.comes(conversation.id, place, Until::Mail(mark));
         }
     }
 
-    /// One's own message in the mailbox answers its send, whatever became of the `ok`.
+    /// The user's own message in the mailbox completes its send, even if the `ok` was lost.
     fn note_own(&mut self, message: &Message) {
         if self.user.as_ref() != Some(&message.from) {
             return;
@@ -233,12 +233,12 @@ impl Session {
             Some(Asked::Query(request)) => self.answer_query(request, Ok(answer.with(extras))),
             Some(Asked::Pull(conversation)) => self.pulled(now, conversation, answer, &extras),
             Some(Asked::Presence | Asked::Inline) => {}
-            // Its query ran out of time.
+            // The query has timed out.
             None => {}
         }
     }
 
-    /// A page of what a large group's head told of.
+    /// Handles a page that was pulled after a large group's `head`.
     fn pulled(&mut self, now: Now, conversation: ConversationId, answer: Answer, extras: &Extras) {
         let Answer::Page { messages, more: PageMore::Since { more, eseq }, .. } = answer else {
             tracing::warn!(%conversation, "the server sent an unexpected response to a pull");
@@ -284,13 +284,14 @@ impl Session {
         self.note_taken();
     }
 
-    /// No ack waits for a group's back-off.
+    /// Records that a group in backoff still has messages to pull, so that no ack waits for it.
     fn owe(&mut self, group: ConversationId) {
         let owed = self.pulls.owe(group);
         self.note_groups(owed);
     }
 
-    /// Without a cursor the next start begins with a snapshot, and nobody owes anything.
+    /// Persists group records only with a cursor. Without one, the next run starts from a snapshot and does not need
+    /// them.
     fn note_groups(&mut self, records: impl IntoIterator<Item = Record>) {
         if self.config.keep_cursor {
             self.records.extend(records);
@@ -327,7 +328,7 @@ impl Session {
         }
     }
 
-    /// A send is durable on a quorum.
+    /// Completes a send that is durable on a quorum.
     fn sent(&mut self, sent: Sent) {
         let Some(entry) = self.sends.accepted(sent.mid) else { return };
         self.records.push(Record::Done(sent.mid));
@@ -343,7 +344,7 @@ impl Session {
         }
     }
 
-    /// A send that left the outbox unanswered or refused is reported, to whoever waits and as an event.
+    /// Reports a send that was refused or has expired, both to the waiting caller and as an event.
     pub(super) fn fail(&mut self, entry: Entry, why: SendFailure) {
         let Entry { send, request, .. } = entry;
         self.records.push(Record::Done(send.mid));

@@ -1,4 +1,4 @@
-//! What goes into a session and what comes out of it, as data.
+//! The inputs and outputs of a session, as data.
 
 use std::time::Duration;
 
@@ -9,79 +9,80 @@ use crate::error::Error;
 use crate::store::Record;
 use crate::target::SendTarget;
 
-/// What a session is for.
+/// The configuration of a session.
 #[derive(Debug, Clone)]
 pub struct Config {
     pub device: DeviceId,
-    /// At least one.
+    /// The servers. There must be at least one.
     pub urls: Vec<String>,
-    /// Whom the token must name.
+    /// The user that the token must be for.
     pub user: Option<UserId>,
-    /// Whether the cursor goes to the store.
+    /// Whether the cursor is persisted in the store.
     pub keep_cursor: bool,
-    /// The provider always gives the same: the session stops when that has expired.
+    /// The provider always returns the same token, so the session stops when it has expired.
     pub has_one_token: bool,
 }
 
 /// Both clocks, as the driver reads them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// Since any fixed moment; never goes back. For time-outs.
+    /// Monotonic time since an arbitrary start, for timeouts.
     pub elapsed: Duration,
-    /// The calendar, which may jump. For message ids and the age of sends.
+    /// Wall-clock time, which may jump. It is used for message IDs and the age of sends.
     pub unix: Timestamp,
 }
 
-/// The driver's name for a send or a query: a later one has a higher number.
+/// The driver's ID for a send or a query. A later request must have a higher ID.
 pub type RequestId = u64;
 
-/// Something that happened to a session.
+/// An event that the driver reports to a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// Time has passed; at the latest at [`Session::deadline`](super::Session::deadline).
+    /// Time has passed. It is due no later than [`Session::deadline`](super::Session::deadline).
     Tick,
-    /// The answer to [`Output::FetchToken`]; the error is for people.
+    /// The result of [`Output::FetchToken`]. The error is a human-readable message.
     Token(Result<String, String>),
-    /// The connection that the last [`Output::Connect`] asked for stands.
+    /// The connection that the last [`Output::Connect`] requested is established.
     Connected,
-    /// A text message came. Never one of a connection before the last [`Output::Connect`] or [`Output::Disconnect`].
+    /// A text message arrived. It must not be from a connection before the last [`Output::Connect`] or
+    /// [`Output::Disconnect`].
     Text(String),
-    /// The connection ended or did not come about. With the close frame's code where one came.
+    /// The connection was closed or could not be established. `code` is that of the close frame, if there was one.
     Closed { code: Option<u16>, why: String },
     /// The application took this many more events.
     Taken { count: u64 },
-    /// The application dropped its stream of events: they are acked without it, so that the session goes on.
+    /// The application dropped its event stream. The session then acks events by itself, so that it keeps working.
     Unheard,
-    /// The application sends.
+    /// The application sends a message.
     Send { request: RequestId, to: SendTarget, body: Body, re: Option<Cseq> },
-    /// The application asks.
+    /// The application sends a command other than a message.
     Query { request: RequestId, command: Command },
-    /// The user is writing there.
+    /// The user is typing in this conversation.
     Typing { conversation: ConversationId },
-    /// The store failed at [`Output::Persist`]; the outputs behind it were not performed.
+    /// The store failed at [`Output::Persist`], and the outputs after it were not performed.
     StoreFailed { message: String },
-    /// The application ends the session.
+    /// The application closes the session.
     Close,
 }
 
-/// Something that the driver is to do. Outputs are performed in their order.
+/// An action for the driver. Outputs must be performed in order.
 #[derive(Debug)]
 pub enum Output {
-    /// Keep these, on disk where `synced` says so, before doing anything that follows.
+    /// Store these records before performing any later output. If `synced` is set, sync them to disk.
     Persist { records: Vec<Record>, synced: bool },
-    /// Ask the provider for a fresh JWT and say [`Input::Token`].
+    /// Ask the provider for a fresh JWT, and report it with [`Input::Token`].
     FetchToken,
-    /// Connect there and say [`Input::Connected`] or [`Input::Closed`]; forget a previous attempt.
+    /// Abandon any previous attempt, connect to this URL, and report [`Input::Connected`] or [`Input::Closed`].
     Connect { url: String },
     /// Send this text message.
     Transmit(String),
-    /// Close the connection, after what was to be sent; nothing is to be said about its end.
+    /// Close the connection after sending what is queued. Do not report [`Input::Closed`] for it.
     Disconnect,
     /// The send is durable in the outbox.
     InOutbox { request: RequestId, mid: MessageId },
-    /// The send was answered, or refused before it entered the outbox.
+    /// The send has completed, or was refused before it entered the outbox.
     Sent { request: RequestId, result: Result<Sent, Error> },
-    /// The query was answered.
+    /// The query has completed.
     Answer { request: RequestId, result: Result<Answer, Error> },
 }
 

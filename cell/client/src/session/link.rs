@@ -1,4 +1,4 @@
-//! One connection, from `hello` to its end.
+//! The state of one connection, from `hello` until it closes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,83 +9,85 @@ use cell_types::{ConversationId, MessageId, Timestamp, Useq};
 use super::io::RequestId;
 use super::tokens::Freshness;
 
-/// From the socket's connection to `welcome`: above the server's own 5 s for a `hello`.
+/// The time limit from connecting to `welcome`. It exceeds the server's own limit of 5 s for a `hello`.
 pub(super) const WELCOME_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// A send or a pull that is not answered for so long on a connection that otherwise lives: connect anew and ask again.
+/// If a send or a pull gets no response for this long on an otherwise live connection, the client reconnects and
+/// retries.
 pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// A server that says nothing for so long after it was asked something is asked whether it is still there: a machine that lost its
-/// power does not say goodbye.
+/// If a server is silent for this long after a request, the client pings it, because a machine that loses power does
+/// not close its connections.
 pub(super) const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// And it has so long for that answer, which takes no disk and no other machine.
+/// The time limit for the pong, which involves no disk and no other machine.
 pub(super) const PONG_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// An ack waits so long for company.
+/// The longest time that an ack is delayed to be batched with other frames.
 pub const ACK_DELAY_MAX: Duration = Duration::from_millis(200);
 
-/// Taken events that are acked without waiting: an eighth of the usual window, so that it never runs empty.
+/// This many taken events are acked without delay. It is an eighth of the default window, so that the window is never
+/// exhausted.
 pub const ACK_BATCH_LEN: u64 = 64;
 
-/// Sends on their way at once: half of the usual `inflight`, so that queries have room.
+/// The maximum number of sends in flight: half of the default `inflight` limit, so that queries have room.
 pub const SENDS_IN_FLIGHT_MAX: usize = 32;
 
-/// Heartbeats that a server may ask for; a strange number must neither spin a client nor make it deaf.
+/// Bounds on the server's heartbeat interval. An extreme value must not make the client spin or miss a dead server.
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
 const HEARTBEAT_MAX: Duration = Duration::from_secs(300);
 
 #[derive(Debug)]
 pub(super) struct Link {
     pub(super) phase: Phase,
-    /// The cursor that `hello` named.
+    /// The cursor that was sent in `hello`.
     pub(super) resume: Option<Resume>,
     pub(super) token: Freshness,
-    /// What the server said against the token.
+    /// The server's reason for refusing the token.
     pub(super) token_refused: Option<String>,
-    /// When something last came, and last went out.
+    /// When a frame was last received. The next field is when one was last sent.
     pub(super) heard: Duration,
     pub(super) said: Duration,
     pub(super) heartbeat: Duration,
     pub(super) limits: Limits,
-    /// The server will close; leave then.
+    /// When to reconnect, because the server has announced that it will close the connection.
     pub(super) leave_at: Option<Duration>,
-    /// The last entry that came on this connection: an ack above it would be refused.
+    /// The last entry received on this connection. The server would refuse an ack above it.
     pub(super) received: Useq,
     pub(super) acked: Useq,
     pub(super) ack_due: Option<Duration>,
     in_flight: BTreeMap<u32, InFlight>,
     next_id: u32,
-    /// When the server was asked whether it is still there; until it says something.
+    /// When the pending ping was sent. Any frame from the server clears it.
     pinged: Option<Duration>,
     pub(super) has_asked_inline: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// `hello` is out.
+    /// `hello` was sent.
     Opening,
     /// The snapshot is next.
     Resetting {
         ep: String,
         why: WhyFresh,
-        /// By the server's clock.
+        /// The server's time at the welcome.
         at: Timestamp,
     },
     Replaying,
     Live,
 }
 
-/// A command that waits for its answer.
+/// The kind of a command that awaits its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Asked {
     Send(MessageId),
     Query(RequestId),
-    /// What a large group's head told of.
+    /// A request for a page of a large group.
     Pull(ConversationId),
-    /// Whether it is still there.
+    /// A liveness check.
     Presence,
-    /// That a large group's `head` carries its messages. After a refusal, pages keep working.
+    /// The request that a large group's `head` carry its messages. If it is refused, pages still work.
     Inline,
 }
 
@@ -130,7 +132,7 @@ impl Link {
         self.phase != Phase::Opening
     }
 
-    /// The id of a command that goes out now.
+    /// Registers a command that is about to be sent, and returns its ID.
     pub(super) fn ask(&mut self, asked: Asked, now: Duration) -> u32 {
         let id = self.next_id;
         self.next_id = self.next_id.wrapping_add(1);
@@ -142,12 +144,12 @@ impl Link {
         self.in_flight.remove(&id).map(|in_flight| in_flight.asked)
     }
 
-    /// The server said something.
+    /// Records that the server has sent a frame.
     pub(super) fn hears(&mut self, now: Duration) {
         (self.heard, self.pinged) = (now, None);
     }
 
-    /// When to ask the server whether it is still there.
+    /// When to ping the server.
     pub(super) fn ping_at(&self) -> Option<Duration> {
         if self.pinged.is_some() || !self.is_welcome() || self.room() == 0 {
             return None;
@@ -156,29 +158,29 @@ impl Link {
         Some(self.heard.max(oldest) + QUIET_TIME_MAX)
     }
 
-    /// The id of that question, which goes out now.
+    /// Registers a ping that is about to be sent, and returns its ID.
     pub(super) fn ping(&mut self, now: Duration) -> u32 {
         self.pinged = Some(now);
         self.ask(Asked::Presence, now)
     }
 
-    /// How many more commands may go out.
+    /// How many more commands may be in flight.
     pub(super) fn room(&self) -> usize {
         let limit = usize::try_from(self.limits.inflight).unwrap_or(usize::MAX).max(1);
         limit.saturating_sub(self.in_flight.len())
     }
 
-    /// How many more sends may go out.
+    /// How many more sends may be in flight.
     pub(super) fn room_for_sends(&self) -> usize {
         let sends = self.in_flight.values().filter(|in_flight| matches!(in_flight.asked, Asked::Send(_))).count();
         self.room().min(SENDS_IN_FLIGHT_MAX.saturating_sub(sends))
     }
 
-    /// When this connection must have said something, or counts as dead.
+    /// When the connection counts as dead, unless the server responds before then.
     pub(super) fn dead_at(&self) -> Duration {
         let silent = match self.phase {
             Phase::Opening => self.heard + WELCOME_TIME_MAX,
-            // The server says something every heartbeat; one may be late.
+            // The server sends a frame in every heartbeat interval, and one may be late.
             _ => self.heard + self.heartbeat * 2,
         };
         let gone = self.pinged.map(|pinged| pinged + PONG_TIME_MAX);
@@ -186,18 +188,18 @@ impl Link {
     }
 
     fn unanswered_at(&self) -> Option<Duration> {
-        // Queries have a time-out of their own.
+        // Queries have their own timeout.
         let ours =
             self.in_flight.values().filter(|in_flight| matches!(in_flight.asked, Asked::Send(_) | Asked::Pull(_)));
         ours.map(|in_flight| in_flight.since + ANSWER_TIME_MAX).min()
     }
 
-    /// When the server must hear something: it closes after two heartbeats.
+    /// When the client must send a frame. The server closes the connection after two silent heartbeat intervals.
     pub(super) fn keepalive_at(&self) -> Duration {
         self.said + self.heartbeat
     }
 
-    /// Forgets the ids of queries that ran out of time, so that they take no room.
+    /// Forgets a query that has timed out, so that it does not count against the in-flight limit.
     pub(super) fn forget_query(&mut self, request: RequestId) {
         self.in_flight.retain(|_, in_flight| in_flight.asked != Asked::Query(request));
     }

@@ -1,11 +1,13 @@
 //! A client's session as a state machine: connecting, opening, replaying, live, waiting.
 //!
-//! Sans-I/O. A driver feeds it [`Input`]s with the time, performs its [`Output`]s in their order, hands its events to
-//! the application and calls again at [`Session::deadline`]. Randomness comes with the session's generator.
+//! The session performs no I/O. A driver feeds it [`Input`]s with the current time, performs its [`Output`]s in order,
+//! passes its events to the application, and calls it again at [`Session::deadline`]. All randomness comes from the
+//! generator that the driver supplies.
 //!
-//! **Invariants:** a send is in the store before it goes out, and leaves it only when answered or given up. Events are
-//! handed over in the order of the mailbox, each once, never over a gap. Only what the application took is acked. What
-//! large groups only tell of is asked for, and then handed over in the order of its conversation.
+//! **Invariants:** a send is stored before it is transmitted, and leaves the store only when it has completed or failed
+//! permanently. Events are emitted in mailbox order, once each, and never across a gap. Only events that the
+//! application has taken are acked. The messages of large groups, which the mailbox only announces, are pulled and then
+//! emitted in the order of their conversation.
 
 mod addresses;
 mod attached;
@@ -56,7 +58,7 @@ use crate::mid::new_mid;
 use crate::store::{Record, Saved, SavedSend};
 use crate::update::Update;
 
-/// One device's session over all its connections.
+/// One device's session, across all its connections.
 #[derive(Debug)]
 pub struct Session {
     config: Config,
@@ -73,11 +75,11 @@ pub struct Session {
     queries: Queries,
     pulls: Pulls,
     places: Places,
-    /// Where the user is writing, until that is told.
+    /// The conversations with a typing notification to send.
     typing: BTreeSet<ConversationId>,
     records: Vec<Record>,
     outputs: Vec<Output>,
-    /// When outputs were last taken: what was not due then is still to come.
+    /// When outputs were last taken. Deadlines after this time are still pending.
     flushed_at: Duration,
     /// From the latest welcome.
     features: Vec<String>,
@@ -87,11 +89,11 @@ pub struct Session {
 
 #[derive(Debug)]
 enum State {
-    /// Until the next attempt.
+    /// Waiting for the next attempt.
     Waiting {
         until: Duration,
     },
-    /// The provider was asked.
+    /// Waiting for the token provider.
     FetchingToken {
         until: Duration,
     },
@@ -104,7 +106,7 @@ enum State {
 }
 
 impl Session {
-    /// A session that goes on from what a store kept. It connects at the first [`Input::Tick`].
+    /// Creates a session that continues from a store's saved state. It connects at the first [`Input::Tick`].
     pub fn start(config: Config, saved: Saved, mut rng: StdRng) -> Self {
         let Saved { user, cursor, groups, owed, left_out_since, sends } = saved;
         let groups = if config.keep_cursor { groups } else { BTreeMap::new() };
@@ -129,7 +131,7 @@ impl Session {
             user,
             config,
         };
-        // Somebody else's outbox must not even be looked at.
+        // Another user's outbox must not be used at all.
         if let (Some(expected), Some(got)) = (session.config.user.clone(), session.user.clone())
             && expected != got
         {
@@ -138,7 +140,7 @@ impl Session {
         session
     }
 
-    /// Takes one input in. Several may be fed before the outputs are taken: one write to the store then serves all.
+    /// Processes one input. If several are processed before the outputs are taken, they share one write to the store.
     pub fn handle(&mut self, now: Now, input: Input) {
         match input {
             Input::Tick => self.tick(now),
@@ -170,7 +172,7 @@ impl Session {
         }
     }
 
-    /// What is to be done now, in this order.
+    /// Returns the outputs that the driver must perform now, in order.
     pub fn take_outputs(&mut self, now: Now) -> Vec<Output> {
         self.flushed_at = now.elapsed;
         let frames = self.flush(now);
@@ -185,12 +187,12 @@ impl Session {
         outputs
     }
 
-    /// The next event for the application. Counts as taken only with [`Input::Taken`].
+    /// The next event for the application. It counts as taken only after [`Input::Taken`].
     pub fn next_update(&mut self) -> Option<Update> {
         self.feed.next()
     }
 
-    /// Whether [`Self::next_update`] has one.
+    /// Whether [`Self::next_update`] would return an event.
     pub fn has_event(&self) -> bool {
         !self.feed.is_empty()
     }
@@ -200,17 +202,18 @@ impl Session {
         &self.features
     }
 
-    /// Big groups that have told of messages which are not here yet. One that refused them is asked again after up to 30 s.
+    /// The number of large groups with announced messages that have not been pulled yet. A refused pull is retried
+    /// within 30 s.
     pub fn groups_behind(&self) -> usize {
         self.pulls.behind()
     }
 
-    /// False while the application is so far behind that nothing more should be read from the connection.
+    /// False while the application is so far behind that the driver should stop reading from the connection.
     pub fn wants_text(&self) -> bool {
         !self.feed.is_full()
     }
 
-    /// When [`Input::Tick`] is due at the latest, as of the last [`Self::take_outputs`]; it may have passed since.
+    /// The latest time for the next [`Input::Tick`], as of the last [`Self::take_outputs`]. It may already have passed.
     pub fn deadline(&self) -> Option<Duration> {
         let link = match &self.state {
             State::Stopped(_) => return None,
@@ -227,12 +230,12 @@ impl Session {
         [link, self.queries.deadline(), self.sends.deadline(self.flushed_at), pulls].into_iter().flatten().min()
     }
 
-    /// A fresh id for a change that may have to be asked for more than once.
+    /// Creates an ID for a change that may have to be retried.
     pub fn new_mid(&mut self, now: Now) -> MessageId {
         new_mid(now.unix, &mut self.rng)
     }
 
-    /// Whether the session has ended; nothing but closing is left to be done.
+    /// Whether the session has stopped permanently.
     pub fn is_stopped(&self) -> bool {
         matches!(self.state, State::Stopped(_))
     }
@@ -261,7 +264,7 @@ impl Session {
         self.note_taken();
     }
 
-    /// Moves the cursor to where the application is.
+    /// Advances the cursor to the last event that the application has taken.
     fn note_taken(&mut self) {
         self.pulls.taken(self.feed.pulled_taken());
         self.places.taken(self.feed.taken(), self.feed.pulled_taken());

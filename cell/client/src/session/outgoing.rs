@@ -1,4 +1,4 @@
-//! What goes out: queries, pulls, sends, acks and signs of life, several frames to a message.
+//! Builds outgoing frames (queries, pulls, sends, acks and keepalives) and batches them into messages.
 
 use cell_protocol::limits::HISTORY_LIMIT_MAX;
 use cell_protocol::{ClientFrame, ClientMessage, Command, Page, write_client};
@@ -11,14 +11,14 @@ use super::{Session, State, attached};
 use crate::error::{Error, SendFailure};
 use crate::store::Record;
 
-/// Bytes of a message that collects several frames: one segment's worth or a few, and far below every frame limit.
+/// The size limit of a message that batches several frames: a few segments at most, and far below every frame limit.
 const MESSAGE_LEN: usize = 16 * 1024;
 
 /// Room for `"a":<u64>` in a frame.
 const ACK_FIELD_LEN: usize = 32;
 
 impl Session {
-    /// Everything that can go out now, as text messages. What must be kept before is in `records`.
+    /// Returns everything that can be sent now, as text messages. What must be persisted first is added to `records`.
     pub(super) fn flush(&mut self, now: Now) -> Vec<String> {
         let mut frames = Vec::new();
         self.flush_typing(&mut frames);
@@ -59,10 +59,10 @@ impl Session {
         }
     }
 
-    /// Asks for what large groups told of, at the application's pace.
+    /// Pulls the announced messages of large groups, no faster than the application takes them.
     fn flush_pulls(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let State::Open(link) = &mut self.state else { return };
-        // Before the snapshot nothing is known of what is missing.
+        // Before the snapshot, the client does not know what is missing.
         let is_open = matches!(link.phase, Phase::Replaying | Phase::Live);
         while is_open && link.room() > 0 && self.feed.wants_pages() {
             let Some((conversation, since)) = self.pulls.next(now.elapsed) else { return };
@@ -83,7 +83,7 @@ impl Session {
     fn flush_sends(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let mut too_large = Vec::new();
         match (&mut self.state, &self.user) {
-            // Sends wait for `live`, so that what is unanswered goes first.
+            // Sends wait for `live`, so that unacknowledged ones are sent first.
             (State::Open(link), Some(user)) if link.phase == Phase::Live => {
                 let changes = Changes::among(&self.queries, user);
                 let waits = |request, to: &_| changes.hold_send(request, to);
@@ -105,7 +105,8 @@ impl Session {
         }
     }
 
-    /// Before the message that was being written, and never on a later connection: then it would be no news.
+    /// Typing notifications precede the message that was being typed. They are never kept for a later connection, where
+    /// they would be stale.
     fn flush_typing(&mut self, frames: &mut Vec<ClientFrame>) {
         let typing = std::mem::take(&mut self.typing).into_iter();
         if matches!(&self.state, State::Open(link) if link.is_welcome()) {
@@ -114,7 +115,7 @@ impl Session {
         }
     }
 
-    /// Asks a server that does not answer whether it is still there.
+    /// Pings a server that is not responding.
     fn flush_ping(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let State::Open(link) = &mut self.state else { return };
         if link.ping_at().is_some_and(|at| at <= now.elapsed) {
@@ -123,7 +124,7 @@ impl Session {
         }
     }
 
-    /// New sends go to the store, with the fact that they go out now where they do.
+    /// Persists new sends. Those that are being transmitted now already carry the time of that first attempt.
     pub(super) fn save_sends(&mut self) {
         let unsaved = self.sends.unsaved();
         let mut in_outbox = Vec::new();
@@ -131,11 +132,11 @@ impl Session {
             in_outbox.extend(request.map(|request| Output::InOutbox { request, mid: send.mid }));
             self.records.push(Record::Send(send));
         }
-        // Before any answer to them.
+        // `InOutbox` must precede any result of the same send.
         self.outputs.splice(..0, in_outbox);
     }
 
-    /// Acks ride on other frames; alone they go when many are due, or one for long.
+    /// Piggybacks the ack on another frame. An ack is sent alone only when many events are due, or after its delay.
     fn flush_ack(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let cursor = self.position.resume().map(|cursor| cursor.useq);
         let State::Open(link) = &mut self.state else { return };
@@ -172,14 +173,15 @@ impl Session {
         Some(Self::write(&ClientFrame { ack: Some(ack), message: ClientMessage::Ack }))
     }
 
-    /// The cursor goes to the store before the server may trim what is below it.
+    /// Persists the cursor before the ack lets the server trim the entries below it.
     fn save_cursor(&mut self, is_acked: bool) {
         if !self.config.keep_cursor || !(is_acked || self.places.is_due()) {
             return;
         }
         let groups = self.places.unsaved();
         if !groups.is_empty() {
-            // First: a place that is ahead of the cursor does no harm, one behind it shows messages twice.
+            // Group positions come first: one that is ahead of the cursor is harmless, but one that is behind it causes
+            // duplicates.
             self.records.push(Record::Groups(groups));
         }
         if is_acked && let Some(taken) = self.position.unsaved() {
@@ -209,13 +211,14 @@ impl Session {
     }
 }
 
-/// What is taken and not acked, as far as this connection may ack.
+/// The position to ack: taken, not acked yet, and received on this connection.
 fn due_ack(link: &Link, cursor: Option<Useq>) -> Option<Useq> {
     // Entries of an earlier connection count only once this one has sent them again.
     cursor.map(|cursor| cursor.min(link.received)).filter(|ack| *ack > link.acked)
 }
 
-/// `None`, and nothing is asked, if it is so large that the server would close the connection for good.
+/// Registers a command and returns its frame. Returns `None`, and registers nothing, if the frame is so large that the
+/// server would close the connection permanently.
 fn frame_for(link: &mut Link, asked: Asked, command: Command, now: Now) -> Option<ClientFrame> {
     let id = link.ask(asked, now.elapsed);
     let frame = ClientFrame { ack: None, message: ClientMessage::Command { id, command } };

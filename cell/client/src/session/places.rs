@@ -1,4 +1,5 @@
-//! How far the application has taken each group: what the next start goes on from, because a `head` does not say it.
+//! The position up to which the application has taken each group's messages. The next run resumes from it, because a
+//! `head` does not contain it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,44 +8,44 @@ use cell_types::ConversationId;
 use super::feed::Mark;
 use crate::store::GroupPlace;
 
-/// When the application has taken what leads to a place.
+/// What the application must take before a pending position is reached.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Until {
-    /// Everything of the mailbox up to here.
+    /// All mailbox entries up to this offset.
     Mail(Mark),
-    /// So many messages that heads told of.
+    /// This many pulled messages.
     Pulled(u64),
-    /// As many, of heads that count as taken: no ack follows that would take the place to the store.
+    /// This many pulled messages, whose heads already count as taken. No ack follows that would persist the position.
     Owed(u64),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Places {
     taken: BTreeMap<ConversationId, GroupPlace>,
-    /// In the order in which they were given to the application.
+    /// Positions that were emitted but not taken yet, in order.
     coming: Vec<(Until, ConversationId, GroupPlace)>,
-    /// Not in the store yet.
+    /// Groups whose position is not in the store yet.
     unsaved: BTreeSet<ConversationId>,
-    /// And no ack follows that would take it there.
+    /// The positions must be persisted now, because no ack follows that would do it.
     is_due: bool,
-    /// Nobody takes anything any more.
+    /// The application has dropped its event stream.
     is_unheard: bool,
 }
 
 impl Places {
-    /// The application is there as soon as it has taken what it was given until now.
+    /// Adds a position that is reached once the application has taken everything up to `until`.
     pub(super) fn comes(&mut self, conversation: ConversationId, place: GroupPlace, until: Until) {
         if !self.is_unheard {
             self.coming.push((until, conversation, place));
         }
     }
 
-    /// Numbers of groups mean something else from now on.
+    /// Forgets all positions, because history was rewritten.
     pub(super) fn forget(&mut self) {
         *self = Self { is_unheard: self.is_unheard, ..Self::default() };
     }
 
-    /// A snapshot replaces what was not taken.
+    /// Drops the pending positions, which a snapshot replaces.
     pub(super) fn reset(&mut self) {
         self.coming.clear();
     }
@@ -54,7 +55,7 @@ impl Places {
         self.is_unheard = true;
     }
 
-    /// The application has taken this much.
+    /// Advances the positions to what the application has taken.
     pub(super) fn taken(&mut self, mail: Option<Mark>, pulled: u64) {
         let is_taken = |until: &Until| match until {
             Until::Mail(mark) => {
@@ -64,7 +65,7 @@ impl Places {
         };
         for (until, conversation, place) in self.coming.extract_if(.., |(until, ..)| is_taken(until)) {
             self.is_due |= matches!(until, Until::Owed(_));
-            // That a group is known at all is news, too.
+            // A group's first position must be saved too, even if it is zero.
             let before = self.taken.get(&conversation).copied();
             let further = before.map_or(place, |before| before.max(place));
             if before != Some(further) {
@@ -74,12 +75,12 @@ impl Places {
         }
     }
 
-    /// Whether the store is to know now what is new.
+    /// Whether the changed positions must be persisted now.
     pub(super) fn is_due(&self) -> bool {
         self.is_due
     }
 
-    /// What is new since the last call.
+    /// Returns the positions that have changed since the last call.
     pub(super) fn unsaved(&mut self) -> Vec<(ConversationId, GroupPlace)> {
         self.is_due = false;
         let unsaved = std::mem::take(&mut self.unsaved);

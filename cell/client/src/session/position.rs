@@ -1,4 +1,4 @@
-//! Where this device is in the mailbox: what came, what was taken, what may be acked.
+//! This device's position in the mailbox: what was received, what was taken, and what may be acked.
 
 use cell_protocol::{Event, Resume, WhyFresh};
 use cell_types::Useq;
@@ -9,24 +9,24 @@ use super::feed::Mark;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Arrival {
     Next(Mark),
-    /// Seen before.
+    /// The event was already received.
     Again,
-    /// Something before it is missing: nothing may be shown over the gap.
+    /// An earlier event is missing. No event may be emitted across the gap.
     Gap,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Position {
-    /// What a `hello` resumes from: everything up to here was taken, or came in a snapshot.
+    /// The cursor for the next `hello`. Everything up to it was taken, or is covered by a snapshot.
     cursor: Option<Resume>,
-    /// The last entry that came, in the cursor's epoch.
+    /// The last entry received, in the cursor's epoch.
     seen: Useq,
     generation: u64,
-    /// What the application itself has taken: what a restart may resume from.
+    /// The position that the application has actually taken. A restarted client resumes from it.
     taken: Option<Resume>,
-    /// The store does not have that yet.
+    /// `taken` is not in the store yet.
     is_unsaved: bool,
-    /// The epoch of a cursor that a server told to drop.
+    /// The epoch of a cursor that the server has rejected.
     dropped: Option<String>,
 }
 
@@ -44,7 +44,7 @@ impl Position {
         self.is_unsaved
     }
 
-    /// What a restarted client may resume from, if that is new since the last call.
+    /// The cursor to persist, if it has changed since the last call.
     pub(super) fn unsaved(&mut self) -> Option<Resume> {
         std::mem::take(&mut self.is_unsaved).then(|| self.taken.clone())?
     }
@@ -53,15 +53,15 @@ impl Position {
         self.seen
     }
 
-    /// The cursor is below what the server keeps, or of a history that was rewritten.
+    /// Drops a cursor that is below the mailbox's floor, or belongs to a history that was rewritten.
     pub(super) fn drop_cursor(&mut self) {
         self.dropped = self.cursor.take().map(|cursor| cursor.ep).or(self.dropped.take());
     }
 
-    /// A snapshot starts anew; its `at` counts as acked.
+    /// Starts over from a snapshot. Its `at` counts as acked.
     pub(super) fn start_from(&mut self, ep: String, at: Useq, why: WhyFresh) -> (Mark, WhyFresh) {
         self.generation += 1;
-        // Without a cursor the server can only say that this device is new to it.
+        // Without a cursor the server always reports a new device, so the client derives the real reason.
         let why = match self.dropped.take().filter(|_| why == WhyFresh::New) {
             Some(dropped) if dropped == ep => WhyFresh::Trimmed,
             Some(_) => WhyFresh::Epoch,
@@ -76,7 +76,7 @@ impl Position {
         if event.useq <= self.seen {
             return Arrival::Again;
         }
-        // An event with `n` stands for the numbers up to its own; those seen already do not matter.
+        // An event with `n` covers that many numbers, ending with its own. It may overlap those already received.
         let missing = event.useq.get() - self.seen.get();
         if missing > event.covers {
             return Arrival::Gap;
@@ -85,7 +85,7 @@ impl Position {
         Arrival::Next(Mark { generation: self.generation, useq: event.useq })
     }
 
-    /// The application is as far as this.
+    /// Records that the application has taken everything up to `offset`.
     pub(super) fn take(&mut self, mark: Mark) {
         self.skip(mark);
         if mark.generation == self.generation && self.taken != self.cursor {
@@ -93,9 +93,9 @@ impl Position {
         }
     }
 
-    /// Nobody wants what is up to here: it is acked, and a restart will ask for it nevertheless.
+    /// Acks everything up to `offset` without persisting it, so a restarted client requests it again.
     pub(super) fn skip(&mut self, mark: Mark) {
-        // After 4301 there is no cursor until the snapshot comes.
+        // After close code 4301 there is no cursor until the snapshot arrives.
         if let Some(cursor) = self.cursor.as_mut().filter(|_| mark.generation == self.generation) {
             cursor.useq = cursor.useq.max(mark.useq);
         }

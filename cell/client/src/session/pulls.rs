@@ -1,9 +1,9 @@
-//! Large groups tell only that there is something to read (`head`). It is asked for here, one page at a time for each
-//! group, and goes to the application as messages.
+//! Pulls the messages of large groups. The mailbox only announces them with a `head` entry. The client then requests
+//! one page at a time for each group, and emits the messages to the application.
 //!
-//! **Invariant:** a head counts as taken only once the application has taken the messages that it told of. Of a group
-//! that cannot give them now it counts as taken at once, so that nothing else waits; the group is asked until it can, also by the
-//! next start.
+//! **Invariant:** a head counts as taken only once the application has taken the messages that it announced. If a pull
+//! fails, the head counts as taken immediately, so that nothing else waits. The group then *owes* its messages: the
+//! pull is retried until it succeeds, even after a restart.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -19,55 +19,58 @@ use crate::store::{GroupPlace, Record};
 use crate::update::Update;
 use crate::view::Message;
 
-/// Events that are looked through first for the beginning of a group that the snapshot left out.
+/// How many events back the client first searches for the starting point of a group that the snapshot left out.
 const LOOK_BACK: u64 = 200;
 
-/// Pages under way at a time: gateways ask for no more at once, and the application's queries need room.
+/// The maximum number of concurrent pulls. Gateways make no more requests at once, and the application's queries need
+/// room.
 const PULLS_MAX: usize = 2;
 
-/// A page that takes longer does not count among those: its cell may be down, and then a gateway answers after 10 s.
+/// A slower pull does not count against that limit. Its cell may be down, and a gateway then responds only after 10 s.
 const OVERDUE_AFTER: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
 pub(super) struct Pulls {
     shown: BTreeMap<ConversationId, GroupPlace>,
-    /// Groups whose last event that was shown is known. A page of any other one begins before that, with messages that are as they were.
+    /// Groups whose last emitted event is known exactly. For any other group a page starts earlier, and so includes
+    /// unchanged messages.
     exact: BTreeSet<ConversationId>,
-    /// Groups of which something is missing; the one that has waited longest is first.
+    /// Groups with missing events. The one that has waited longest is first.
     behind: VecDeque<Behind>,
-    /// Heads whose messages wait for the application, each with the number of the last of them in the feed.
+    /// Heads whose messages are queued for the application, each with the feed's number for the last of them.
     coming: Vec<(Useq, u64)>,
-    /// When the last snapshot was made, if it left conversations out: a group among them begins with what was said since.
+    /// The time of the last snapshot, if it left conversations out. A group that it left out starts with the messages
+    /// since then.
     left_out_since: Option<Timestamp>,
-    /// Such groups, until they are shown, with the message that told of each first.
+    /// Such groups that have not emitted a message yet, each with the `cseq` of its first head.
     left_out: BTreeMap<ConversationId, Cseq>,
-    /// Those of them whose beginning is not found yet, and how many events further back to look next.
+    /// Those whose starting point is not known yet, each with how many events further back to search next.
     looking: BTreeMap<ConversationId, u64>,
 }
 
 #[derive(Debug)]
 struct Behind {
     conversation: ConversationId,
-    /// Not asked before; or, while it is asked, overdue from then on.
+    /// The earliest time for the next pull. While a pull is in flight, the time at which it is overdue.
     due: Duration,
     is_asked: bool,
-    /// It gave nothing, and was not asked again yet.
+    /// The last pull failed, and has not been retried yet.
     is_refused: bool,
-    /// From which event on it was asked last.
+    /// The event after which the last pull started.
     since: Eseq,
-    /// Up to where it has messages.
+    /// The highest announced `cseq`.
     head: Cseq,
-    /// Up to where the store knows of it; zero if it does not.
+    /// The `cseq` that the store has recorded as owed, or zero.
     owed: Cseq,
-    /// The entries of the mailbox that told of it.
+    /// The `head` entries in the mailbox that announced the missing events.
     heads: Vec<Useq>,
-    /// How many of these came before the page was asked for that is under way: it covers them.
+    /// How many of these arrived before the pull in flight was sent, and are therefore covered by it.
     covered: usize,
     backoff: Backoff,
 }
 
 impl Pulls {
-    /// Goes on where an earlier run ended: with how far groups were shown, and with those that still owe something.
+    /// Resumes from an earlier run's group positions, and from the groups that still owe messages.
     pub(super) fn new(
         shown: BTreeMap<ConversationId, GroupPlace>,
         owed: BTreeMap<ConversationId, Cseq>,
@@ -83,7 +86,8 @@ impl Pulls {
         pulls
     }
 
-    /// A snapshot comes: what was missing is void, also for the store. `left_out_since`: when it was made, if it is not complete.
+    /// Cancels all pulls for a new snapshot, and returns the records that cancel them in the store. `left_out_since` is
+    /// the time of the snapshot, if it is incomplete.
     #[must_use]
     pub(super) fn reset(&mut self, left_out_since: Option<Timestamp>) -> Vec<Record> {
         let mut before = std::mem::take(self);
@@ -93,7 +97,7 @@ impl Pulls {
         before.behind.iter().filter_map(Behind::void).chain(left_out).collect()
     }
 
-    /// A group as it is when the user comes to know it: what was said before is history. Its place, if it is one.
+    /// Registers a conversation, whose existing messages count as history. Returns its position if it is a group.
     pub(super) fn introduced(&mut self, view: &ConversationView) -> Option<GroupPlace> {
         if view.kind != ConversationKind::Group {
             return None;
@@ -106,38 +110,41 @@ impl Pulls {
         Some(*shown)
     }
 
-    /// When the application has taken what a page of this group brings, which makes `count` messages in all.
+    /// The condition under which a page of this group counts as taken. `count` is the total number of pulled messages,
+    /// including the page.
     pub(super) fn until(&self, group: ConversationId, count: u64) -> Until {
         let has_heads = self.position(group).is_none_or(|place| !self.behind[place].heads.is_empty());
         if has_heads { Until::Pulled(count) } else { Until::Owed(count) }
     }
 
-    /// How far a group was shown.
+    /// The position up to which a group's messages have been emitted.
     pub(super) fn shown(&self, group: ConversationId) -> GroupPlace {
         self.shown.get(&group).copied().unwrap_or_default()
     }
 
-    /// Its pages have brought only history so far. A next start must not go on from there: it would take the rest of that for news.
+    /// Whether the group's pages have contained only history so far. That position must not be persisted: the next run
+    /// would treat the remaining history as new.
     pub(super) fn is_in_history(&self, group: ConversationId) -> bool {
         self.left_out.contains_key(&group)
     }
 
-    /// Groups of which something is missing.
+    /// The number of groups with missing events.
     pub(super) fn behind(&self) -> usize {
         self.behind.len()
     }
 
-    /// Numbers of groups mean something else from now on.
+    /// Forgets all groups, because history was rewritten.
     pub(super) fn forget_groups(&mut self) {
         *self = Self { left_out_since: self.left_out_since, ..Self::default() };
     }
 
-    /// Nobody wants messages any more.
+    /// Cancels everything, because the application has dropped its event stream.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }
 
-    /// A message came by itself. False when it has to wait for those before it: then it is asked for with them.
+    /// Whether a message from the mailbox can be emitted now. If earlier ones are missing, it is pulled with them
+    /// instead.
     #[must_use]
     pub(super) fn may_show(&mut self, message: &MessageView, at: Mark) -> bool {
         if message.conversation.kind() != ConversationKind::Group {
@@ -152,8 +159,9 @@ impl Pulls {
         true
     }
 
-    /// How far a group was shown. One of which nothing was begins with the message of this head: what came before is history. Unless
-    /// the snapshot left it out: then this head may stand for several that were said since.
+    /// Returns a group's position, and initializes it if the group is unknown. An unknown group starts with the message
+    /// of this head, and earlier ones are history. If the snapshot left the group out, however, this head may stand for
+    /// several messages since the snapshot.
     fn begin(&mut self, conversation: ConversationId, (cseq, eseq): (Cseq, Eseq)) -> GroupPlace {
         let is_left_out = self.left_out_since.is_some() && !self.shown.contains_key(&conversation);
         if is_left_out {
@@ -164,9 +172,10 @@ impl Pulls {
         *self.shown.entry(conversation).or_insert(before(GroupPlace { cseq, eseq }, back))
     }
 
-    /// A group has messages and events up to here.
+    /// Handles a `head`, which announces a group's messages and events up to these numbers.
     pub(super) fn head(&mut self, conversation: ConversationId, (cseq, eseq): (Cseq, Eseq), at: Mark) {
-        // Of a conversation of two it stands for what retention has removed: all that is left comes by itself.
+        // In a direct conversation, a head stands for entries that retention has removed. The remaining ones arrive in
+        // the mailbox.
         if conversation.kind() != ConversationKind::Group {
             return;
         }
@@ -180,8 +189,9 @@ impl Pulls {
         }
     }
 
-    /// Whether the events after `since`, which came with the `head` at `at`, can replace a page. That needs the `head` to be the only
-    /// thing missing, and the events to follow without a gap on what was shown. If so, the caller must pass them on as the last page.
+    /// Whether the events after `since`, which came with the `head` at `at`, can replace a page. This requires that the
+    /// `head` is the only thing missing, and that the events follow the emitted ones without a gap. If so, the caller
+    /// must emit them as the last page.
     #[must_use]
     pub(super) fn accepts_inline(&mut self, conversation: ConversationId, since: Eseq, at: Mark) -> bool {
         let follows = self.exact.contains(&conversation) && since <= self.since(conversation);
@@ -194,7 +204,7 @@ impl Pulls {
         is_accepted
     }
 
-    /// The group to ask now, and from which event on.
+    /// Selects the group to pull now, and the event after which the pull starts.
     pub(super) fn next(&mut self, now: Duration) -> Option<(ConversationId, Eseq)> {
         let asked = || self.behind.iter().filter(|behind| behind.is_asked);
         if asked().filter(|behind| behind.due > now).count() >= PULLS_MAX || asked().count() >= UNANSWERED_MAX {
@@ -209,13 +219,14 @@ impl Pulls {
         Some((conversation, since))
     }
 
-    /// True if this is the first page of a group that was left out, and may not reach back to the snapshot: it is asked for again,
-    /// from twice as far back.
+    /// Returns true if this is the first page of a group that was left out, and it may not reach back to the snapshot.
+    /// The pull is then repeated from twice as far back.
     #[must_use]
     pub(super) fn goes_back(&mut self, from: ConversationId, messages: &[MessageView]) -> bool {
         let Some(back) = self.looking.remove(&from) else { return false };
         let (Some(since), Some(place)) = (self.left_out_since, self.position(from)) else { return false };
-        // An old message may be here because it has changed, also if that was undone: then there is a gap after it.
+        // An old message may be in the page because it has changed, even if the change was undone. A gap then follows
+        // it.
         let is_from_before = |message: &MessageView| message.ts < since && !has_changed(message);
         let last_run = messages.chunk_by(|one, next| one.cseq.next() == next.cseq).next_back().unwrap_or_default();
         if let Some(old) = last_run.iter().rfind(|message| is_from_before(message)) {
@@ -231,7 +242,7 @@ impl Pulls {
         true
     }
 
-    /// A page came that reaches up to `eseq`: what of it was not shown yet, and what has changed.
+    /// Processes a page that covers the events up to `eseq`, and returns the updates for its new and changed messages.
     pub(super) fn page(
         &mut self,
         from: ConversationId,
@@ -239,7 +250,7 @@ impl Pulls {
         extras: &Extras,
         eseq: Eseq,
     ) -> Vec<Update> {
-        // A snapshot may have come in between.
+        // A snapshot may have arrived in the meantime.
         if self.position(from).is_none() {
             return Vec::new();
         }
@@ -254,7 +265,7 @@ impl Pulls {
             if is_beyond && !is_history(&message) {
                 return Some(Update::Message(Message::new(message, extras)));
             }
-            // The application may have read that history.
+            // The application may have fetched that history itself, so changes to it are reported.
             ((is_exact && !is_beyond) || has_changed(&message)).then(|| Update::Changed(Message::new(message, extras)))
         };
         let new: Vec<_> = messages.into_iter().filter_map(news).collect();
@@ -266,7 +277,7 @@ impl Pulls {
         new
     }
 
-    /// The page was not the last. False when it led nowhere: the next one would be the same.
+    /// Schedules the next page. Returns false if the last one made no progress, so that the next would be the same.
     #[must_use]
     pub(super) fn go_on(&mut self, conversation: ConversationId) -> bool {
         let since = self.since(conversation);
@@ -276,7 +287,7 @@ impl Pulls {
         !behind.is_asked
     }
 
-    /// The last page came; `last` is the number of its last message in the feed.
+    /// Completes a pull after its last page. `last` is the feed's number for its last message.
     pub(super) fn finish(&mut self, conversation: ConversationId, last: u64) {
         self.left_out.remove(&conversation);
         let Some(place) = self.position(conversation) else { return };
@@ -286,13 +297,13 @@ impl Pulls {
         self.coming.extend(covered.map(|head| (head, last)));
         (behind.is_asked, behind.due) = (false, Duration::ZERO);
         behind.backoff.reset();
-        // Otherwise there was more news meanwhile.
+        // Otherwise more heads have arrived in the meantime.
         if behind.heads.is_empty() {
             self.behind.remove(place);
         }
     }
 
-    /// The group gives nothing now. What the store has to know before its heads count as taken.
+    /// Handles a failed pull. Returns the record that must be persisted before the group's heads count as taken.
     #[must_use]
     pub(super) fn refused(
         &mut self,
@@ -303,7 +314,7 @@ impl Pulls {
     ) -> Option<Record> {
         let place = self.position(from)?;
         if error.is_some_and(|error| !error.code.is_temporary()) {
-            // The user has left it, most likely.
+            // Most likely, the user has left the group.
             self.looking.remove(&from);
             return self.behind.remove(place)?.void();
         }
@@ -314,10 +325,12 @@ impl Pulls {
         self.owe(from)
     }
 
-    /// Heads of a group that waits to be asked again count as taken. What the store has to know before.
+    /// Lets the heads of a group that waits for a retry count as taken. Returns the record that must be persisted
+    /// first.
     #[must_use]
     pub(super) fn owe(&mut self, from: ConversationId) -> Option<Record> {
-        // A change is owed like the next message: the store knows no events, and asking once too often costs little.
+        // A change is recorded as if the next message were owed, because the record has no `eseq` and an extra pull is
+        // cheap.
         let next = self.shown(from).cseq.next();
         let behind = self.behind.iter_mut().find(|behind| behind.conversation == from && behind.is_refused)?;
         behind.head = behind.head.max(next);
@@ -326,19 +339,19 @@ impl Pulls {
         (known < behind.head).then_some(Record::Owed(from, behind.head))
     }
 
-    /// What was asked has no answer.
+    /// Reschedules all pulls, because those in flight will get no response.
     pub(super) fn connection_lost(&mut self) {
         for behind in &mut self.behind {
             (behind.is_asked, behind.due) = (false, Duration::ZERO);
         }
     }
 
-    /// The application has taken this many of the messages that were asked for.
+    /// Records that the application has taken `count` pulled messages in total.
     pub(super) fn taken(&mut self, count: u64) {
         self.coming.retain(|(_, last)| *last > count);
     }
 
-    /// How far the mailbox counts as taken, of which the application has taken this much.
+    /// Limits the offset that the application has taken to just before the first head whose messages it has not taken.
     pub(super) fn limit(&self, taken: Mark) -> Mark {
         let missing = self.behind.iter().flat_map(|behind| &behind.heads);
         let first = missing.chain(self.coming.iter().map(|(head, _)| head)).min();
@@ -348,7 +361,8 @@ impl Pulls {
         }
     }
 
-    /// When a group may be asked again that had to wait at this time, be it for another one's page.
+    /// The next time after `waited_at` at which a pull can start, because a backoff ends or another group's pull
+    /// becomes overdue.
     pub(super) fn deadline(&self, waited_at: Duration) -> Option<Duration> {
         self.behind
             .iter()
@@ -358,7 +372,7 @@ impl Pulls {
             .min()
     }
 
-    /// From which event on something is missing.
+    /// The event after which the group's events are missing.
     fn since(&self, conversation: ConversationId) -> Eseq {
         self.shown(conversation).known_eseq()
     }
@@ -372,7 +386,7 @@ fn has_changed(message: &MessageView) -> bool {
     message.rev > 0 || !message.reactions.is_empty()
 }
 
-/// So many events earlier, and so as many messages at most.
+/// The position `events` events earlier, which is at most as many messages earlier.
 fn before(place: GroupPlace, events: u64) -> GroupPlace {
     GroupPlace {
         cseq: Cseq::new(place.cseq.get().saturating_sub(events)),
@@ -396,13 +410,13 @@ impl Behind {
         }
     }
 
-    /// An entry of the mailbox tells that there is more.
+    /// Adds a mailbox entry that announces more events.
     fn tell(&mut self, head: Cseq, at: Useq) {
         self.head = self.head.max(head);
         self.heads.push(at);
     }
 
-    /// What the store has to know if nobody waits for this group any more.
+    /// The record that cancels what the store has recorded as owed, if anything.
     fn void(&self) -> Option<Record> {
         (self.owed > Cseq::ZERO).then_some(Record::Owed(self.conversation, Cseq::ZERO))
     }

@@ -1,4 +1,4 @@
-//! Commands other than sends: asked again on the next connection until they are answered or out of time.
+//! Commands other than sends. They are retried on the next connection until they complete or time out.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -7,10 +7,11 @@ use cell_protocol::Command;
 
 use super::io::RequestId;
 
-/// Queries without an answer; more are refused at once.
+/// The maximum number of pending queries. Further ones are refused immediately.
 pub const QUERIES_MAX: usize = 64;
 
-/// How long a query may take, reconnections included: longer than a change of leader, shorter than a person's patience.
+/// The time limit of a query, including reconnections. It is longer than a leader election, but short enough for a
+/// waiting user.
 pub const QUERY_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
@@ -26,7 +27,7 @@ struct Query {
 }
 
 impl Queries {
-    /// Takes a query in; false when there are too many.
+    /// Queues a query. Returns false if there are too many.
     #[must_use]
     pub(super) fn push(&mut self, request: RequestId, command: Command, now: Duration) -> bool {
         if self.waiting.len() + self.asked.len() >= QUERIES_MAX {
@@ -41,12 +42,12 @@ impl Queries {
         self.asked.iter().chain(waiting).map(|(request, query)| (*request, &query.command))
     }
 
-    /// The place of the oldest one that is not asked, and need not wait.
+    /// The index of the oldest query that is not in flight and need not wait.
     pub(super) fn next(&self, waits: impl Fn(RequestId, &Command) -> bool) -> Option<usize> {
         self.waiting.iter().position(|(request, query)| !waits(*request, &query.command))
     }
 
-    /// It goes out now.
+    /// Marks a query as in flight, and returns its command.
     pub(super) fn ask(&mut self, place: usize) -> Option<(RequestId, Command)> {
         let (request, query) = self.waiting.remove(place)?;
         let command = query.command.clone();
@@ -54,7 +55,7 @@ impl Queries {
         Some((request, command))
     }
 
-    /// The answer came; false when nobody waits for it any more.
+    /// Completes a query. Returns false if it is not pending any more.
     #[must_use]
     pub(super) fn answered(&mut self, request: RequestId) -> bool {
         self.asked.remove(&request).is_some()
@@ -66,7 +67,7 @@ impl Queries {
         }
     }
 
-    /// Takes out those whose time is over.
+    /// Removes the queries that have timed out.
     pub(super) fn expire(&mut self, now: Duration) -> Vec<RequestId> {
         let mut expired: Vec<_> = self.asked.extract_if(.., |_, query| query.until <= now).map(|(id, _)| id).collect();
         let waiting = self.waiting.iter().filter(|(_, query)| query.until <= now);
@@ -75,7 +76,7 @@ impl Queries {
         expired
     }
 
-    /// Takes all of them out, for the end of the session.
+    /// Removes all queries, when the session stops.
     pub(super) fn drain(&mut self) -> Vec<RequestId> {
         self.connection_lost();
         std::mem::take(&mut self.waiting).into_iter().map(|(request, _)| request).collect()

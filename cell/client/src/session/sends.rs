@@ -1,7 +1,7 @@
-//! The outbox in memory: what goes out next, in which order, and when again.
+//! The in-memory outbox. It decides the order of sends and when they are retried.
 //!
-//! **Invariant:** the sends to one target reach the server in the order in which they entered the outbox, through any
-//! refusal: each names the unanswered one before it as `after`.
+//! **Invariant:** the sends to one target reach the server in the order in which they entered the outbox, despite any
+//! refusal. Each names its unacknowledged predecessor as `after`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -15,37 +15,38 @@ use super::io::{Now, RequestId};
 use crate::store::{Record, SavedSend};
 use crate::target::SendTarget;
 
-/// Sends in the outbox, with those whose end is an event that the application has not taken: some hours of typing without a
-/// network, and what memory bears.
+/// The maximum number of sends in the outbox, including those whose outcome event the application has not taken. It
+/// allows hours of offline typing, and bounds memory.
 pub const OUTBOX_LEN_MAX: usize = 10_000;
 
-/// A send first tried longer ago than this is not sent again: servers know a `mid` for 35 days, and clocks differ.
+/// A send is not retried this long after its first attempt. Servers remember a `mid` for 35 days, and clocks differ.
 pub const RESEND_AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 #[derive(Debug, Default)]
 pub(super) struct Sends {
     entries: VecDeque<Entry>,
-    /// Targets that wait after a temporary refusal.
+    /// Targets that are backing off after a temporary refusal.
     holds: BTreeMap<SendTarget, Hold>,
-    /// The server asked to slow down.
+    /// The backoff of all targets, after the server has asked the client to slow down.
     slow: Hold,
-    /// For which target it did so last: that one waits its time, whatever is accepted meanwhile.
+    /// The target of the last `slow_down`. It waits out its delay, even if other sends are accepted meanwhile.
     slowed: Option<SendTarget>,
-    /// Sends that may be in flight to targets for which it did so: one, and one more for each that is accepted (slow start, RFC 5681).
-    /// A whole backlog would be refused again and again, and use up what the server allows this user.
+    /// The in-flight limit of each target that got a `slow_down`. It starts at one and grows by one per accepted send
+    /// (slow start, RFC 5681). Without it, a whole backlog would be refused repeatedly and exhaust the user's rate
+    /// limit.
     windows: BTreeMap<SendTarget, usize>,
 }
 
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) send: SavedSend,
-    /// None for a send of an earlier process.
+    /// `None` for a send from an earlier run.
     pub(super) request: Option<RequestId>,
     is_saved: bool,
     is_in_flight: bool,
-    /// What it named as `after` when it last went out.
+    /// The `after` of its last transmission.
     after: Option<MessageId>,
-    /// It was refused for now: it goes again with or after its predecessor, not alone.
+    /// It was temporarily refused. It is retried with or after its predecessor, never alone.
     is_refused: bool,
 }
 
@@ -55,7 +56,7 @@ struct Hold {
     backoff: Backoff,
 }
 
-/// Whether a refusal is the first of a pipeline that is refused: the pipeline counts as one failure.
+/// Whether a refusal is the first in its pipeline. A refused pipeline counts as one failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Round {
     New,
@@ -82,7 +83,7 @@ impl Hold {
     }
 }
 
-/// A send that goes out now.
+/// A send that is about to be transmitted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Outgoing {
     pub(super) send: SavedSend,
@@ -99,7 +100,7 @@ impl Sends {
         self.entries.len()
     }
 
-    /// Of what is left and was asked for before a request, or by an earlier process.
+    /// The targets of the pending sends that precede a request, including those from an earlier run.
     pub(super) fn targets_before(&self, before: RequestId) -> impl Iterator<Item = &SendTarget> {
         let earlier = self.entries.iter().filter(move |entry| entry.request.is_none_or(|request| request < before));
         earlier.map(|entry| &entry.send.to)
@@ -109,19 +110,19 @@ impl Sends {
         self.entries.push_back(Entry::new(send, Some(request)));
     }
 
-    /// The connection is gone: what was not answered goes out again.
+    /// Requeues the sends in flight after the connection was lost.
     pub(super) fn connection_lost(&mut self) {
         for entry in &mut self.entries {
             entry.is_in_flight = false;
             entry.is_refused = false;
         }
-        // A new connection is a new start; what still does not work is refused and held again.
+        // A new connection starts without backoff. Targets that still fail are refused and held again.
         self.holds.clear();
         self.windows.clear();
         (self.slow, self.slowed) = (Hold::default(), None);
     }
 
-    /// Takes out what is too old to be sent again.
+    /// Removes the sends that are too old to be retried.
     pub(super) fn expire(&mut self, unix: Timestamp) -> Vec<Entry> {
         let is_old = |entry: &Entry| {
             !entry.is_in_flight && entry.send.tried.is_some_and(|tried| unix.since(tried) > RESEND_AGE_MAX)
@@ -133,7 +134,8 @@ impl Sends {
         expired
     }
 
-    /// What goes out now: at most `room`, each behind its predecessor, and none that `waits`. `records` gets what must be kept before.
+    /// Selects at most `capacity` sends to transmit now, each after its predecessor, and none for which `waits` is
+    /// true. What must be persisted first is added to `records`.
     pub(super) fn next_batch(
         &mut self,
         now: Now,
@@ -178,10 +180,11 @@ impl Sends {
         batch
     }
 
-    /// The sends that entered since the last call, to be kept; with what [`Self::next_batch`] made of them.
+    /// Returns the sends that were added since the last call, to be persisted. They include the changes made by
+    /// [`Self::next_batch`].
     pub(super) fn unsaved(&mut self) -> Vec<(SavedSend, Option<RequestId>)> {
         let mut unsaved = Vec::new();
-        // They entered at the end.
+        // New sends are at the end.
         for entry in self.entries.iter_mut().rev().take_while(|entry| !entry.is_saved) {
             entry.is_saved = true;
             unsaved.push((entry.send.clone(), entry.request));
@@ -190,7 +193,7 @@ impl Sends {
         unsaved
     }
 
-    /// The send was accepted: its target works.
+    /// Removes an accepted send, and relaxes its target's backoff and window.
     pub(super) fn accepted(&mut self, mid: MessageId) -> Option<Entry> {
         let entry = self.remove(mid)?;
         match self.holds.get_mut(&entry.send.to).filter(|_| self.slowed.as_ref() == Some(&entry.send.to)) {
@@ -205,18 +208,18 @@ impl Sends {
         Some(entry)
     }
 
-    /// Takes a send out. Those behind it name the one before it from now on.
+    /// Removes a send. Its successor then names its predecessor as `after`.
     pub(super) fn remove(&mut self, mid: MessageId) -> Option<Entry> {
         let at = self.position(mid)?;
         self.entries.remove(at)
     }
 
-    /// Takes everything out, for the end of the session.
+    /// Takes the request IDs of all sends, when the session stops.
     pub(super) fn drain_requests(&mut self) -> Vec<RequestId> {
         self.entries.iter_mut().filter_map(|entry| entry.request.take()).collect()
     }
 
-    /// A temporary refusal: the send stays where it is in its order and goes out again later.
+    /// Handles a temporary refusal. The send keeps its position in the order, and is retried later.
     pub(super) fn refused_for_now(&mut self, mid: MessageId, error: &ErrorFrame, now: Now, rng: &mut impl Rng) {
         let Some(at) = self.position(mid) else { return };
         let to = self.entries[at].send.to.clone();
@@ -233,17 +236,19 @@ impl Sends {
         let other = slowed.filter(|slowed| *slowed != to).and_then(|other| self.holds.get(&other));
         let is_second = other.is_some_and(|hold| !hold.is_over(now.elapsed));
         match error.code {
-            // It may be meant for one conversation or cell only: all wait once a second target gets it.
+            // The limit may concern only one conversation or cell, so all targets wait only once a second target hits
+            // it.
             ErrorCode::SlowDown if is_second || is_slow => {
                 self.slow.extend(now.elapsed, at_least, Round::of(is_slow), rng);
             }
-            // What becomes of its predecessor decides about it: one that is gone is not named again.
+            // Its retry depends on its predecessor's outcome. A predecessor that has left the outbox is not named
+            // again.
             ErrorCode::OutOfOrder if is_behind || entry.after.is_some() => {}
             _ => self.holds.entry(to).or_default().extend(now.elapsed, at_least, Round::of(is_behind), rng),
         }
     }
 
-    /// When a send may go out again that was held at this time.
+    /// The next time after `held_at` at which a backoff ends.
     pub(super) fn deadline(&self, held_at: Duration) -> Option<Duration> {
         let holds = self.holds.values().chain([&self.slow]);
         holds.map(|hold| hold.until).filter(|until| *until > held_at).min()
@@ -254,12 +259,12 @@ impl Sends {
     }
 }
 
-/// The unanswered send before another to the same target.
+/// The unacknowledged previous send to the same target.
 #[derive(Debug, Clone, Copy)]
 struct Before {
     mid: MessageId,
     goes_now: bool,
-    /// It, and those before it.
+    /// The number of sends in flight up to and including this one.
     in_flight: usize,
 }
 

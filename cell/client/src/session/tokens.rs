@@ -1,18 +1,18 @@
-//! Which token goes into `hello`: the resume token while the server takes it, else a JWT from the provider.
+//! Selects the token for `hello`: the resume token while the server accepts it, and otherwise a JWT from the provider.
 
 use std::time::Duration;
 
 use cell_types::Timestamp;
 
-/// A JWT that has waited longer for a connection may be signed with a key that is withdrawn.
+/// A JWT that has waited longer for a connection may be signed with a key that has since been withdrawn.
 const FRESH_FOR: Duration = Duration::from_mins(5);
 
-/// The tokens at hand.
+/// The tokens that the client holds.
 #[derive(Debug, Default)]
 pub(super) struct Tokens {
     resume: Option<String>,
     jwt: Option<String>,
-    /// Set until the JWT is shown to a server.
+    /// Set until the JWT is presented to a server.
     fresh_until: Option<Timestamp>,
 }
 
@@ -21,14 +21,14 @@ impl Tokens {
         self.resume.is_none() && self.jwt.is_none()
     }
 
-    /// A JWT came from the provider.
+    /// Stores a JWT from the provider.
     pub(super) fn set_jwt(&mut self, jwt: String, now: Timestamp) {
         self.jwt = Some(jwt);
         self.fresh_until = Some(now.plus(FRESH_FOR));
     }
 
-    /// The token for a `hello`, and whether it comes straight from the provider: if the server refuses that one for
-    /// good, asking the provider again would not help.
+    /// The token for a `hello`, and whether it is fresh from the provider. If the server permanently refuses a fresh
+    /// token, asking the provider again would not help.
     pub(super) fn show(&mut self, now: Timestamp) -> Option<(String, Freshness)> {
         if let Some(token) = &self.resume {
             return Some((token.clone(), Freshness::Kept));
@@ -39,18 +39,18 @@ impl Tokens {
         Some((token, freshness))
     }
 
-    /// A welcome brought a resume token; the JWT has done its work.
+    /// Stores the resume token from a welcome, and discards the JWT.
     pub(super) fn set_resume(&mut self, token: String) {
         *self = Self { resume: Some(token), jwt: None, fresh_until: None };
     }
 
-    /// The server takes none of them any more.
+    /// Discards all tokens, because the server rejects them.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }
 }
 
-/// Whether a token comes straight from the provider.
+/// Whether a token is fresh from the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Freshness {
     Fresh,

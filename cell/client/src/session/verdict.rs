@@ -1,31 +1,31 @@
-//! What a close code tells the client to do.
+//! Maps a close code to the client's reaction.
 
 /// The classes of close codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// Reconnect and resume.
     Resume,
-    /// Reconnect elsewhere, and not at once.
+    /// Reconnect to another server, after a delay.
     Later,
-    /// Another connection of this device took over: do not come back.
+    /// Another connection of this device has taken over. Do not reconnect.
     Replaced,
     /// Get a fresh token, then resume.
     Refresh,
     /// Drop the cursor and start from a snapshot.
     Resync,
-    /// Do not come back.
+    /// Do not reconnect.
     Terminal,
 }
 
 impl Verdict {
-    /// Without a close frame, or with a code of no known class: like 4000.
+    /// A missing close frame, or a code of an unknown class, is treated like 4000.
     pub(super) fn of(code: Option<u16>) -> Self {
         match code {
             Some(4105) => Self::Replaced,
             Some(4100..=4199) => Self::Later,
             Some(4200..=4299) => Self::Refresh,
             Some(4300..=4399) => Self::Resync,
-            // We say hello at once: it was the way there that took too long.
+            // The client sends `hello` immediately, so a hello timeout means that the network was slow.
             Some(4401) => Self::Resume,
             Some(4400..=4499) => Self::Terminal,
             _ => Self::Resume,

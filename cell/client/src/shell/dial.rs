@@ -1,4 +1,5 @@
-//! TCP to a cluster in which a machine may lose its power. It says no goodbye, and for up to a minute a load balancer still leads there.
+//! Opens TCP connections to a cluster in which a machine may lose power. Such a machine does not close its connections,
+//! and a load balancer still routes to it for up to a minute.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,23 +10,24 @@ use futures_util::stream::FuturesUnordered;
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
 use tokio::time::{Instant, timeout_at};
 
-/// From one attempt to the next while none is answered: the least that RFC 8305, section 5, recommends.
+/// The delay between attempts while none has completed: the minimum that RFC 8305, section 5, recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
 
-/// Or this part of the time since the first attempt, if that is more: 12 begin within 2 s, 19 within 10 s. Where one machine of
-/// three is gone, six in a row lead there for one client of 729.
+/// The delay is at least the time since the first attempt divided by this, so 12 attempts start within 2 s and 19
+/// within 10 s. If one machine of three is down, one client in 729 is routed to it six times in a row.
 const WAITED_PER_DELAY: u32 = 4;
 
-/// So many attempts follow a refusal at once.
+/// Up to this many attempts follow a refusal without delay.
 const HASTY_ATTEMPTS: usize = 6;
 
-/// What was sent may go without an acknowledgement of TCP for so long, and so many round trips more: it is sent three times or more
-/// meanwhile. A server that is only busy still acknowledges, because its kernel does that.
+/// Sent data may stay unacknowledged by TCP for this long plus [`ROUND_TRIPS_MAX`] round trips, in which it is
+/// transmitted at least three times. A server that is only busy still acknowledges, because its kernel does that.
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_millis(750);
 const ROUND_TRIPS_MAX: u32 = 16;
 
-/// Connects to whichever machine behind an address answers first. Has no time limit of its own. On Linux and Android the stream fails
-/// about a second after it was written to in vain; elsewhere only a session's pings find that out, after four.
+/// Connects to whichever machine behind an address responds first. It has no timeout of its own. On Linux and Android,
+/// the stream fails about a second after a write that is not acknowledged. Elsewhere, only a session's pings detect
+/// that, after four seconds.
 ///
 /// # Errors
 /// If the name has no address, or every attempt has failed.
@@ -36,14 +38,14 @@ pub async fn dial(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
         Ok((TcpStream::connect(address).await?, began.elapsed()))
     };
     let (stream, round_trip) = first_to_answer(&addresses, attempt).await?;
-    // Frames are collected before they are written, so waiting for more only costs time.
+    // Frames are batched before they are written, so Nagle's algorithm would only add latency.
     stream.set_nodelay(true)?;
     give_up_after(&stream, UNACKNOWLEDGED_MAX + round_trip * ROUND_TRIPS_MAX)?;
     Ok(stream)
 }
 
-/// Attempts overlap, as in Happy Eyeballs (RFC 8305); also those to one address, each of which may lead to another machine.
-/// So a refusal is not the end either: a balancer leads to a process that has died until some probes have failed.
+/// Overlaps attempts, as in Happy Eyeballs (RFC 8305), even to a single address, because each may reach a different
+/// machine. A refusal is not final either: a load balancer routes to a dead process until several probes have failed.
 async fn first_to_answer<T, F>(addresses: &[SocketAddr], attempt: impl Fn(SocketAddr) -> F) -> io::Result<T>
 where
     F: Future<Output = io::Result<T>>,
@@ -84,7 +86,8 @@ mod tests {
     const SILENT: (u64, bool) = (127_000, false);
     const REFUSES: (u64, bool) = (1, false);
 
-    /// Each attempt ends after so many milliseconds, well or not. Says how it ends, when, and after how many attempts.
+    /// Each attempt succeeds or fails after the given milliseconds. Returns the outcome, the elapsed time and the
+    /// number of attempts.
     async fn race(addresses: usize, attempts: &[(u64, bool)]) -> (bool, u128, usize) {
         let (made, began) = (Cell::new(0), Instant::now());
         let attempt = |_| {
@@ -111,7 +114,7 @@ mod tests {
         assert_eq!(race(1, &after(&[SILENT; 6])).await, (true, 630, 7));
         let (is_taken, ms, _) = race(1, &after(&[SILENT; 11])).await;
         assert!(is_taken && ms < 2_000, "{ms}");
-        // Refusals do not end it while an attempt is silent, and do not hurry it for ever.
+        // Refusals do not fail the dial while an attempt is pending, and only the first few skip the delay.
         assert_eq!(race(1, &after(&[&[SILENT][..], &[REFUSES; 7]].concat())).await, (true, 409, 9));
     }
 

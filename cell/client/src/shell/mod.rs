@@ -22,13 +22,13 @@ use crate::updates::Updates;
 pub(crate) use tls::Trust;
 pub(crate) use transfer::Gateway;
 
-/// Requests on their way to the task: one write to the store serves as many sends.
+/// The capacity of the request channel. This many sends can share one write to the store.
 const REQUESTS_LEN: usize = 256;
 
-/// Events on their way to the application; the session holds the rest.
+/// The capacity of the event channel. The session queues the rest.
 const EVENTS_LEN: usize = 16;
 
-/// What handles ask of the task.
+/// A request from a handle to the task.
 #[derive(Debug)]
 pub(crate) enum Request {
     Send {
@@ -37,7 +37,7 @@ pub(crate) enum Request {
         re: Option<Cseq>,
         /// Resolves when the message is in the outbox.
         accepted: oneshot::Sender<Result<MessageId, Error>>,
-        /// Resolves when the server answered.
+        /// Resolves when the server has responded.
         answered: oneshot::Sender<Result<Sent, Error>>,
     },
     Query {
@@ -47,7 +47,7 @@ pub(crate) enum Request {
     Typing {
         conversation: ConversationId,
     },
-    /// A fresh id for a change.
+    /// Creates an ID for a change.
     NewMid {
         made: oneshot::Sender<MessageId>,
     },
@@ -55,7 +55,7 @@ pub(crate) enum Request {
     Features {
         answered: oneshot::Sender<Vec<String>>,
     },
-    /// Where files are transferred.
+    /// The gateway for file transfers.
     Gateway {
         answered: oneshot::Sender<Gateway>,
     },

@@ -1,4 +1,4 @@
-//! Performs what the session says, in its order.
+//! Performs the session's outputs, in order.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::error::Error;
 use crate::session::{Input, Output};
 use crate::store::{Durability, Record};
 
-/// What a goodbye may take.
+/// The time limit for closing a connection gracefully.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Performed {
     Done,
-    /// What was to follow must not happen, but for answers.
+    /// The remaining outputs must be skipped, except for results.
     StoreFailed,
 }
 
@@ -25,7 +25,7 @@ impl Task {
     pub(super) async fn perform_all(&mut self) {
         let mut has_failed = false;
         for output in self.session.take_outputs(self.clock.now()) {
-            // The session has forgotten who waits for an answer that it gave.
+            // The session emits each result only once, so a skipped one would leave its caller waiting.
             if !has_failed || matches!(output, Output::Sent { .. } | Output::Answer { .. }) {
                 has_failed |= self.perform(output).await == Performed::StoreFailed;
             }
@@ -52,7 +52,7 @@ impl Task {
             }
             Output::InOutbox { request, mid } => {
                 if let Some(accepted) = self.accepted.remove(&request) {
-                    // A caller that gave up still has its message in the outbox.
+                    // If the caller has stopped waiting, its message still stays in the outbox.
                     reply(Some(accepted), Ok(mid));
                 }
             }
@@ -69,10 +69,10 @@ impl Task {
         Performed::Done
     }
 
-    /// Nothing that follows may happen before it is kept, so the task waits for the disk.
+    /// Waits for the write, because no later output may be performed before it.
     async fn persist(&mut self, records: Vec<Record>, synced: bool) -> Performed {
         let durability = if synced { Durability::Synced } else { Durability::Lazy };
-        // After a failure the session has stopped, and what it still has to say needs no store.
+        // After a failure the session has stopped, and its remaining outputs need no store.
         let Some(mut store) = self.store.take() else { return Performed::Done };
         let write = move || store.append(&records, durability).map(|()| store);
         let written = if self.store_may_block { tokio::task::spawn_blocking(write).await } else { Ok(write()) };
@@ -89,7 +89,7 @@ impl Task {
     }
 }
 
-/// Says goodbye to the server, which may be gone.
+/// Closes the connection gracefully. The server may be unreachable.
 async fn goodbye(socket: Socket) {
     match timeout(CLOSE_TIME_MAX, socket.close()).await {
         Ok(Ok(())) => {}
@@ -99,7 +99,7 @@ async fn goodbye(socket: Socket) {
 }
 
 fn reply<T>(waiting: Option<oneshot::Sender<Result<T, Error>>>, result: Result<T, Error>) {
-    // Who asked may have stopped waiting.
+    // The caller may have stopped waiting.
     if let Some(waiting) = waiting
         && waiting.send(result).is_err()
     {

@@ -19,12 +19,12 @@ use tokio_util::either::Either;
 use super::dial::dial;
 use super::tls::Trust;
 
-/// A message may carry several frames of a server.
+/// A message from a server may carry several frames.
 const MESSAGE_LEN_MAX: usize = 4 * SERVER_FRAME_LEN_MAX;
 
 type WebSocket = WebSocketStream<Either<TcpStream, Box<TlsStream<TcpStream>>>>;
 
-/// Why there is no connection.
+/// Why a connection could not be established.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("{0} is not a ws:// or wss:// URL with a host")]
@@ -37,7 +37,7 @@ pub(super) enum Error {
     WebSocket(#[from] Box<tungstenite::Error>),
 }
 
-/// What came out of a connection.
+/// An event on a connection.
 #[derive(Debug)]
 pub(super) enum Incoming {
     Text(String),
@@ -80,7 +80,8 @@ impl Socket {
         self.unsent.push_back(text);
     }
 
-    /// Writes while it waits for something to come; cancel-safe. With `reads` false it only writes.
+    /// Waits for the next event, and writes queued messages meanwhile. If `reads` is false, it only writes.
+    /// Cancel-safe.
     pub(super) async fn next(&mut self, reads: bool) -> Incoming {
         let Self { sink, stream, unsent, is_unflushed } = self;
         let write = async {
@@ -100,14 +101,14 @@ impl Socket {
                         let code = frame.map(|frame| u16::from(frame.code));
                         return Incoming::Closed { code, why: "the server closed the connection".into() };
                     }
-                    // Pings are answered below us; a server sends no binary messages.
+                    // The WebSocket library answers pings, and servers send no binary messages.
                     Some(Ok(_)) => {}
                     Some(Err(error)) => return lost(&error),
                     None => return Incoming::Closed { code: None, why: "the connection was closed".into() },
                 }
             }
         };
-        // Reading first: what a server said before it went, its close code above all, is not to be lost to a failed write.
+        // Reads come first, so that a failed write does not hide the server's last frames, especially its close code.
         tokio::select! {
             biased;
             incoming = read => incoming,
@@ -115,7 +116,7 @@ impl Socket {
         }
     }
 
-    /// Writes what is left and says goodbye.
+    /// Writes the remaining messages and sends a close frame.
     pub(super) async fn close(mut self) -> Result<(), Box<tungstenite::Error>> {
         write(Pin::new(&mut self.sink), &mut self.unsent, &mut self.is_unflushed).await.map_err(Box::new)?;
         futures_util::SinkExt::close(&mut self.sink).await.map_err(Box::new)

@@ -1,4 +1,4 @@
-//! What is left of the task once its session has stopped: the last events, and a clear answer to whoever asks.
+//! The task after its session has stopped. It delivers the last events and fails new requests with the reason.
 
 use tokio::sync::mpsc;
 
@@ -6,13 +6,13 @@ use super::Request;
 use super::task::Task;
 
 impl Task {
-    /// Runs until all handles are gone and the application has the last events.
+    /// Runs until all handles are dropped and the application has received the last events.
     pub(super) async fn run_stopped(mut self) {
         self.answer_closed();
         let mut has_clients = true;
         while has_clients || (self.is_heard && self.session.has_event()) {
             if self.is_heard && !self.session.has_event() {
-                // The application's stream ends; a closed sender in its place sends nothing.
+                // Replacing the sender with a closed one ends the application's stream.
                 (self.events, _) = mpsc::channel(1);
                 self.is_heard = false;
             }
@@ -27,7 +27,7 @@ impl Task {
         }
     }
 
-    /// Hands one event over, or gives a request.
+    /// Emits one event, or returns the next request.
     async fn next_request(&mut self, has_clients: &mut bool) -> Option<Request> {
         let has_event = self.is_heard && self.session.has_event();
         tokio::select! {
@@ -47,7 +47,7 @@ impl Task {
 
     fn answer_closed(&mut self) {
         for done in std::mem::take(&mut self.closed) {
-            // Who asked may have stopped waiting.
+            // The caller may have stopped waiting.
             done.send(()).unwrap_or_default();
         }
     }

@@ -1,4 +1,4 @@
-//! The task: feeds the session what happens.
+//! The task that feeds requests, socket events and timers to the session.
 
 use std::collections::HashMap;
 use std::future::{Future, pending};
@@ -20,13 +20,13 @@ use crate::store::Store;
 use crate::token::{TokenFuture, TokenProvider};
 use crate::update::Update;
 
-/// Requests that one write to the store serves.
+/// The maximum number of requests that share one write to the store.
 const REQUESTS_AT_ONCE: usize = 256;
 
-/// Owns everything; nobody else touches the session.
+/// The sole owner of the session, its store and its socket.
 pub(super) struct Task {
     pub(super) session: Session,
-    /// Absent while it writes, and after it failed.
+    /// `None` during a write, and after the store has failed.
     pub(super) store: Option<Box<dyn Store>>,
     pub(super) store_may_block: bool,
     pub(super) tokens: TokenProvider,
@@ -52,7 +52,7 @@ pub(super) enum Link {
     Open(Box<Socket>),
 }
 
-/// Something happened.
+/// The reason for which the task woke up.
 enum Wake {
     Request(Option<Request>),
     Connected(Result<Socket, socket::Error>),
@@ -60,7 +60,7 @@ enum Wake {
     Token(Result<String, String>),
     Taken,
     Deadline,
-    /// An event was handed over.
+    /// An event was passed to the application's stream.
     Handed,
     /// The application dropped its stream of events.
     Unheard,
@@ -98,7 +98,7 @@ impl Task {
         }
     }
 
-    /// Runs until the session has stopped and nobody holds a handle any more.
+    /// Runs until the session has stopped and all handles are dropped.
     pub(super) async fn run(mut self) {
         while !self.session.is_stopped() {
             self.perform_all().await;
@@ -181,7 +181,7 @@ impl Task {
         }
     }
 
-    /// What was taken until now is acked with it.
+    /// Closes the session, after reporting the events taken so far so that they are acked.
     fn close(&mut self) {
         self.note_taken();
         self.session.handle(self.clock.now(), Input::Close);
@@ -232,7 +232,7 @@ impl Task {
     }
 }
 
-/// An error with its causes, for people.
+/// Formats an error with its chain of causes.
 pub(super) fn causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -12,16 +12,16 @@ use tokio::task::spawn_blocking;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-/// Whose certificates are believed.
+/// The trusted root certificates.
 #[derive(Debug, Clone)]
 pub(crate) enum Trust {
-    /// The authorities of this machine.
+    /// The system's root certificates.
     Machine,
     Given(Arc<ClientConfig>),
 }
 
 impl Trust {
-    /// In these authorities alone. The error says why the text names none.
+    /// Trusts only this CA bundle. The error explains why it is invalid or empty.
     pub(crate) fn from_pem(pem: &[u8]) -> Result<Self, String> {
         let mut roots = RootCertStore::empty();
         for certificate in CertificateDer::pem_slice_iter(pem) {
@@ -30,9 +30,9 @@ impl Trust {
         if roots.is_empty() { Err("no `BEGIN CERTIFICATE` block found".into()) } else { Ok(Self::Given(config(roots))) }
     }
 
-    /// The handshake, with a host as a URL spells it.
+    /// Performs the handshake. `host` is in URL form, so an IPv6 address has brackets.
     pub(super) async fn secure(self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        /// Some hundred files: read once for all clients of a process.
+        /// Loading reads a few hundred files, so all clients of a process share the result.
         static MACHINE: OnceCell<Arc<ClientConfig>> = OnceCell::const_new();
         let config = match self {
             Self::Machine => MACHINE.get_or_try_init(|| spawn_blocking(|| config(machine_roots()))).await?.clone(),

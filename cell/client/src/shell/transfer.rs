@@ -32,7 +32,7 @@ const STALL_TIME_MAX: Duration = Duration::from_secs(60);
 /// Bytes read from the source at a time, and so between two progress reports.
 const CHUNK_LEN: usize = 64 * 1024;
 
-/// Of a response that is not a file: a few fields of JSON, or a proxy's error page.
+/// The size limit of a response that is not a file: a few fields of JSON, or a proxy's error page.
 const DOCUMENT_LEN_MAX: usize = 64 * 1024;
 
 /// The server of the session's latest connection.

@@ -1,6 +1,6 @@
-//! A store in one file: a line for each record, appended; rewritten when most of it is history.
+//! A store in one append-only file, with a line per record. The file is compacted when most of it is obsolete.
 //!
-//! Line: 16 hexadecimal digits of XXH3-64 over the rest, a space, the record as JSON, LF.
+//! A line consists of 16 hexadecimal digits of XXH3-64 over the JSON, a space, the record as JSON, and LF.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
@@ -11,13 +11,13 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::record::RecordWire;
 use super::{Durability, Error, Record, Saved, Store};
 
-/// Bytes of history that are always tolerated, so that a small outbox is not rewritten at every answer.
+/// This many obsolete bytes are always tolerated, so that a small outbox is not rewritten after every response.
 const HISTORY_LEN_MIN: usize = 64 * 1024;
 
-/// How many times the size of what is alive the file may grow to: a rewrite then costs a fraction of the appends.
+/// The file may grow to this multiple of its compacted size, so that a rewrite costs a fraction of the appends.
 const GROWTH_MAX: usize = 4;
 
-/// Characters of the checksum and the space behind it.
+/// The length of the checksum and the following space.
 const CHECKSUM_LEN: usize = 17;
 
 /// One client's state in one file.
@@ -25,7 +25,7 @@ const CHECKSUM_LEN: usize = 17;
 pub struct FileStore {
     path: PathBuf,
     file: File,
-    /// Held for its lock, which ends with the process.
+    /// Held for its lock, which is released when the process exits.
     lock: File,
     saved: Saved,
     len: usize,
@@ -34,10 +34,11 @@ pub struct FileStore {
 }
 
 impl FileStore {
-    /// Opens or creates the file. What a crash left half-written at its end is dropped: it was never acted upon.
+    /// Opens or creates the file. A record that a crash left half-written at the end is dropped, which is safe because
+    /// the client never acted on it.
     ///
     /// # Errors
-    /// When the file cannot be read and written, or another client has it open.
+    /// If the file cannot be read and written, or another client has it open.
     pub fn open(path: impl Into<PathBuf>) -> Result<Self, Error> {
         let path = path.into();
         let at = |source| Error::Io { path: path.display().to_string(), source };
@@ -48,13 +49,14 @@ impl FileStore {
             Err(TryLockError::Error(source)) => return Err(at(source)),
         }
         let saved = read(&path).map_err(at)?;
-        // Written anew, the file ends with a whole line, so that what is appended is never part of a torn one.
+        // After a rewrite the file ends with a whole line, so an appended record never continues a torn one.
         let (file, len) = rewrite(&path, &saved).map_err(at)?;
         Ok(Self { path, file, lock, saved, len, compact_len: len })
     }
 
     fn try_append(&mut self, records: &[Record], durability: Durability) -> io::Result<()> {
-        // First: if it failed afterwards, a send would be refused and yet go out at the next start.
+        // Compact first. If it failed after the append, a send would be reported as failed but still be sent by the
+        // next run.
         if self.len > self.compact_len * GROWTH_MAX + HISTORY_LEN_MIN {
             (self.file, self.len) = rewrite(&self.path, &self.saved)?;
             self.compact_len = self.len;
@@ -71,7 +73,7 @@ impl FileStore {
 }
 
 impl Drop for FileStore {
-    /// Closing the file is not enough: a child that the application is just starting has it open too.
+    /// Closing the file is not enough, because a child process that is being spawned has it open too.
     fn drop(&mut self) {
         if let Err(error) = self.lock.unlock() {
             tracing::warn!(%error, path = %self.path.display(), "failed to unlock the outbox");
@@ -90,8 +92,8 @@ impl Store for FileStore {
     }
 }
 
-/// Adds up every whole line. A broken one is skipped, not the end: un-synced pages reach the disk in any order, and a
-/// removal that is lost only costs a repeat.
+/// Applies every intact line. A corrupt line is skipped and does not end the file: unsynced pages reach the disk in any
+/// order, and a lost removal only causes a retry.
 fn read(path: &Path) -> io::Result<Saved> {
     let mut bytes = Vec::new();
     match File::open(path) {
@@ -113,7 +115,7 @@ fn read(path: &Path) -> io::Result<Saved> {
     Ok(saved)
 }
 
-/// Replaces the file in one step: a crash leaves the old one or the new one.
+/// Replaces the file atomically: a crash leaves the old one or the new one.
 fn rewrite(path: &Path, saved: &Saved) -> io::Result<(File, usize)> {
     let lines = to_lines(&saved.to_records())?;
     let new_path = beside(path, "new");
@@ -226,12 +228,13 @@ mod tests {
         let path = folder.path().join("outbox");
         let lines = to_lines(&[send(1), send(2)]).unwrap();
         let first_len = to_lines(&[send(1)]).unwrap().len();
-        // Every place near an end of a line, some of the rest: each costs a few writes to the disk.
+        // Test every offset near a line boundary but only a sample of the others, because each costs several disk
+        // writes.
         let near_an_end = |at: usize| [0, first_len, lines.len()].iter().any(|end| at.abs_diff(*end) < 4);
         for torn in (0..lines.len()).filter(|at| at % 11 == 0 || near_an_end(*at)) {
             std::fs::write(&path, &lines[..torn]).unwrap();
             let mut store = FileStore::open(&path).unwrap();
-            // A line whose LF alone is missing is whole.
+            // A line that lacks only its LF is intact.
             let whole = usize::from(torn + 1 >= first_len) + usize::from(torn + 1 >= lines.len());
             assert_eq!(mids(&store).len(), whole, "torn at {torn}");
             store.append(&[send(3)], Durability::Synced).unwrap();

@@ -1,15 +1,15 @@
-//! A store that lasts as long as its process.
+//! An in-memory store.
 
 use super::{Durability, Error, Record, Saved, Store};
 
-/// Keeps nothing over a restart: for tests, and for clients whose unanswered sends may die with them.
+/// A store that does not survive a restart. Use it in tests, and if unacknowledged sends may be lost with the process.
 #[derive(Debug, Default)]
 pub struct MemoryStore {
     saved: Saved,
 }
 
 impl MemoryStore {
-    /// A store that holds this already.
+    /// Creates a store with this initial state.
     pub fn with(saved: Saved) -> Self {
         Self { saved }
     }

@@ -1,6 +1,6 @@
-//! What a client keeps over restarts: the unanswered sends, whose they are, and optionally the cursor.
+//! The state that a client persists across restarts: the unacknowledged sends, their user, and optionally the cursor.
 //!
-//! Stores take records and give back the state that these add up to.
+//! A store appends records, and returns the state that results from applying them.
 
 mod file;
 mod memory;
@@ -10,37 +10,37 @@ pub use file::FileStore;
 pub use memory::MemoryStore;
 pub use record::{GroupPlace, Record, Saved, SavedSend};
 
-/// Why a store failed. A client whose store fails stops: what is not durable may not be sent.
+/// Why a store failed. The client then stops, because it may only send messages that are durable.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to read or write {path}")]
     Io { path: String, source: std::io::Error },
-    /// Another process writes there; two would send each other's messages.
+    /// Another client has the file open. If both used it, they would send each other's messages.
     #[error("{path} is in use by another client")]
     InUse { path: String },
 }
 
-/// Whether a write may be lost with the machine's power.
+/// Whether a write must survive a power failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
     /// On disk when the call returns.
     Synced,
-    /// May be lost with the power: harmless for what is only removed, which a repeat would find again.
+    /// May be lost in a power failure. For a removal that is harmless, because it only causes a retry.
     Lazy,
 }
 
-/// Where a client keeps its state.
+/// Persistent storage for a client's state.
 pub trait Store: Send {
-    /// The state as of now.
+    /// Returns the current state.
     fn load(&self) -> Saved;
 
-    /// Adds records, in order.
+    /// Appends records, in order.
     ///
     /// # Errors
-    /// When the records are not surely kept; the client then stops.
+    /// If the records may not have been stored. The client then stops.
     fn append(&mut self, records: &[Record], durability: Durability) -> Result<(), Error>;
 
-    /// Whether [`Self::append`] may wait for a disk, and so must not run on a thread that serves others.
+    /// Whether [`Self::append`] may block on a disk, and therefore must not run on an async worker thread.
     fn may_block(&self) -> bool {
         true
     }

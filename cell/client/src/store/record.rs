@@ -1,4 +1,4 @@
-//! The records of a store, and the state that they add up to.
+//! The records of a store, and the state that results from applying them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,35 +8,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::target::SendTarget;
 
-/// One change of what a client keeps.
+/// One change to a client's persistent state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
-    /// Whose outbox this is.
+    /// The user who owns this outbox.
     User(UserId),
-    /// Entered the outbox.
+    /// A send entered the outbox.
     Send(SavedSend),
-    /// Went out for the first time.
+    /// A send was transmitted for the first time.
     Tried { mid: MessageId, at: Timestamp },
-    /// Answered or given up: left the outbox.
+    /// A send succeeded or failed permanently, and left the outbox.
     Done(MessageId),
-    /// The application has everything up to here.
+    /// The application has taken all events up to this cursor.
     Cursor(Resume),
-    /// So far has the application taken these groups.
+    /// The application has taken these groups' messages up to these positions.
     Groups(Vec<(ConversationId, GroupPlace)>),
-    /// History was rewritten: what was known of groups is void.
+    /// History was rewritten, which invalidates all group positions.
     NoGroups,
-    /// A group has messages up to here, and could not give them when it told of it; zero: it owes none any more.
+    /// A group has announced messages up to this `cseq` that could not be pulled. Zero cancels that.
     Owed(ConversationId, Cseq),
-    /// When the last snapshot was made, if it left conversations out.
+    /// The time of the last snapshot, if it left conversations out.
     LeftOut(Option<Timestamp>),
 }
 
 impl Record {
-    /// Whether it must be on disk before anything that follows from it may happen.
+    /// Whether the record must be on disk before the client acts on it.
     pub(crate) fn must_be_synced(&self) -> bool {
         match self {
             Self::User(_) | Self::Send(_) | Self::Tried { .. } => true,
-            // Lost, they cost a repeat that the server or the client recognises.
+            // Losing one of these only causes a duplicate, which the server or the client recognizes.
             Self::Done(_) | Self::Cursor(_) | Self::Groups(_) | Self::NoGroups | Self::Owed(..) | Self::LeftOut(_) => {
                 false
             }
@@ -44,56 +44,58 @@ impl Record {
     }
 }
 
-/// An unanswered send.
+/// An unacknowledged send.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedSend {
     pub mid: MessageId,
     pub to: SendTarget,
     /// JSON that a store must keep byte for byte. It includes the IDs of the message's files, if there are any.
     pub body: Body,
-    /// The message that this one answers.
+    /// The message that this one replies to.
     pub re: Option<Cseq>,
-    /// When it first went out; `None`: never yet.
+    /// The time of the first attempt, or `None` before it.
     pub tried: Option<Timestamp>,
 }
 
-/// A place in a group: everything up to it was taken.
+/// A position in a group, up to which the application has taken everything.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GroupPlace {
     pub cseq: Cseq,
-    /// Zero if it is not known; it is never below `cseq`.
+    /// Zero if unknown, and otherwise never below `cseq`.
     pub eseq: Eseq,
 }
 
 impl GroupPlace {
-    /// The later of both.
+    /// The later of the two positions.
     #[must_use]
     pub fn max(self, other: Self) -> Self {
         Self { cseq: self.cseq.max(other.cseq), eseq: self.eseq.max(other.eseq) }
     }
 
-    /// The last event that was surely shown. Every message is an event, so its number is never above its event's.
+    /// The last event that is known to have been emitted. Every message is an event, so its `cseq` never exceeds its
+    /// `eseq`.
     pub(crate) fn known_eseq(self) -> Eseq {
         self.eseq.max(Eseq::new(self.cseq.get()))
     }
 }
 
-/// The state that records add up to.
+/// The state that results from applying records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Saved {
     pub user: Option<UserId>,
     pub cursor: Option<Resume>,
     pub groups: BTreeMap<ConversationId, GroupPlace>,
-    /// Groups that are to be asked at the next start, and up to where they had messages.
+    /// Groups that the next run must pull, each with its highest announced `cseq`.
     pub owed: BTreeMap<ConversationId, Cseq>,
-    /// A group that is not among those begins with what was said since then.
+    /// The time of the last snapshot, if it left conversations out. A group that is not in `groups` starts with the
+    /// messages since then.
     pub left_out_since: Option<Timestamp>,
-    /// In the order in which they are to be sent.
+    /// In the order in which they must be sent.
     pub sends: VecDeque<SavedSend>,
 }
 
 impl Saved {
-    /// Takes one record in.
+    /// Applies one record.
     pub fn apply(&mut self, record: &Record) {
         match record {
             Record::User(user) => self.user = Some(user.clone()),
@@ -125,13 +127,13 @@ impl Saved {
         }
     }
 
-    /// A group owes nothing of what was taken.
+    /// Removes the groups from `owed` whose announced messages have all been taken.
     fn settle(&mut self) {
         let groups = &self.groups;
         self.owed.retain(|group, cseq| groups.get(group).copied().unwrap_or_default().cseq < *cseq);
     }
 
-    /// The fewest records that add up to this state.
+    /// The fewest records that produce this state.
     pub fn to_records(&self) -> Vec<Record> {
         let user = self.user.iter().cloned().map(Record::User);
         let cursor = self.cursor.iter().cloned().map(Record::Cursor);
@@ -156,7 +158,7 @@ pub(super) struct RecordWire<'a> {
     no_groups: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     owed: Option<(ConversationId, Cseq)>,
-    /// In a list, because `null` reads as a field that is not there.
+    /// Wrapped in an array, because `null` would read as an absent field.
     #[serde(skip_serializing_if = "Option::is_none")]
     left_out: Option<[Option<Timestamp>; 1]>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -179,7 +181,7 @@ struct SendWire<'a> {
 }
 
 impl<'a> RecordWire<'a> {
-    /// `None` for a body that is no JSON, which no checked body is.
+    /// Returns `None` if the body is not JSON, which cannot happen for a validated body.
     pub(super) fn new(record: &'a Record) -> Option<Self> {
         let mut wire = Self::default();
         match record {

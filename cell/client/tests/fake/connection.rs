@@ -16,7 +16,7 @@ use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 
 use super::{Fake, World, user};
 
-/// Unacked events, as a real server would have them.
+/// The flow-control window for unacked events, as in a real server.
 const WINDOW: u64 = 64;
 
 struct Connection {
@@ -25,7 +25,7 @@ struct Connection {
     pushed: Option<Useq>,
     acked: Useq,
     is_live: bool,
-    /// Frames, in either direction, until the connection dies.
+    /// The number of frames, in either direction, until the connection drops.
     frames_left: Option<u32>,
     out: VecDeque<ServerFrame>,
 }
@@ -76,7 +76,7 @@ pub(super) async fn serve(fake: Fake, stream: TcpStream) {
 }
 
 impl Connection {
-    /// False when the connection dies now.
+    /// Counts a frame. Returns false if the connection must drop now.
     fn count(&mut self) -> bool {
         match &mut self.frames_left {
             Some(0) => false,
@@ -122,7 +122,7 @@ impl Connection {
         }
     }
 
-    /// False when the connection dies now.
+    /// Handles a frame. Returns false if the connection must drop now.
     fn read(&mut self, line: &str) -> bool {
         if !self.count() {
             return false;

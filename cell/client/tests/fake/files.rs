@@ -1,4 +1,4 @@
-//! The fake server's HTTP side: one file, which a test can have refused, redirected or cut short.
+//! The fake server's HTTP side. It has one file, and a test can make it refuse, redirect or truncate a response.
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -9,7 +9,7 @@ pub(super) const PATH: &str = "/v1/files/one?sig=abc";
 
 #[derive(Debug, Default)]
 pub(crate) struct Files {
-    /// Of the latest complete upload.
+    /// The content of the latest complete upload.
     pub bytes: Vec<u8>,
     /// Each replaces the response to one request, the last one first.
     pub responses: Vec<String>,

@@ -7,15 +7,15 @@ use cell_protocol::{Answer, Command};
 
 use super::user;
 
-/// Members of a page.
+/// The number of members per page.
 const PAGE: usize = 2;
 
-/// Each with its members in the order in which they came.
+/// Each group with its members, in the order in which they joined.
 #[derive(Debug, Default)]
 pub(crate) struct Groups(pub BTreeMap<ConversationId, Vec<UserId>>);
 
 impl Groups {
-    /// Answers everything but sends.
+    /// Handles every command except sends.
     pub(super) fn answer(&mut self, command: Command) -> Result<Answer, ErrorCode> {
         let conversation = match &command {
             Command::MakeGroup { mid, .. } => ConversationId::group(&user("alice"), *mid),

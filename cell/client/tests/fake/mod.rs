@@ -1,5 +1,5 @@
-//! A server with one user, scripted over a loopback WebSocket: it keeps the protocol's promises about `mid`, `after` and
-//! the mailbox, and breaks everything that the protocol allows to break.
+//! A scripted server with one user, on a loopback WebSocket. It keeps the protocol's guarantees about `mid`, `after`
+//! and the mailbox, and injects every fault that the protocol allows.
 
 mod connection;
 mod content;
@@ -16,24 +16,24 @@ use rand::{RngExt, SeedableRng};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-/// What goes wrong.
+/// The faults to inject.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Faults {
-    /// Connections that end after a random number of frames; those behind them live.
+    /// The number of connections that drop after a random number of frames. Later connections stay open.
     pub drops: u32,
-    /// One send in so many is refused with 503, or applied without an answer; 0: none.
+    /// One in this many sends is refused with 503. 0 disables it.
     pub refuse_one_in: u32,
-    /// One event in so many is sent twice; 0: none.
+    /// One in this many events is sent twice. 0 disables it.
     pub repeat_one_in: u32,
-    /// Bob answers one of Alice's messages in so many; 0: none.
+    /// Bob replies to one in this many of Alice's messages. 0 disables it.
     pub bob_answers_one_in: u64,
 }
 
-/// What the server knows.
+/// The state of the fake server.
 #[derive(Debug)]
 pub(crate) struct World {
     pub mailbox: Vec<Event>,
-    /// Of the one conversation.
+    /// The messages of the only conversation.
     pub messages: Vec<MessageView>,
     pub groups: groups::Groups,
     pub files: files::Files,
@@ -44,7 +44,7 @@ pub(crate) struct World {
     pub acked: Useq,
     /// Close code for each connection once it is live.
     pub close_live_with: Option<u16>,
-    /// Rules of the protocol that the client broke.
+    /// The client's violations of the protocol.
     pub broken: Vec<String>,
     drops_left: u32,
     from_alice: u64,
@@ -100,7 +100,7 @@ impl Fake {
         self.world.lock().unwrap()
     }
 
-    /// Bob says something.
+    /// Stores a message from Bob.
     pub(crate) fn bob_says(&self, text: &str) {
         self.world().store("bob", MessageId::from_u128(rand::random()), cell_client::to_body(text).unwrap());
         self.changed.send_replace(());
@@ -112,7 +112,7 @@ impl Fake {
         self.changed.send_replace(());
     }
 
-    /// Waits until the server is in a state.
+    /// Waits until the server's state satisfies `condition`.
     pub(crate) async fn until(&self, is_so: impl Fn(&World) -> bool) {
         let mut changed = self.changed.subscribe();
         while !is_so(&self.world()) {

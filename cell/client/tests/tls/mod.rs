@@ -1,4 +1,4 @@
-//! The same server behind TLS.
+//! Tests the client against the fake server behind TLS.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::fake::{Fake, user};
 use crate::{NO_FAULTS, messages, next};
 
-/// Shows a certificate for this name. Returns its URL, and the certificate as PEM.
+/// Starts a TLS proxy with a certificate for `name`. Returns its URL, and the certificate as PEM.
 async fn in_front_of(fake: &Fake, name: &str) -> (String, String) {
     let CertifiedKey { cert, signing_key } = generate_simple_self_signed([name.to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(signing_key.serialize_der()).unwrap();

@@ -1,4 +1,4 @@
-//! Acks and signs of life.
+//! Tests of acks, keepalives and pings.
 
 use super::*;
 
@@ -120,7 +120,7 @@ fn a_server_that_does_not_answer_is_asked_whether_it_is_there_and_then_left() {
     assert_eq!(pings(&mut rig), Vec::<u32>::new());
     rig.pass(Duration::from_millis(1));
     assert_eq!(pings(&mut rig), [2]);
-    // A cell without a leader takes its time; its gateway is there.
+    // A cell without a leader responds slowly, but its gateway is alive.
     rig.pass(Duration::from_millis(2_900));
     rig.server([ServerFrame::Answer { id: 2, answer: Answer::Pong { now: rig.now.unix } }]);
     rig.pass(Duration::from_secs(1));

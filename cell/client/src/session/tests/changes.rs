@@ -1,4 +1,4 @@
-//! Changes of a conversation, and its messages: which wait for which.
+//! Tests of the order between a conversation's changes and its messages.
 
 use cell_types::{MemberRole, Ttl};
 
@@ -22,7 +22,7 @@ fn remove(rig: &mut Rig, request: RequestId) {
     rig.input(Input::Query { request, command: Command::RemoveMembers { mid, conversation: Ok(team()), users } });
 }
 
-/// Answers what goes out, round by round, until nothing does: the commands of each round.
+/// Responds to all commands, round by round, until the session sends no more. Returns the commands of each round.
 fn rounds(rig: &mut Rig) -> Vec<String> {
     let mut rounds = Vec::new();
     loop {

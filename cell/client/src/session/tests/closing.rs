@@ -1,4 +1,4 @@
-//! The end of connections: close codes, back-off, goaway.
+//! Tests of how connections end: close codes, backoff and `goaway`.
 
 use super::*;
 use crate::error::StopReason;

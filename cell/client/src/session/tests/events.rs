@@ -1,4 +1,4 @@
-//! The mailbox: order, gaps, repeats.
+//! Tests of mailbox events: order, gaps and duplicates.
 
 use super::*;
 use crate::session::feed::FEED_LEN_MAX;

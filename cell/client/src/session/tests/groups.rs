@@ -1,4 +1,5 @@
-//! Groups: what a head tells of is asked for, shown once and in order, and acked when it was taken.
+//! Tests of large groups: the messages that a head announces are pulled, emitted once and in order, and acked when
+//! taken.
 
 use cell_protocol::{ConversationView, Page, PageMore};
 use cell_types::{ConversationKind, Eseq, MemberChange, MemberRole};
@@ -19,7 +20,7 @@ fn said(group: ConversationId, cseq: u64) -> MessageView {
     MessageView { conversation: group, ..message("bob", cseq, cseq.into()) }
 }
 
-/// The first group, in which so many messages were sent.
+/// The first group, with `head` messages.
 fn team(head: u64) -> ConversationView {
     ConversationView {
         id: group(1),
@@ -42,7 +43,7 @@ fn page(id: u32, group: ConversationId, cseqs: std::ops::RangeInclusive<u64>, mo
     ServerFrame::Answer { id, answer: Answer::Page { conversation: group, messages, more } }
 }
 
-/// What was asked for since the last look: the command's id, the group, the event after which it goes on.
+/// The pulls since the last call, each as the command's ID, the group, and the event after which it starts.
 fn pulls(rig: &mut Rig) -> Vec<(u32, ConversationId, u64)> {
     let pull = |frame: &ClientFrame| match &frame.message {
         ClientMessage::Command {
@@ -57,7 +58,7 @@ fn pulls(rig: &mut Rig) -> Vec<(u32, ConversationId, u64)> {
     std::mem::take(&mut rig.frames).iter().filter_map(pull).collect()
 }
 
-/// Live, and has shown everything of the first group up to message 4, which was event 6.
+/// A live session that has emitted the first group's messages up to number 4, which was event 6.
 fn reader() -> Rig {
     let mut rig = Rig::live(9);
     rig.server([head(10, group(1), 4, 6)]);
@@ -69,7 +70,7 @@ fn reader() -> Rig {
     rig
 }
 
-/// The group tells of messages 5 and 6, and refuses them.
+/// The group announces messages 5 and 6, and the pull is refused.
 fn refused(code: ErrorCode, retry_ms: Option<u64>) -> Rig {
     let mut rig = reader();
     rig.server([head(11, group(1), 6, 8)]);
@@ -78,13 +79,13 @@ fn refused(code: ErrorCode, retry_ms: Option<u64>) -> Rig {
     rig
 }
 
-/// What the store has after this run.
+/// The store's state after this run.
 fn saved(rig: &Rig, mut before: Saved) -> Saved {
     rig.records.iter().for_each(|record| before.apply(record));
     before
 }
 
-/// The next run, which has missed nothing.
+/// Starts the next run, with no missed events.
 fn restart(saved: &Saved) -> Rig {
     let mut next = Rig::with(saved.clone(), |_| {});
     next.connect();
@@ -438,7 +439,8 @@ fn changes_of_membership_are_told() {
     assert_eq!((*conversation, of, *role), (group(1), &user("bob"), Some(MemberRole::Admin)));
 }
 
-/// The snapshot, made at 10 s, left the first group out. Now that tells of 300 messages, and is asked for its last 200 events.
+/// The snapshot, made at 10 s, left the first group out. A head then announces 300 messages, and the session pulls the
+/// last 200 events.
 fn left_out() -> Rig {
     let mut rig = Rig::new();
     rig.connect();
@@ -452,7 +454,7 @@ fn left_out() -> Rig {
     rig
 }
 
-/// Of the first group, whose messages after the seventh were said since that snapshot.
+/// A page of the first group, whose messages after the seventh were sent since that snapshot.
 fn page_around_snapshot(id: u32, cseqs: impl Iterator<Item = u64>, eseq: u64) -> ServerFrame {
     let ts = |cseq| Timestamp::from_millis(if cseq > 7 { 11_000 } else { 1_000 });
     let messages = cseqs.map(|cseq| MessageView { ts: ts(cseq), ..said(group(1), cseq) }).collect();

@@ -1,4 +1,4 @@
-//! The session as data: what goes in, what comes out, rule by rule.
+//! Tests of the session as a state machine: inputs and the expected outputs, rule by rule.
 
 mod acks;
 mod changes;
@@ -31,12 +31,12 @@ use crate::target::SendTarget;
 const HEARTBEAT_MS: u64 = 25_000;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A session, a clock and what came out since the last look.
+/// A session with a clock, and its recorded outputs.
 struct Rig {
     session: Session,
     now: Now,
     frames: Vec<ClientFrame>,
-    /// Text messages that the frames came in.
+    /// The number of text messages that carried the frames.
     messages: usize,
     records: Vec<Record>,
     connects: Vec<String>,
@@ -72,7 +72,7 @@ impl Rig {
         }
     }
 
-    /// Live, with an empty mailbox that was at this entry.
+    /// A live session whose mailbox is empty and at this position.
     fn live(at: u64) -> Self {
         let mut rig = Self::new();
         rig.connect();
@@ -114,7 +114,7 @@ impl Rig {
         self.input(Input::Text(String::from_utf8(text).unwrap()));
     }
 
-    /// Lets time pass and the session act on it, deadline by deadline.
+    /// Advances the clock, and ticks the session at each deadline on the way.
     fn pass(&mut self, time: Duration) {
         let end = self.now.elapsed + time;
         while self.session.deadline().is_some_and(|deadline| deadline <= end) {
@@ -134,7 +134,7 @@ impl Rig {
         self.now = Now { elapsed: self.now.elapsed + step, unix: self.now.unix.plus(step) };
     }
 
-    /// Up to `hello`.
+    /// Connects, up to and including `hello`.
     fn connect(&mut self) {
         let (connects, fetches) = (self.connects.len(), self.token_fetches);
         while (self.connects.len(), self.token_fetches) == (connects, fetches) {
@@ -151,7 +151,7 @@ impl Rig {
         self.server([welcome("k1", Some(WhyFresh::New)), snapshot(at), live(at)]);
     }
 
-    /// On the next connection, with nothing missed.
+    /// Connects again and goes live, with no missed events.
     fn reconnect(&mut self, at: u64) {
         self.connect();
         self.server([welcome("k1", None), live(at)]);
@@ -162,7 +162,7 @@ impl Rig {
         self.input(Input::Closed { code: code.into(), why: "test".into() });
     }
 
-    /// Hands all events over, without taking them.
+    /// Emits all events without taking them.
     #[expect(deprecated, reason = "reading through the old entry point tests it together with the current one")]
     fn hand_over(&mut self) -> Vec<ClientEvent> {
         std::iter::from_fn(|| self.session.next_event()).collect()
@@ -187,7 +187,7 @@ impl Rig {
         self.in_outbox.iter().find(|(id, _)| *id == request).expect("it is in the outbox").1
     }
 
-    /// The sends that went out since the last look, as (id, request, request named as `after`).
+    /// The sends transmitted since the last call, as (id, request, request named as `after`).
     fn sends(&mut self) -> Vec<(u32, RequestId, Option<RequestId>)> {
         let request = |mid: MessageId| self.in_outbox.iter().find(|(_, it)| *it == mid).expect("ours").0;
         let frames = std::mem::take(&mut self.frames);

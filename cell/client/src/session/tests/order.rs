@@ -1,4 +1,4 @@
-//! The order of sends to one target, through every refusal.
+//! Tests that the sends to one target stay in order despite refusals.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The outbox: kept before sent, sent until answered.
+//! Tests of the outbox: a send is persisted before it is transmitted, and retried until it completes.
 
 use super::*;
 use crate::error::SendFailure;

@@ -1,4 +1,4 @@
-//! Queries: asked until answered, for a limited time.
+//! Tests of queries, which are retried until they complete or time out.
 
 use super::*;
 use crate::session::QUERIES_MAX;
