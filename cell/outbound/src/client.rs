@@ -28,7 +28,7 @@ use crate::error::{Error, with_causes};
 use crate::proxy::Proxies;
 use crate::{redirect, tls};
 
-/// Covers DNS, the tunnel and TLS. The pool continues to open a connection after its request has found another one.
+/// Covers DNS, the tunnel and TLS. The pool keeps opening a connection even after its request has obtained another one.
 const OPEN_WITHIN: Duration = Duration::from_secs(10);
 
 /// Pings find a dead HTTP/2 connection before requests are lost on it.
@@ -53,9 +53,9 @@ pub type ResponseChunks = BoxStream<'static, Result<Bytes, Error>>;
 /// The bounds of one call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// From the call to the last byte of the response.
+    /// The time from the call to the last byte of the response.
     pub timeout: Duration,
-    /// Bytes of the response's body.
+    /// The maximum size of the response body, in bytes.
     pub response_len_max: usize,
 }
 
@@ -74,7 +74,7 @@ impl Client {
         Self::with(tls::trusted_roots(purpose), Proxies::from_env())
     }
 
-    /// Takes nothing from the environment.
+    /// Like [`Self::new`], but reads nothing from the environment.
     pub fn with(roots: RootCertStore, proxies: Proxies) -> Self {
         let (tls, proxies) = (tls::config(roots), Arc::new(proxies));
         let connector = Connector::new(proxies.clone(), tls.clone());
@@ -103,10 +103,11 @@ impl Client {
         .await
     }
 
-    /// Like [`Self::send`], for callers that go by the status: a body that is too long or breaks off is truncated.
+    /// Like [`Self::send`], for callers that rely only on the status: a body that is too long or interrupted is
+    /// truncated.
     ///
     /// # Errors
-    /// When there is no response in time.
+    /// If there is no response in time.
     pub async fn send_truncating(&self, request: Request<Bytes>, limits: Limits) -> Result<Response<Bytes>, Error> {
         within(limits.timeout, async {
             let (head, body) = self.start(request.map(whole)).await?.into_parts();

@@ -21,10 +21,11 @@ use tower::{BoxError, Service, ServiceExt};
 use crate::proxy::Proxies;
 use crate::resolver::Resolver;
 
-/// Shared between the addresses of a name, so that a silent one leaves time for the next.
+/// Divided among the addresses of a name, so that an unresponsive one leaves time for the next.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
-/// Connections to a machine that is gone close after about this long, idle ones too. Otherwise each would fail one request.
+/// All connections to a dead machine, including idle ones, close after about this long. Otherwise each would fail one
+/// request.
 const SILENCE_MAX: Duration = Duration::from_secs(7);
 const PROBE_EVERY: Duration = Duration::from_secs(4);
 

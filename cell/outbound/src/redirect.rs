@@ -6,7 +6,7 @@ use http::{Response, Uri};
 
 use crate::error::Error;
 
-/// Whether going from one URL to the other would give up TLS.
+/// Whether a redirect from one URL to the other would drop TLS.
 pub fn is_downgrade(from: &Uri, to: &Uri) -> bool {
     from.scheme() == Some(&Scheme::HTTPS) && to.scheme() != Some(&Scheme::HTTPS)
 }

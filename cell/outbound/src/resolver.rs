@@ -1,7 +1,8 @@
-//! DNS lookups, a few at a time.
+//! DNS lookups with bounded concurrency.
 //!
-//! A look-up cannot be called off, and keeps one of the threads that also write the log for up to half a minute. The pool of connections
-//! begins one for each request that finds none idle, and lets it go on when another comes free: a burst could take all threads.
+//! A lookup cannot be cancelled, and can occupy a blocking thread for half a minute. The log is written by the same
+//! threads. The connection pool starts a lookup for each request that finds no idle connection, and lets it continue
+//! when another connection becomes free, so a burst could occupy all threads.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -16,19 +17,19 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// Per client, out of the runtime's 512 blocking threads.
+/// The limit per client, out of the runtime's 512 blocking threads.
 const LOOK_UPS_MAX: usize = 32;
 
-/// Then a connection is given up, so that those who wait do not pile up.
+/// A connection attempt fails if it gets no permit within this time, so that waiters do not accumulate.
 const TURN_WITHIN: Duration = Duration::from_secs(5);
 
 type Found = io::Result<IntoIter<SocketAddr>>;
 
-/// Clones share their turns.
+/// Clones share their permits.
 #[derive(Clone)]
 pub(crate) struct Resolver {
     turns: Arc<Semaphore>,
-    /// Blocks.
+    /// The blocking lookup function.
     look_up: fn(&str) -> Found,
 }
 
@@ -52,7 +53,7 @@ impl tower::Service<Name> for Resolver {
         Box::pin(async move {
             let turn = timeout(TURN_WITHIN, turns.acquire_owned()).await;
             let turn = turn.map_err(|_| io::Error::other("too many DNS lookups are pending"))?;
-            // With the thread, which goes on when nobody waits for it.
+            // The permit moves to the thread, which keeps running even if the caller stops waiting.
             spawn_blocking(move || (look_up(name.as_str()), turn)).await?.0
         })
     }
@@ -66,7 +67,7 @@ mod tests {
 
     use super::*;
 
-    /// Written while the name server is silent.
+    /// Write-locked while the name server is unresponsive.
     static SILENCE: RwLock<()> = RwLock::new(());
 
     #[test]

@@ -106,11 +106,11 @@ async fn all_connections_to_a_machine_that_is_gone_end_together() {
         streams
     };
     let (streams, true, true) = tokio::join!(serve(2), push(), push()) else { panic!("no answer") };
-    // `ret #0`: not even the kernel hears anything.
+    // `ret #0` drops every packet, so that not even the kernel acknowledges anything.
     let deaf = [socket2::SockFilter::new(0x06, 0, 0, 0)];
     streams.iter().for_each(|stream| socket2::SockRef::from(stream).attach_filter(&deaf).unwrap());
     assert!(!push().await);
-    // A push rests for longer before it is tried again.
+    // A push backs off for longer than this before it is retried.
     sleep(PROBE_EVERY).await;
     let again = timeout(SILENCE_MAX, async { tokio::join!(serve(1), push()).1 });
     assert_eq!(again.await, Ok(true), "the other connection was used");

@@ -23,7 +23,7 @@ pub(crate) const LIMITS: Limits = Limits { timeout: Duration::from_secs(20), res
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
     pub(crate) url: String,
-    /// What a client must trust.
+    /// The root certificates that a client must trust.
     pub(crate) roots: RootCertStore,
 }
 
@@ -89,7 +89,7 @@ impl axum::serve::Listener for SecureListener {
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
         loop {
             let (stream, peer) = self.tcp.accept().await.unwrap();
-            // Clients that do not trust it leave.
+            // The handshake fails with clients that do not trust the certificate.
             if let Ok(stream) = self.tls.accept(stream).await {
                 return (stream, peer);
             }
