@@ -1,4 +1,4 @@
-//! Where a device is reached: what its client registered, checked before anybody keeps it.
+//! A device's push address: the token that its client registered, validated before it is stored.
 
 use std::fmt;
 
@@ -11,13 +11,13 @@ use crate::provider::Provider;
 use crate::sns::EndpointArn;
 use crate::web_push::{Subscription, SubscriptionError};
 
-/// Far more than any provider's tokens and subscriptions take, and little enough to keep one for each device.
+/// Far more than any provider's tokens and subscriptions need, but small enough to store one per device.
 const TOKEN_LEN_MAX: usize = 4096;
 
-/// Hex digits. Apple's tokens have 64 today, and it tells to expect other lengths.
+/// In hexadecimal digits. Apple's tokens have 64, but Apple advises to expect other lengths.
 const APNS_TOKEN_LEN_MAX: usize = 200;
 
-/// Where one device is reached, through one provider.
+/// The address of one device at one provider.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Address {
     pub(crate) target: Target,
@@ -34,7 +34,7 @@ pub(crate) enum Target {
     OneSignal(Uuid),
 }
 
-/// Why nothing can be pushed to an address.
+/// Why an address cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("the token is empty")]
@@ -70,14 +70,18 @@ pub enum Error {
 }
 
 impl Address {
-    /// Checks what a client registered: FCM's registration token; APNs' device token in hex digits; for Web Push the
-    /// browser's `PushSubscription` as JSON; for a webhook any text, also none, which is handed to it. 4096 bytes at most.
-    /// A hub's token always names one device: an SNS endpoint ARN, `apns:` or `fcm:` and a native token for Azure, or a OneSignal
-    /// subscription ID.
+    /// Validates the token that a client registered, which has at most 4096 bytes:
+    ///
+    /// * FCM: a registration token.
+    /// * APNs: a device token in hexadecimal digits.
+    /// * Web Push: the browser's `PushSubscription` as JSON.
+    /// * Webhook: any text, even an empty one, which is passed on to the webhook.
+    /// * Hubs, whose token always names one device: an SNS endpoint ARN, `apns:` or `fcm:` and a native token for
+    ///   Azure, or a OneSignal subscription ID.
     ///
     /// # Errors
-    /// When it cannot be an address of that provider. Whether a push service is allowed is up to
-    /// [`Pusher::accepts`](crate::Pusher::accepts).
+    /// If the token is not valid for that provider. [`Pusher::accepts`](crate::Pusher::accepts) decides whether a push
+    /// service is allowed.
     pub fn parse(provider: Provider, token: &str) -> Result<Self, Error> {
         if token.len() > TOKEN_LEN_MAX {
             return Err(Error::TooLong);
@@ -101,7 +105,7 @@ impl Address {
         Ok(Self { target })
     }
 
-    /// Who carries notifications to this address.
+    /// The provider that delivers notifications to this address.
     pub fn provider(&self) -> Provider {
         match self.target {
             Target::Fcm(_) => Provider::Fcm,
@@ -132,7 +136,7 @@ impl From<SubscriptionError> for Error {
     }
 }
 
-/// Whoever knows a device's token may be able to push to it.
+/// Hides the token, which may be enough to push to the device.
 impl fmt::Debug for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Address").field("provider", &self.provider()).finish_non_exhaustive()
@@ -163,7 +167,7 @@ mod tests {
             assert_eq!(Address::parse(provider, token).map(|address| address.provider()), Ok(provider));
             assert_eq!(Address::parse(provider, &"a".repeat(TOKEN_LEN_MAX + 1)), Err(Error::TooLong));
         }
-        // A webhook may know its devices by their users.
+        // A webhook may identify devices by their user alone.
         assert!(Address::parse(Provider::Webhook, "").is_ok());
         for provider in [Provider::Fcm, Provider::Apns, Provider::WebPush] {
             assert_eq!(Address::parse(provider, ""), Err(Error::Empty));

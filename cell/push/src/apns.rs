@@ -21,13 +21,14 @@ use crate::notification::{Badge, Notification, Push, SOMETHING_NEW};
 use crate::outcome::{Answer, Outcome};
 use crate::settings::{self, name, valid};
 
-/// Bytes of JSON that Apple takes.
+/// Apple's limit for the JSON payload, in bytes.
 const PAYLOAD_LEN_MAX: usize = 4096;
 
-/// Bytes of `apns-collapse-id` that Apple takes.
+/// Apple's limit for `apns-collapse-id`, in bytes.
 const COLLAPSE_ID_LEN_MAX: usize = 64;
 
-/// Seconds. Apple refuses tokens that are older than an hour, and senders that make new ones more often than every 20 minutes.
+/// In seconds. Apple refuses tokens that are older than an hour, and senders that create them more often than every 20
+/// minutes.
 const TOKEN_AGE_MAX: u64 = 40 * 60;
 const TOKEN_AGE_MIN: u64 = 20 * 60;
 
@@ -68,7 +69,8 @@ impl Apns {
         let token = self.authorization(now, TOKEN_AGE_MAX);
         let mut answer = http.send(self.request(device, push, now, &token), now).await;
         if answer.as_ref().is_ok_and(|answer| reason(answer) == "ExpiredProviderToken") {
-            // One of the two clocks is off. A new token is all that can help, if it may be made already.
+            // One of the two clocks is wrong. Only a new token can help, if the current one is old enough to be
+            // replaced.
             let renewed = self.authorization(now, TOKEN_AGE_MIN);
             if renewed != token {
                 answer = http.send(self.request(device, push, now, &renewed), now).await;
@@ -93,8 +95,8 @@ impl Apns {
         request.body(body(push).into()).expect("names, numbers and collapse ids are header values")
     }
 
-    /// The token that was made last, or a new one if that is `age_max` seconds old, or as far in the future: a clock that was wrong
-    /// was set right.
+    /// Returns the cached token, or signs a new one if that is `age_max` seconds old. A token that is as far in the
+    /// future is replaced too, because a wrong clock has been corrected.
     fn authorization(&self, now: u64, age_max: u64) -> HeaderValue {
         let mut token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(token) = token.as_ref().filter(|token| now.abs_diff(token.made_at) < age_max) {
@@ -108,9 +110,9 @@ impl Apns {
     }
 }
 
-/// How Apple is to deliver a push, whether it gets it from here or through FCM.
+/// The APNs delivery headers, for both direct requests and those through FCM.
 pub(crate) fn headers(push: Push<'_>, now: u64) -> Vec<(&'static str, String)> {
-    // To Apple, a badge is an alert too.
+    // For APNs, a badge update is an alert too.
     let mut headers = vec![("apns-push-type", "alert".to_owned())];
     if let Push::Notification(notification) = push {
         headers.push(("apns-collapse-id", collapse_id(&notification.conversation)));
@@ -127,7 +129,7 @@ pub(crate) fn priority(push: Push<'_>) -> &'static str {
     }
 }
 
-/// The JSON that Apple gets, from here or through a hub.
+/// The APNs payload, for both direct requests and those through a hub.
 pub(crate) fn body(push: Push<'_>) -> Vec<u8> {
     match push {
         Push::Notification(notification) => payload(notification),
@@ -137,7 +139,8 @@ pub(crate) fn body(push: Push<'_>) -> Vec<u8> {
     }
 }
 
-/// What replaces an older notification of the same conversation. A long name gives way to its hash: cut, it might be another's.
+/// The ID by which a notification replaces an older one of the same conversation. A long name is hashed, because a
+/// truncated one could collide with another.
 pub(crate) fn collapse_id(conversation: &str) -> String {
     let is_plain = conversation.bytes().all(|byte| byte.is_ascii_graphic());
     if is_plain && (1..=COLLAPSE_ID_LEN_MAX).contains(&conversation.len()) {
@@ -170,11 +173,11 @@ fn payload(told: &Notification) -> Vec<u8> {
 pub(crate) fn judge(answer: &Answer) -> Outcome {
     match (answer.status, reason(answer).as_str()) {
         (StatusCode::GONE, _) | (_, "Unregistered" | "ExpiredToken") => Outcome::Gone,
-        // With the wrong environment, every valid token gets this answer.
+        // With the wrong environment, every valid token gets this response.
         (_, "BadDeviceToken") => Outcome::refused(
             "BadDeviceToken: check that apns.baseUrl is the app's environment (sandbox or production); the registration is kept",
         ),
-        // It says 400, but only this connection was at fault.
+        // The status is 400, but the fault lies only with this connection.
         (_, why @ "IdleTimeout") => Outcome::later(why),
         _ => Outcome::by_status(answer),
     }

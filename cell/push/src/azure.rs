@@ -103,7 +103,7 @@ impl Policy {
         Some(Self {
             namespace: Endpoint::parse(&field("Endpoint")?.replacen("sb://", "https://", 1))?,
             name: field("SharedAccessKeyName")?.to_owned(),
-            // The key looks like base64, but its text is what signs.
+            // The key resembles base64, but its text is used for signing, without decoding.
             key: hmac::Key::new(hmac::HMAC_SHA256, field("SharedAccessKey")?.as_bytes()),
         })
     }

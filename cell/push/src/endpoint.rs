@@ -1,13 +1,13 @@
-//! Addresses that requests may go to: https, and plain http to this machine itself, where tests and sidecars listen.
+//! The URLs that requests may be sent to: https, or plain http to loopback for tests and sidecars.
 
 use cell_outbound::is_loopback;
 use http::Uri;
 
-/// What an address is expected to be, for errors.
+/// Describes a valid URL, for error messages.
 pub(crate) const EXPECTED: &str =
     "an https URL without a user name (plain http is allowed only for loopback addresses)";
 
-/// A checked address. It has no `Debug`: whoever knows a path may be allowed to use it.
+/// A validated URL. It has no `Debug`, because its path may be a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Endpoint(Uri);
 
@@ -31,7 +31,7 @@ impl Endpoint {
         self.0.host().unwrap_or_default()
     }
 
-    /// Scheme, host and any unusual port, as browsers compare them.
+    /// The scheme, host and any non-default port, as browsers compare them.
     pub(crate) fn origin(&self) -> String {
         let (scheme, port) = if self.0.scheme_str() == Some("http") { ("http", 80) } else { ("https", 443) };
         let host = self.host().to_ascii_lowercase();
@@ -41,7 +41,7 @@ impl Endpoint {
         }
     }
 
-    /// The address of `path` below this one; `path` starts with `/` and needs no escapes.
+    /// Appends `path`, which must start with `/` and need no escaping.
     pub(crate) fn below(&self, path: &str) -> Uri {
         let address = format!("{}{}{path}", self.origin(), self.0.path().trim_end_matches('/'));
         address.parse().expect("a checked address and plain characters make an address")

@@ -1,12 +1,12 @@
-//! Makes a payload fit into what a provider takes, by cutting its text.
+//! Fits a payload into a provider's size limit by truncating its text.
 
 use crate::notification::Text;
 
-/// Stands for what was cut.
+/// Marks a truncated text.
 const CUT: char = '…';
 
-/// The payload that `encode` makes of `text`, in `len_max` bytes if the text is all that is too long: first the body gives way,
-/// then the title, then both.
+/// Encodes `text` into at most `len_max` bytes, provided that the rest of the payload fits. The body is truncated
+/// first, then the title, and finally both are dropped.
 pub(crate) fn fit(text: Option<&Text>, len_max: usize, encode: impl Fn(Option<&Text>) -> Vec<u8>) -> Vec<u8> {
     let whole = encode(text);
     let Some(text) = text.filter(|_| whole.len() > len_max) else { return whole };
@@ -16,7 +16,8 @@ pub(crate) fn fit(text: Option<&Text>, len_max: usize, encode: impl Fn(Option<&T
         .unwrap_or_else(|| encode(None))
 }
 
-/// The payload with the longest start of `text` that fits. How long a character gets depends on the encoding, so this searches.
+/// The payload with the longest prefix of `text` that fits. It uses a binary search, because a character's size depends
+/// on the encoding.
 fn longest(text: &str, len_max: usize, encode: impl Fn(&str) -> Vec<u8>) -> Option<Vec<u8>> {
     let mut best = None;
     let (mut low, mut high) = (0, text.len().min(len_max) + 1);

@@ -9,23 +9,24 @@ use http::{HeaderMap, Request};
 
 use crate::outcome::{Answer, Outcome};
 
-/// Providers answer within a second. This leaves time for two connections and a new access token on a bad day.
+/// Providers normally respond within a second. This leaves time for two connections and a new access token in the worst
+/// case.
 pub(crate) const PUSH_WITHIN: Duration = Duration::from_secs(10);
 
-/// Access tokens and errors take 1 or 2 KB.
+/// Responses with access tokens or errors have 1 or 2 KB.
 const ANSWER_LEN_MAX: usize = 16 << 10;
 
-/// What of an answer is worth a place in a log.
+/// The maximum length of a response excerpt in the log.
 const EXCERPT_CHARS_MAX: usize = 200;
 
-/// A provider that asks for more than a day is asked again after a day.
+/// A longer `Retry-After` is clamped to one day.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Keeps connections to all providers.
+/// Holds the pooled connections to all providers.
 pub(crate) struct HttpClient(pub(crate) Client);
 
 impl HttpClient {
-    /// Sends a request at the time `now`, in seconds since 1970. No answer is an outcome.
+    /// Sends a request. `now` is in Unix seconds. If there is no response, the error is the outcome of the push.
     pub(crate) async fn send(&self, request: Request<Bytes>, now: u64) -> Result<Answer, Outcome> {
         let limits = Limits { timeout: PUSH_WITHIN, response_len_max: ANSWER_LEN_MAX };
         let response = self.0.send_truncating(request, limits).await;
@@ -40,7 +41,7 @@ impl Answer {
         format!("{}: {}", self.status, self.excerpt())
     }
 
-    /// The body for people: one short line.
+    /// The start of the body, as one short line for the log.
     fn excerpt(&self) -> String {
         let text = String::from_utf8_lossy(&self.body);
         let text = text.chars().map(|sign| if sign.is_control() { ' ' } else { sign });
@@ -48,7 +49,7 @@ impl Answer {
     }
 }
 
-/// Seconds, or a date.
+/// Parses `Retry-After`, which is in seconds or a date.
 fn retry_after(headers: &HeaderMap, now: u64) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     let after = match text.parse() {

@@ -1,6 +1,7 @@
-//! Signs the tokens that providers know us by: ES256 and RS256 (RFC 7515).
+//! Signs the tokens that authenticate the cluster to providers: ES256 and RS256 (RFC 7515).
 //!
-//! `jsonwebtoken` signs RS256 with a library that takes a different time for different keys (RUSTSEC-2023-0071); `ring` does not.
+//! It uses `ring`, because `jsonwebtoken` signs RS256 with a library whose timing depends on the key
+//! (RUSTSEC-2023-0071).
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -22,7 +23,7 @@ pub(crate) enum JwtKey {
 }
 
 impl JwtKey {
-    /// From a PEM file with PKCS#8 in it (`BEGIN PRIVATE KEY`).
+    /// Parses a PKCS#8 key in PEM (`BEGIN PRIVATE KEY`).
     pub(crate) fn rsa(pem: &str) -> Option<Self> {
         KeyPair::from_pkcs8(pkcs8(pem)?.secret_pkcs8_der()).ok().map(Self::Rs256)
     }
@@ -31,7 +32,7 @@ impl JwtKey {
         Self::Es256(key.into())
     }
 
-    /// `key_id` lets the reader choose among several keys.
+    /// `key_id` lets the verifier choose among several keys.
     pub(crate) fn sign(&self, key_id: Option<&str>, claims: &Value) -> String {
         let algorithm = match self {
             Self::Es256(_) => "ES256",
@@ -62,7 +63,7 @@ impl JwtKey {
     }
 }
 
-/// Reads a key on the curve P-256 from a PEM file with PKCS#8 in it, as Apple's `.p8` files are.
+/// Parses a P-256 key in PKCS#8 and PEM, the format of Apple's `.p8` files.
 pub(crate) fn elliptic_key(pem: &str) -> Option<SecretKey> {
     SecretKey::from_pkcs8_der(pkcs8(pem)?.secret_pkcs8_der()).ok()
 }

@@ -1,7 +1,8 @@
-//! Tells one device that something is new, through FCM, APNs, Web Push, a push hub or a webhook, and says what came of it.
+//! Sends a push notification to one device through FCM, APNs, Web Push, a push hub or a webhook, and reports the
+//! outcome.
 //!
-//! Nothing is kept but connections and signed tokens: which devices are told, when a push is tried again and when it is
-//! given up is up to the caller, who goes by the [`Outcome`].
+//! The crate keeps only connections and signed tokens. The caller selects the devices, and decides from the [`Outcome`]
+//! when to retry or abandon a push.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -28,9 +29,9 @@
 //! };
 //! match pusher.push(&address, &notification, Timestamp::from_millis(1_700_000_000_000)).await {
 //!     Outcome::Delivered => {}
-//!     Outcome::Gone => println!("forget this address"),
-//!     Outcome::Later { after, why } => println!("try again after {after:?}: {why}"),
-//!     Outcome::Refused { why } => println!("somebody must look at this: {why}"),
+//!     Outcome::Gone => println!("remove this address"),
+//!     Outcome::Later { after, why } => println!("retry after {after:?}: {why}"),
+//!     Outcome::Refused { why } => println!("an administrator must fix this: {why}"),
 //! }
 //! # Ok(())
 //! # }
@@ -38,7 +39,7 @@
 //!
 //! [`Pusher::send_badge`] updates the unread count without an alert.
 //!
-//! What a webhook gets, and how it checks the signature, is said at [`settings::Webhook`].
+//! [`settings::Webhook`] describes what a webhook receives, and how it verifies the signature.
 
 pub mod settings;
 

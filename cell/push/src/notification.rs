@@ -1,4 +1,4 @@
-//! What a device is told.
+//! The contents of notifications and badge updates.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::Value;
 
-/// No provider keeps a message for longer, and some refuse one that asks for more.
+/// No provider keeps a message for longer, and some refuse a longer TTL.
 const TTL_MAX: Duration = Duration::from_secs(28 * 24 * 3600);
 
 /// Apple's devices show a notification before the app runs, so a content-free one needs some text. The app replaces it.
@@ -48,20 +48,20 @@ pub struct Badge {
 /// One notification for one device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notification {
-    /// The same for each try of one message to one device: a webhook knows a repetition by it, and Apple's logs name it if it is a
-    /// UUID.
+    /// The same in every attempt to push one message to one device. A webhook deduplicates by it, and Apple's logs show
+    /// it if it is a UUID.
     pub id: String,
-    /// Whom it is for: an app may have several people signed in.
+    /// The recipient, because several users may be signed in to one app.
     pub user: String,
     /// A newer notification of the same conversation replaces the one that the device shows.
     pub conversation: String,
-    /// `None` only says that there is something new: the provider learns no content, and the app fetches it.
+    /// With `None`, the notification only signals a new message: the provider sees no content, and the app fetches it.
     pub text: Option<Text>,
     /// Sent only together with a text.
     pub origin: Option<Origin>,
     /// How many messages the user has not read, in all conversations: the number on the app's icon.
     pub unread: u32,
-    /// How long the provider tries to reach the device. It is told 28 days at most.
+    /// How long the provider tries to reach the device. It is clamped to 28 days.
     pub ttl: Duration,
 }
 
@@ -87,7 +87,7 @@ impl Notification {
     }
 }
 
-/// Who wrote a message.
+/// The author of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
     User(Sender),
@@ -103,14 +103,15 @@ pub struct Sender {
     pub avatar: Option<String>,
 }
 
-/// What the device shows. What is too long for the provider (about 4 KB in all) is cut, the body first.
+/// The text that the device shows. If it exceeds the provider's limit (about 4 KB in all), it is truncated, the body
+/// first.
 #[derive(Clone, PartialEq, Eq, Serialize)]
 pub struct Text {
     pub title: String,
     pub body: String,
 }
 
-/// People's messages do not belong into logs.
+/// Hides the text, because users' messages must not appear in logs.
 impl fmt::Debug for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Text").finish_non_exhaustive()

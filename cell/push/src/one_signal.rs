@@ -15,7 +15,7 @@ use crate::notification::{Notification, SOMETHING_NEW, Text};
 use crate::outcome::{Answer, Outcome};
 use crate::settings::{self, valid};
 
-/// Bytes of a request. OneSignal adds its own fields, and the result must fit into the 4 KiB of APNs and FCM.
+/// The size limit of a request. OneSignal adds its own fields, and the result must fit into the 4 KiB of APNs and FCM.
 const REQUEST_LEN_MAX: usize = 3072;
 
 /// OneSignal's limit for `data`, in bytes.

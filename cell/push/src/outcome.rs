@@ -1,27 +1,27 @@
-//! What came of a push, and what an HTTP status says about it where the provider says nothing more exact.
+//! The outcome of a push, and its default mapping from an HTTP status.
 
 use std::time::Duration;
 
 use http::StatusCode;
 
-/// What a provider said, in short.
+/// The relevant parts of a provider's response.
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
     pub(crate) retry_after: Option<Duration>,
-    /// The start of it.
+    /// The start of the body.
     pub(crate) body: Vec<u8>,
 }
 
-/// What came of one push, and so what its caller does next.
+/// The outcome of one push, which determines what the caller does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// The provider took it. Whether and when the device shows it is out of our hands.
+    /// The provider accepted the push. That does not guarantee that the device shows it.
     Delivered,
-    /// The address is dead: forget it. The provider's reason has been logged.
+    /// The address is invalid, and the caller must remove it. The provider's reason has been logged.
     Gone,
-    /// Trouble of the provider or on the way to it: try again, not before `after` if it says so.
+    /// A temporary failure of the provider or the network. Retry, but not before `after` if it is set.
     Later { after: Option<Duration>, why: String },
-    /// Our configuration or this notification is wrong: trying again as it is does not help.
+    /// The configuration or the notification is wrong, so retrying it unchanged does not help.
     Refused { why: String },
 }
 
@@ -34,7 +34,7 @@ impl Outcome {
         Self::Refused { why: why.into() }
     }
 
-    /// The same, and where it came about, for what is not the push itself.
+    /// Prefixes the reason with `context`, for a failure in a step other than the push itself.
     pub(crate) fn at(self, place: &str) -> Self {
         match self {
             Self::Later { after, why } => Self::Later { after, why: format!("{place}: {why}") },
@@ -43,7 +43,7 @@ impl Outcome {
         }
     }
 
-    /// By the status alone. Redirects are refused: they are not followed.
+    /// Derives the outcome from the status alone. Redirects are not followed, and count as refusals.
     pub(crate) fn by_status(answer: &Answer) -> Self {
         Self::by_status_with(answer, || answer.summary())
     }

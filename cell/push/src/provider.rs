@@ -1,11 +1,11 @@
-//! The ways to a device.
+//! The supported push providers.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Who carries a notification to a device.
+/// A service that delivers notifications to devices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Provider {
@@ -15,7 +15,7 @@ pub enum Provider {
     Apns,
     /// Browsers (RFC 8030).
     WebPush,
-    /// A server of the operator's own, which knows how to reach the device.
+    /// The application's own server, which knows how to reach the device.
     Webhook,
     /// Amazon SNS, which forwards to APNs or FCM.
     Sns,
@@ -25,7 +25,7 @@ pub enum Provider {
     OneSignal,
 }
 
-/// A text that names no provider.
+/// The text is not the name of a provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the provider must be one of fcm, apns, webpush, webhook, sns, azure or onesignal")]
 pub struct Error;
@@ -35,7 +35,7 @@ impl Provider {
     pub const ALL: [Self; 7] =
         [Self::Fcm, Self::Apns, Self::WebPush, Self::Webhook, Self::Sns, Self::Azure, Self::OneSignal];
 
-    /// As it stands in a client's request, and in our logs.
+    /// The name in client requests and in logs.
     pub fn name(self) -> &'static str {
         match self {
             Self::Fcm => "fcm",

@@ -20,13 +20,13 @@ use crate::sns::{self, Sns};
 use crate::web_push::{self, WebPush};
 use crate::webhook::{self, Webhook};
 
-/// Sends notifications, many at a time if need be.
+/// Sends notifications. It supports concurrent calls.
 pub struct Pusher {
     senders: Senders,
     http: HttpClient,
 }
 
-/// Those providers that are configured.
+/// The configured providers.
 struct Senders {
     fcm: Option<Fcm>,
     apns: Option<Apns>,
@@ -38,18 +38,18 @@ struct Senders {
 }
 
 impl Pusher {
-    /// Reads which certificate authorities the machine trusts, and connects to nobody yet.
+    /// Loads the system's CA certificates, but does not connect yet.
     ///
     /// # Errors
-    /// The first setting that cannot work.
+    /// The first invalid setting.
     pub fn new(settings: Settings) -> Result<Self, settings::Error> {
         Self::with_client(&settings, Client::new("push providers"))
     }
 
-    /// Like [`Self::new`], with the client's certificate authorities and proxies instead of the environment's.
+    /// Like [`Self::new`], with the client's CA bundle and proxies instead of the environment's.
     ///
     /// # Errors
-    /// The first setting that cannot work.
+    /// The first invalid setting.
     pub fn with_client(settings: &Settings, client: Client) -> Result<Self, settings::Error> {
         Ok(Self { senders: Senders::new(settings)?, http: HttpClient(client) })
     }
@@ -67,10 +67,10 @@ impl Pusher {
         }
     }
 
-    /// Whether anything would be sent to this address: worth to know when a client registers it.
+    /// Checks that pushes to this address are possible. Call it when a client registers the address.
     ///
     /// # Errors
-    /// When its provider is not configured, or it names a push service or platform application that is not allowed.
+    /// If its provider is not configured, or it names a push service or platform application that is not allowed.
     pub fn accepts(&self, address: &Address) -> Result<(), Error> {
         match (&address.target, &self.senders) {
             (Target::WebPush(to), Senders { web_push: Some(web_push), .. }) if !web_push.allows(to) => {
@@ -82,9 +82,9 @@ impl Pusher {
         }
     }
 
-    /// Tells one device, once, within 10 s. Whoever tries again uses the same notification, with the same id.
+    /// Makes one attempt to notify one device, within 10 s. A retry must use the same notification, with the same ID.
     ///
-    /// `now` goes into what providers check: they refuse a time that is far off.
+    /// `now` goes into tokens and signatures, and providers refuse a time that is far off.
     pub async fn push(&self, address: &Address, notification: &Notification, now: Timestamp) -> Outcome {
         self.send(address, Push::Notification(notification), now).await
     }
@@ -111,14 +111,14 @@ impl Pusher {
     }
 
     async fn send(&self, address: &Address, push: Push<'_>, now: Timestamp) -> Outcome {
-        // The allowlist goes by host name, so it also holds when a proxy resolves the name.
+        // The allowlist matches host names, so it also applies when a proxy resolves the name.
         match self.accepts(address) {
             Ok(()) => {}
-            // Another replica has taken the registration: this one may get the same settings at its next start.
+            // Another replica accepted the registration, so this one may get the same settings when it restarts.
             Err(error @ Error::NotConfigured(_)) => return Outcome::later(error.to_string()),
             Err(error) => return Outcome::refused(error.to_string()),
         }
-        // Tokens and `Retry-After` count in seconds since 1970.
+        // Tokens and `Retry-After` use Unix seconds.
         let now = now.as_millis() / 1000;
         match timeout(PUSH_WITHIN, self.senders.send(&self.http, address, push, now)).await {
             Ok(Ok(answer)) => judge(address.provider(), push.user(), &answer),
@@ -141,10 +141,10 @@ impl fmt::Debug for Pusher {
 }
 
 impl Settings {
-    /// Checks everything that can be checked without asking a provider.
+    /// Checks everything that can be checked without contacting a provider.
     ///
     /// # Errors
-    /// The first setting that cannot work.
+    /// The first invalid setting.
     pub fn validate(&self) -> Result<(), settings::Error> {
         Senders::new(self).map(drop)
     }

@@ -1,4 +1,4 @@
-//! What an operator configures: for each provider that is used, who we are there. Secrets are not shown by `Debug`.
+//! The push settings: the credentials and options of each provider. `Debug` does not show secrets.
 
 use secrecy::SecretString;
 use serde::Deserialize;
@@ -13,7 +13,7 @@ pub struct Settings {
     pub apns: Option<Apns>,
     /// Browsers.
     pub web_push: Option<WebPush>,
-    /// A server of the operator's own, for everything else.
+    /// The application's own server, for all other devices.
     pub webhook: Option<Webhook>,
     /// Amazon SNS.
     pub sns: Option<Sns>,
@@ -29,30 +29,30 @@ pub struct Settings {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Fcm {
     pub service_account: ServiceAccount,
-    /// `https://fcm.googleapis.com` if absent; another one only for tests and proxies.
+    /// Default: `https://fcm.googleapis.com`. Change it only for tests and proxies.
     #[serde(default = "fcm_url")]
     pub base_url: String,
     /// Sends the text as `data.title` and `data.body`, for the Android or web app to display. FCM collapses every message that it
     /// displays itself, and throttles collapsible messages. Default: false.
     #[serde(default)]
     pub data_only: bool,
-    /// Sends badge updates, as data messages with `type` set to `badge`. A browser shows each as a notification, and FCM does not
-    /// say which tokens are browsers. Default: false.
+    /// Sends badge updates, as data messages with `type` set to `badge`. A browser shows each as a notification, and
+    /// FCM does not reveal which tokens belong to browsers. Default: false.
     #[serde(default)]
     pub badges: bool,
 }
 
-/// The JSON file that Google's console gives for a service account, as it is: its names are Google's, and fields that are not needed
-/// here are passed over. The account needs the right to send messages (`cloudmessaging.messages.create`).
+/// The unchanged JSON key file of a Google service account. The field names are Google's, and other fields are ignored.
+/// The account needs the permission `cloudmessaging.messages.create`.
 #[derive(Debug, Clone, Deserialize)]
 pub struct ServiceAccount {
-    /// Devices register with this project's app; those of another project are refused (`SENDER_ID_MISMATCH`).
+    /// Devices must register with this project's app. Those of another project are refused (`SENDER_ID_MISMATCH`).
     pub project_id: String,
     pub private_key_id: String,
     /// RSA, in PEM (PKCS#8).
     pub private_key: SecretString,
     pub client_email: String,
-    /// Where access tokens come from: `https://oauth2.googleapis.com/token` if absent.
+    /// The URL that issues access tokens. Default: `https://oauth2.googleapis.com/token`.
     #[serde(default = "token_url")]
     pub token_uri: String,
 }
@@ -65,12 +65,12 @@ pub struct Apns {
     pub key: SecretString,
     /// The 10 characters that Apple's console shows next to the key.
     pub key_id: String,
-    /// The 10 characters of the developer account.
+    /// The 10-character ID of the developer account.
     pub team_id: String,
     /// The app's bundle id.
     pub topic: String,
-    /// `https://api.push.apple.com` if absent. Apps that are not from the App Store or `TestFlight` need
-    /// `https://api.sandbox.push.apple.com`. With the wrong one of the two every push is refused (`BadDeviceToken`).
+    /// Default: `https://api.push.apple.com`. Development builds need `https://api.sandbox.push.apple.com`. With the
+    /// wrong one, every push is refused (`BadDeviceToken`).
     #[serde(default = "apns_url")]
     pub base_url: String,
 }
@@ -79,44 +79,47 @@ pub struct Apns {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WebPush {
-    /// The VAPID key (RFC 8292): 32 bytes in base64url, as most tools make it, or a PEM file. Subscriptions are bound to it.
+    /// The VAPID key (RFC 8292): 32 bytes in base64url, as most tools generate it, or PEM. Subscriptions are bound to
+    /// it.
     pub private_key: SecretString,
-    /// Whom a push service writes to when something is wrong: `mailto:…` or `https://…`.
+    /// The contact that a push service uses to report problems: `mailto:…` or `https://…`.
     pub subject: String,
-    /// Names, or `*.` and a name for all that end with it; those of Chrome, Firefox, Edge and Safari if absent. Subscriptions come
-    /// from users, so nothing else is ever connected to. A service on this machine (`127.0.0.1`, `localhost`) may speak plain http.
+    /// Host names, each with an optional `*.` prefix that matches subdomains. Default: those of Chrome, Firefox, Edge
+    /// and Safari. Subscriptions come from users, so no other host is ever contacted. A service on loopback
+    /// (`127.0.0.1`, `localhost`) may use plain http.
     #[serde(default = "push_services")]
     pub allowed_hosts: Vec<String>,
 }
 
-/// A server of the operator's own.
+/// The application's own server.
 ///
-/// It gets a `POST` with JSON for each notification:
+/// It receives a `POST` with JSON for each notification:
 ///
 /// ```json
 /// {"id": "…", "token": "what the client registered", "user": "alice", "conversation": "c1", "unread": 3, "ttl": 86400,
 ///  "text": {"title": "Bob", "body": "hello"}}
 /// ```
 ///
-/// `text` is `null` when no content is to be told, and is cut so that the body has 4 KiB at most, besides the token. `ttl` is in
-/// seconds. A repetition has the same `id`, which is in the header `idempotency-key` too.
+/// `text` is `null` in a notification without content. It is truncated so that the body has at most 4 KiB, not counting
+/// the token. `ttl` is in seconds. A retry has the same `id`, which is also in the header `idempotency-key`.
 ///
-/// With `badges`, it also gets `{"type": "badge", "token": "…", "user": "alice", "unread": 0}` when the user has read elsewhere.
+/// With `badges`, it also receives `{"type": "badge", "token": "…", "user": "alice", "unread": 0}` when the user has
+/// read messages on another device.
 ///
-/// The header `push-signature` is `t=1700000000,v1=5257a8…`: the time in seconds since 1970, and in hex digits the HMAC-SHA256 of that
-/// time, a dot and the body, with `secret` as key. A receiver computes it again over the bytes that it got, compares in constant time,
-/// and refuses times that are more than some minutes off.
+/// The header `push-signature` is `t=1700000000,v1=5257a8…`. `t` is the time in Unix seconds. `v1` is the hexadecimal
+/// HMAC-SHA256 of that time, a dot and the body, with `secret` as the key. A receiver should recompute it over the
+/// received bytes, compare in constant time, and refuse times that are more than a few minutes off.
 ///
-/// Any status of 2xx means that it took the notification, 410 that the token is dead, 429 and 5xx that it wants to be asked again
-/// (`Retry-After` says when). All others are errors that somebody must look at.
+/// A 2xx status accepts the notification, 410 reports an invalid token, and 429 and 5xx request a retry (after
+/// `Retry-After`, if present). Every other status is an error that an administrator must fix.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Webhook {
-    /// https, or http to this machine. Not shown: some servers know their callers by the address.
+    /// An https URL, or http to loopback. It is a secret, because some servers authenticate callers by the URL.
     pub url: SecretString,
     /// 16 bytes or more.
     pub secret: SecretString,
-    /// Sends badge updates. Default: false, because a receiver that does not know them may take one for a message.
+    /// Sends badge updates. Default: false, because a receiver that does not know them may mistake one for a message.
     #[serde(default)]
     pub badges: bool,
 }
@@ -125,7 +128,7 @@ pub struct Webhook {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Sns {
-    /// Of an IAM user that is allowed `sns:Publish`.
+    /// The access key of an IAM user that is allowed `sns:Publish`.
     pub access_key_id: String,
     pub secret_access_key: SecretString,
     /// The ARNs of the platform applications whose endpoints clients may register. Each names its own region.
@@ -144,7 +147,8 @@ pub struct Sns {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Azure {
-    /// Of an access policy with the Send permission: `Endpoint=sb://…;SharedAccessKeyName=…;SharedAccessKey=…`.
+    /// The connection string of an access policy with the Send permission:
+    /// `Endpoint=sb://…;SharedAccessKeyName=…;SharedAccessKey=…`.
     pub connection_string: SecretString,
     /// The hub's name within its namespace.
     pub hub: String,
@@ -169,22 +173,22 @@ pub struct OneSignal {
     pub base_url: String,
 }
 
-/// A setting that cannot work.
+/// An invalid setting.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field} is not {expected}")]
 pub struct Error {
-    /// As it is written in JSON, from the top.
+    /// The setting's full path in the JSON.
     pub field: &'static str,
-    /// What it has to be.
+    /// A description of the valid values.
     pub expected: &'static str,
 }
 
-/// What was made of a field, or an error that names it.
+/// Returns the parsed value of a field, or an error that names the field.
 pub(crate) fn valid<T>(field: &'static str, expected: &'static str, made: Option<T>) -> Result<T, Error> {
     made.ok_or(Error { field, expected })
 }
 
-/// A name of ours at a provider, as they all are: it goes into headers and addresses.
+/// Validates an identifier that a provider has assigned, because it goes into headers and URLs.
 pub(crate) fn name(field: &'static str, text: &str) -> Result<String, Error> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
     let is_name = !text.is_empty() && text.bytes().all(is_plain);
@@ -211,7 +215,7 @@ fn one_signal_url() -> String {
     "https://api.onesignal.com".into()
 }
 
-/// Those of Chrome, Firefox, Edge and Safari.
+/// The push services of Chrome, Firefox, Edge and Safari.
 fn push_services() -> Vec<String> {
     [
         "fcm.googleapis.com",

@@ -1,4 +1,4 @@
-//! Webhooks: a server of the operator's own gets each notification as signed JSON ([`crate::settings::Webhook`]).
+//! Webhooks: the application's own server receives each notification as signed JSON ([`crate::settings::Webhook`]).
 
 use std::fmt::Write;
 
@@ -15,16 +15,17 @@ use crate::notification::{Badge, Notification, Push};
 use crate::outcome::{Answer, Outcome};
 use crate::settings::{self, valid};
 
-/// Bytes of JSON, without the token: a hook can hand all of it on to a push service, whichever it is.
+/// The size limit of the JSON without the token, so that a webhook can forward all of it to any push service.
 const PAYLOAD_LEN_MAX: usize = 4096;
 
-/// What is shorter can be guessed from one signature.
+/// A shorter secret could be guessed from one signature.
 const SECRET_LEN_MIN: usize = 16;
 
 /// The header with the time and the signature of a webhook's body: `t=1700000000,v1=5257a8…`.
 pub const SIGNATURE_HEADER: &str = "push-signature";
 
-/// The header with the notification's id, which is the same for each try. It is absent when the id cannot stand in a header.
+/// The header with the notification's ID, which is the same in every attempt. It is absent if the ID is not a valid
+/// header value.
 pub const ID_HEADER: &str = "idempotency-key";
 
 pub(crate) struct Webhook {
@@ -60,7 +61,7 @@ impl Webhook {
         let mut request = Request::post(self.url.uri())
             .header(CONTENT_TYPE, "application/json")
             .header(SIGNATURE_HEADER, self.signature(now, &body));
-        // It is in the body too, whatever it consists of.
+        // The body always contains the ID, even if it is not a valid header value.
         if let Push::Notification(notification) = push
             && let Ok(id) = HeaderValue::from_str(&notification.id)
         {

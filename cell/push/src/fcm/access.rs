@@ -1,4 +1,4 @@
-//! Access tokens of a Google service account: a token that we sign is exchanged for one of Google's (RFC 7523).
+//! Access tokens for a Google service account, obtained in exchange for a signed assertion (RFC 7523).
 
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Request};
@@ -15,13 +15,13 @@ use crate::settings::{self, ServiceAccount, name, valid};
 
 const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 
-/// Seconds. Google takes no token that is good for longer.
+/// In seconds. Google accepts no assertion with a longer lifetime.
 const ASSERTION_TTL: u64 = 3600;
 
-/// Seconds. A token must last from here to Google, also with clocks that disagree.
+/// In seconds. A token must still be valid when it reaches Google, even with clock skew.
 const MARGIN: u64 = 60;
 
-/// For errors, which would look like those of FCM itself.
+/// Prefixes errors, which would otherwise be mistaken for those of FCM itself.
 const PLACE: &str = "failed to get an access token from fcm.serviceAccount.token_uri";
 
 pub(super) struct Access {
@@ -29,9 +29,9 @@ pub(super) struct Access {
     key_id: String,
     email: String,
     url: Endpoint,
-    /// As Google has to see it in our token.
+    /// The assertion's `aud` claim, exactly as Google expects it.
     audience: String,
-    /// Locked while a new one is asked for, so that it is asked for once.
+    /// Locked during a refresh, so that concurrent pushes cause only one.
     token: Mutex<Option<Token>>,
 }
 
@@ -60,7 +60,7 @@ impl Access {
         })
     }
 
-    /// The header that lets us in. `rejected` was one before, and is not good any more.
+    /// Returns the `Authorization` header. `rejected` is an earlier header that FCM has refused.
     pub(super) async fn token(
         &self,
         http: &HttpClient,
@@ -94,7 +94,7 @@ impl Access {
         if !answer.status.is_success() {
             return Err(Outcome::by_status(&answer));
         }
-        // The answer holds a secret, so an error does not quote it.
+        // The response holds a secret, so an error does not quote it.
         let grant: Option<Grant> = serde_json::from_slice(&answer.body).ok();
         let token = grant.and_then(|grant| {
             let mut authorization = HeaderValue::try_from(format!("Bearer {}", grant.access_token)).ok()?;

@@ -9,10 +9,10 @@ use crate::apns;
 use crate::fit::fit;
 use crate::notification::{BADGE_TTL_SECONDS, Badge, Notification, Push, SOMETHING_NEW};
 
-/// Bytes. FCM counts only some of them, so this is on the safe side.
+/// In bytes. FCM counts only part of a message, so this limit is conservative.
 const MESSAGE_LEN_MAX: usize = 4096;
 
-/// Who displays a notification's text on Android and in browsers. Without a text, the app always does.
+/// Which component displays a notification's text on Android and in browsers. Without a text, the app always does.
 #[derive(Clone, Copy)]
 pub(crate) enum Display {
     /// A "notification message", which FCM always treats as collapsible.
@@ -76,7 +76,7 @@ fn notification(notification: &Notification, display: Display, now: u64, envelop
     })
 }
 
-/// At normal priority: Android demotes an app whose high-priority messages display nothing.
+/// Uses normal priority, because Android demotes an app whose high-priority messages display nothing.
 fn badge(badge: &Badge, now: u64) -> Value {
     json!({
         "data": {"type": "badge", "user": badge.user, "unread": badge.unread.to_string()},

@@ -1,4 +1,4 @@
-//! Firebase Cloud Messaging, by its HTTP v1 API.
+//! Firebase Cloud Messaging, through its HTTP v1 API.
 
 mod access;
 pub(crate) mod message;
@@ -16,7 +16,7 @@ use crate::settings::{self, name, valid};
 use access::Access;
 use message::Display;
 
-/// What Google asks for when a quota is used up and no `Retry-After` says more.
+/// The delay that Google requires after an exhausted quota, unless the response has a `Retry-After`.
 const QUOTA_PAUSE: std::time::Duration = std::time::Duration::from_secs(60);
 
 pub(crate) struct Fcm {
@@ -52,7 +52,7 @@ impl Fcm {
         let token = self.access.token(http, now, None).await?;
         let mut answer = http.send(self.request(body.clone(), &token), now).await?;
         if answer.status == StatusCode::UNAUTHORIZED && Failure::read(&answer).code() != "THIRD_PARTY_AUTH_ERROR" {
-            // Tokens can be revoked before their time.
+            // Tokens can be revoked before they expire.
             let renewed = self.access.token(http, now, Some(&token)).await?;
             answer = http.send(self.request(body, &renewed), now).await?;
         }
@@ -88,7 +88,7 @@ pub(crate) fn judge(answer: &Answer) -> Outcome {
     }
 }
 
-/// Google's way to say what is wrong.
+/// The error format of Google's APIs.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Failure {
@@ -102,7 +102,7 @@ struct Status {
     details: Vec<Detail>,
 }
 
-/// One of several kinds, each with other fields.
+/// An error detail. Each kind has different fields.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Detail {
@@ -117,7 +117,7 @@ struct Violation {
 }
 
 impl Failure {
-    /// An answer of another kind says nothing.
+    /// A body in another format yields an empty failure.
     fn read(answer: &Answer) -> Self {
         serde_json::from_slice(&answer.body).unwrap_or_default()
     }

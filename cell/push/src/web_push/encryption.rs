@@ -1,6 +1,6 @@
 //! Message encryption for Web Push (RFC 8291): one record of `aes128gcm` (RFC 8188), which only the browser can read.
 //!
-//! The one library for it that is kept up, `ece`, links OpenSSL.
+//! It is implemented here because the only maintained library, `ece`, links OpenSSL.
 
 use p256::ecdh::diffie_hellman;
 use p256::elliptic_curve::sec1::ToEncodedPoint;
@@ -11,7 +11,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 
 use super::subscription::Subscription;
 
-/// Bytes that every push service has to take (RFC 8030, 7.2).
+/// The size that every push service must accept (RFC 8030, 7.2).
 const MESSAGE_LEN_MAX: usize = 4096;
 
 const SALT_LEN: usize = 16;
@@ -19,13 +19,13 @@ const PUBLIC_KEY_LEN: usize = 65;
 const HEADER_LEN: usize = SALT_LEN + size_of::<u32>() + 1 + PUBLIC_KEY_LEN;
 const TAG_LEN: usize = 16;
 
-/// Ends the text of the last record; what follows would be padding.
+/// The delimiter after the plaintext of the last record. Padding would follow it.
 const LAST_RECORD: u8 = 2;
 
-/// What of a message is left for its text.
+/// The bytes of a message that remain for the plaintext.
 pub(super) const PLAIN_LEN_MAX: usize = MESSAGE_LEN_MAX - HEADER_LEN - size_of::<u8>() - TAG_LEN;
 
-/// What is random in a message, and never used for another one.
+/// The random key and salt of one message. They must never be reused.
 pub(super) struct Once {
     key: SecretKey,
     salt: [u8; SALT_LEN],
@@ -33,7 +33,7 @@ pub(super) struct Once {
 
 impl Once {
     pub(super) fn draw() -> Self {
-        // One number in four billion is no key.
+        // About one random number in four billion is not a valid key.
         let key = std::iter::repeat_with(random::<32>).find_map(|bytes| SecretKey::from_slice(&bytes).ok());
         Self { key: key.expect("some random number is a key"), salt: random() }
     }

@@ -1,15 +1,15 @@
-//! Which push services may be connected to: subscriptions come from users, who could name any address.
+//! The allowlist of push services. Subscriptions come from users, who could name any host.
 
 pub(super) struct Hosts(Vec<Pattern>);
 
 enum Pattern {
     Exactly(String),
-    /// With the dot that starts it.
+    /// The suffix, including its leading dot.
     EndingWith(String),
 }
 
 impl Hosts {
-    /// `None` when something in the list is no name, or would allow all of them.
+    /// Returns `None` if an entry is not a host name, or would allow every host.
     pub(super) fn new(list: &[String]) -> Option<Self> {
         list.iter().map(|text| Pattern::parse(text)).collect::<Option<_>>().map(Self)
     }

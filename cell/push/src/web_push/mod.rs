@@ -1,4 +1,5 @@
-//! Browsers: encrypted messages (RFC 8291) to push services (RFC 8030) that know us by a signed token (VAPID, RFC 8292).
+//! Web Push for browsers: encrypted messages (RFC 8291) to push services (RFC 8030), authenticated with VAPID (RFC
+//! 8292).
 
 mod encryption;
 mod hosts;

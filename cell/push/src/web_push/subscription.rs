@@ -1,4 +1,4 @@
-//! A browser's `PushSubscription`: where to send, and for whom to encrypt.
+//! A browser's `PushSubscription`: its endpoint and its encryption keys.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -9,7 +9,7 @@ use crate::endpoint::Endpoint;
 
 pub(super) const AUTH_LEN: usize = 16;
 
-/// Whoever has all of it can push to the browser, so it has no `Debug`.
+/// It has no `Debug`, because its contents allow pushing to the browser.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Subscription {
     pub(super) endpoint: Endpoint,
@@ -59,7 +59,7 @@ impl Subscription {
     }
 }
 
-/// Some libraries fill it up with `=`.
+/// Decodes base64url. Some libraries pad it with `=`.
 fn bytes(text: &str) -> Option<Vec<u8>> {
     URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }

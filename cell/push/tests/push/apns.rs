@@ -1,4 +1,4 @@
-//! Apple's push service, over HTTP/2: the signed token and its age, the request, and what each error comes to.
+//! Tests of APNs over HTTP/2: the signed token and its age, the request, and the outcome of each error.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl Apple {
         self.server.seen_one()
     }
 
-    /// When the token of a request was made, in seconds after the start.
+    /// When the token of a request was signed, in seconds after the start.
     fn made_at(&self, seen: &Seen) -> u64 {
         let token = seen.header("authorization").strip_prefix("bearer ").unwrap();
         let (header, claims) = keys::verified(token, Algorithm::ES256, &self.key);
@@ -160,7 +160,7 @@ async fn each_error_of_apns_has_its_outcome() {
     for (answer, expected) in [
         (Answer::new(410, json!({"reason": "Unregistered", "timestamp": START * 1000})), Kind::Gone),
         (error(410, "ExpiredToken"), Kind::Gone),
-        // With another app's topic every token looks like this: none may be forgotten for it.
+        // With another app's topic, every token gets this response, so none may be removed because of it.
         (error(400, "DeviceTokenNotForTopic"), Kind::Refused),
         (error(400, "IdleTimeout"), Kind::Later(None)),
         (error(403, "InvalidProviderToken"), Kind::Refused),

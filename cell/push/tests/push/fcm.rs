@@ -1,4 +1,4 @@
-//! Firebase Cloud Messaging: the grant of access tokens, the message, and what each error comes to.
+//! Tests of Firebase Cloud Messaging: access tokens, the message, and the outcome of each error.
 
 use std::collections::HashMap;
 
@@ -55,7 +55,7 @@ fn grant(token: &str) -> Answer {
     Answer::new(200, json!({"access_token": token, "expires_in": 3599, "token_type": "Bearer"}))
 }
 
-/// An error as FCM words it.
+/// An error in FCM's format.
 fn error(status: u16, code: &str, message: &str) -> Answer {
     let detail = json!({"@type": "type.googleapis.com/google.firebase.fcm.v1.FcmError", "errorCode": code});
     Answer::new(status, json!({"error": {"code": status, "message": message, "status": "…", "details": [detail]}}))
@@ -222,7 +222,7 @@ async fn each_error_of_fcm_has_its_outcome() {
         (error(400, "INVALID_ARGUMENT", not_a_token), Kind::Gone),
         (Answer::new(400, bad_field), Kind::Gone),
         (error(400, "INVALID_ARGUMENT", "Android message is too big"), Kind::Refused),
-        // With another project's service account every token looks like this: none may be forgotten for it.
+        // With another project's service account, every token gets this response, so none may be removed because of it.
         (error(403, "SENDER_ID_MISMATCH", "SenderId mismatch"), Kind::Refused),
         (error(401, "THIRD_PARTY_AUTH_ERROR", "Auth error from APNS"), Kind::Refused),
         (error(429, "QUOTA_EXCEEDED", "Quota exceeded"), Kind::Later(Some(60))),
@@ -230,7 +230,7 @@ async fn each_error_of_fcm_has_its_outcome() {
         (error(503, "UNAVAILABLE", "The service is currently unavailable."), Kind::Later(None)),
         (error(503, "UNAVAILABLE", "…").with("retry-after", 30), Kind::Later(Some(30))),
         (error(500, "INTERNAL", "Internal error encountered."), Kind::Later(None)),
-        // Not FCM's own: an address that is wrong, or something between us.
+        // This is not FCM's response: the URL is wrong, or a proxy responded.
         (Answer::new(404, "<html>Not Found</html>"), Kind::Refused),
     ] {
         google.fcm.next(answer);

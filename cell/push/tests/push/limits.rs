@@ -1,4 +1,4 @@
-//! What holds for every provider: a push ends in bounded time, and one that cannot start says why.
+//! Tests that apply to every provider: a push takes bounded time, and one that cannot start reports why.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ async fn a_provider_that_never_answers_is_given_up_after_10_seconds() {
 
 #[tokio::test]
 async fn a_provider_that_cannot_be_reached_is_tried_later() {
-    // The port is taken, but nobody listens.
+    // The port is bound, but not listening.
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let url = format!("http://{}", socket.local_addr().unwrap());

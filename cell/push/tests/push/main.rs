@@ -1,4 +1,4 @@
-//! Pushes to servers on this machine that answer as the providers do.
+//! Tests pushes against loopback servers that respond as the providers do.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod apns;

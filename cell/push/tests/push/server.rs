@@ -1,4 +1,4 @@
-//! A provider's server on this machine: it notes what it is asked, and answers what a test laid ready.
+//! A fake provider on loopback. It records requests, and sends the replies that a test has queued.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -12,7 +12,7 @@ use http::{HeaderMap, Method, Version};
 use serde_json::Value;
 use tokio::net::TcpListener;
 
-/// More than any request here takes.
+/// More than any request in these tests needs.
 const BODY_LEN_MAX: usize = 64 << 10;
 
 pub(crate) struct Server {
@@ -23,7 +23,7 @@ pub(crate) struct Server {
 #[derive(Default)]
 struct Notes {
     seen: Mutex<Vec<Seen>>,
-    /// What comes next; 200 with nothing else when there is none.
+    /// The queued replies. Without one, the server replies with an empty 200.
     answers: Mutex<VecDeque<Answer>>,
 }
 
@@ -59,12 +59,12 @@ impl Server {
         self.notes.answers.lock().unwrap().push_back(answer);
     }
 
-    /// The requests since the last look.
+    /// The requests since the last call.
     pub(crate) fn seen(&self) -> Vec<Seen> {
         std::mem::take(&mut self.notes.seen.lock().unwrap())
     }
 
-    /// The only request since the last look.
+    /// The only request since the last call.
     #[track_caller]
     pub(crate) fn seen_one(&self) -> Seen {
         let mut seen = self.seen();
@@ -86,7 +86,7 @@ async fn answer(State(notes): State<Arc<Notes>>, request: Request) -> Response {
     });
     let answer = notes.answers.lock().unwrap().pop_front().unwrap_or_else(|| Answer::new(200, ""));
     if answer.hangs {
-        // Nothing moves any more but the clock, so it jumps to the next time-out.
+        // Everything is idle now, so the paused clock jumps to the next timeout.
         tokio::time::pause();
         return pending().await;
     }

@@ -1,4 +1,4 @@
-//! Settings as an operator writes them: what is wrong is named, and what is secret is not shown.
+//! Tests of the settings: errors name the invalid field, and secrets are not shown.
 
 use cell_push::{Provider, Settings, SettingsError};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::keys;
 use crate::world::World;
 
-/// The least that an operator has to say about all providers.
+/// The minimal settings that enable all providers.
 fn complete() -> Value {
     let account: Value = serde_json::from_str(include_str!("service-account.json")).unwrap();
     let (pem, _) = keys::elliptic();

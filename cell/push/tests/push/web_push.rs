@@ -1,4 +1,4 @@
-//! Web Push: only the browser can read a message, the push service knows who sends it, and what each status comes to.
+//! Tests of Web Push: encryption, sender authentication, and the outcome of each status.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -18,7 +18,7 @@ use crate::world::{Kind, START, World, hello, kind, without_text};
 
 const AUTH: [u8; 16] = *b"sixteen secrets.";
 
-/// A browser that subscribed at a push service on this machine.
+/// A browser that has subscribed at a push service on loopback.
 struct Browser {
     service: Server,
     key: SecretKey,
@@ -48,7 +48,7 @@ impl Browser {
         self.service.seen_one()
     }
 
-    /// Decrypts as RFC 8291 and RFC 8188 tell a receiver to; HKDF is written out, as the sender uses a library.
+    /// Decrypts as RFC 8291 and RFC 8188 specify. HKDF is implemented by hand, independently of the sender's library.
     fn read(&self, message: &[u8]) -> Value {
         let (salt, rest) = message.split_at(16);
         let (record_len_max, rest) = rest.split_at(4);
@@ -215,7 +215,7 @@ async fn a_subscription_cannot_lead_to_a_host_that_is_not_allowed() {
     let plain = Address::parse(WebPush, &subscription("http://10.0.0.1/", &browser.key));
     assert_eq!(plain, Err(AddressError::Endpoint));
 
-    // Nor can a service that is allowed pass a push on.
+    // An allowed service cannot redirect a push either.
     browser.service.next(Answer::new(307, "").with("location", format!("{}/other", browser.service.url)));
     assert_eq!(kind(&browser.push().await), Kind::Refused);
     assert_eq!(browser.service.seen_one().path, "/push/JzLQ3raZ");

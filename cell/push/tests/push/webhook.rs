@@ -1,4 +1,4 @@
-//! Webhooks: the signed request, checked as the documentation tells a receiver to, and what each status comes to.
+//! Tests of webhooks: the signed request, verified as the documentation describes, and the outcome of each status.
 
 use cell_push::Provider::Webhook;
 use cell_push::{Outcome, WEBHOOK_ID_HEADER, WEBHOOK_SIGNATURE_HEADER};
@@ -16,7 +16,7 @@ async fn start() -> (Server, World) {
     (server, world)
 }
 
-/// Whether a request has a good signature of this secret, made at the start.
+/// Whether a request has a valid signature with this secret and the start time.
 fn is_signed(seen: &Seen, secret: &str) -> bool {
     let (time, tag) = seen.header(WEBHOOK_SIGNATURE_HEADER).split_once(",v1=").unwrap();
     let time = time.strip_prefix("t=").unwrap();
@@ -80,7 +80,7 @@ async fn each_status_of_a_webhook_has_its_outcome() {
         (Answer::new(204, ""), Kind::Delivered),
         (Answer::new(200, "x".repeat(100_000)), Kind::Delivered),
         (Answer::new(410, ""), Kind::Gone),
-        // A wrong address must not make us forget devices.
+        // A wrong URL must not cause registrations to be removed.
         (Answer::new(404, "no such page"), Kind::Refused),
         (Answer::new(401, "bad signature"), Kind::Refused),
         (Answer::new(429, "").with("retry-after", 7), Kind::Later(Some(7))),

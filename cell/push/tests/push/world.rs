@@ -1,4 +1,4 @@
-//! A pusher whose providers are on this machine, at a time that the test sets.
+//! A pusher with providers on loopback, and a clock that the test sets.
 
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,7 +9,7 @@ use cell_push::{Address, Badge, Notification, Outcome, Provider, Pusher, Setting
 use cell_types::Timestamp;
 use serde_json::Value;
 
-/// Seconds since 1970 at which each test starts.
+/// The time at which each test starts, in Unix seconds.
 pub(crate) const START: u64 = 1_700_000_000;
 
 pub(crate) struct World {
@@ -40,7 +40,7 @@ impl World {
 
     pub(crate) async fn tell(&self, provider: Provider, token: &str, notification: &Notification) -> Outcome {
         let address = Address::parse(provider, token).unwrap();
-        // A server pushes from many tasks.
+        // The future must be `Send`, because a server pushes from many tasks.
         let push: Pin<Box<dyn Future<Output = Outcome> + Send + '_>> =
             Box::pin(self.pusher.push(&address, notification, self.now()));
         push.await
@@ -50,7 +50,7 @@ impl World {
         Timestamp::from_millis(self.now_ms.load(Ordering::Relaxed))
     }
 
-    /// Sets the wall clock to so many seconds after the start.
+    /// Sets the wall clock to this many seconds after the start.
     pub(crate) fn set_clock(&self, after_s: u64) {
         self.now_ms.store((START + after_s) * 1000, Ordering::Relaxed);
     }
@@ -72,7 +72,7 @@ pub(crate) fn without_text() -> Notification {
     Notification { text: None, ..hello() }
 }
 
-/// An outcome without its reasons, which are for people.
+/// An outcome without its human-readable reason.
 pub(crate) fn kind(outcome: &Outcome) -> Kind {
     match outcome {
         Outcome::Delivered => Kind::Delivered,
@@ -86,7 +86,7 @@ pub(crate) fn kind(outcome: &Outcome) -> Kind {
 pub(crate) enum Kind {
     Delivered,
     Gone,
-    /// After so many seconds.
+    /// The retry delay, in seconds.
     Later(Option<u64>),
     Refused,
 }
