@@ -1,4 +1,4 @@
-//! Sends the exporter's requests to the collector, on a thread that serves no chat.
+//! Sends the exporter's requests to the collector, on a thread that serves no chat traffic.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

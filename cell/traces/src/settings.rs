@@ -22,7 +22,7 @@ pub(crate) struct Error {
 pub(crate) struct Settings {
     /// The share of traces that is recorded, from 0 to 1.
     ratio: f64,
-    /// For one request to the collector.
+    /// The timeout of one request to the collector.
     pub(crate) timeout: Duration,
 }
 
@@ -60,7 +60,7 @@ impl Settings {
         Ok(Some(Self { ratio, timeout }))
     }
 
-    /// Processes with the same ratio decide alike.
+    /// Processes with the same ratio make the same decision.
     pub(crate) fn samples(&self, trace: TraceId) -> bool {
         // An `f64` holds 53 bits exactly.
         const BITS: u128 = 1 << 53;
