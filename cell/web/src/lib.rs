@@ -1,10 +1,10 @@
-//! The chat page as a cell serves it. It is written in TypeScript beside this folder; `embedded/` is what `build.mjs` makes of
-//! its scripts, checked in so that nobody needs Node.js to build a cell.
+//! The chat page that a cell serves. Its TypeScript source is beside this folder. `build.mjs` bundles the scripts into
+//! `embedded/`, which is checked in so that building a cell does not need Node.js.
 
 /// A file of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Asset {
-    /// Where browsers ask for it.
+    /// The URL path.
     pub path: &'static str,
     pub content_type: &'static str,
     pub bytes: &'static [u8],
@@ -12,7 +12,7 @@ pub struct Asset {
 
 macro_rules! assets {
     ($($path:literal $file:literal $content_type:literal),* $(,)?) => {
-        /// All of them.
+        /// All files of the page.
         pub const ASSETS: &[Asset] = &[$(Asset {
             path: $path,
             content_type: $content_type,
