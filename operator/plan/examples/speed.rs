@@ -14,7 +14,7 @@ use operator_plan::{
 pub(crate) const CELLS: u32 = 1_000;
 const RANGES_PER_CELL: u32 = 10;
 
-/// A median of so many is steady.
+/// Enough runs for a stable median.
 const RUNS: usize = 11;
 
 #[allow(dead_code, reason = "a test uses this file as a module")]
@@ -38,7 +38,7 @@ pub(crate) fn time(run: impl Fn()) -> Duration {
     start.elapsed()
 }
 
-/// Cells of three replicas with uneven loads, so that there is something to decide everywhere.
+/// Cells of three replicas with uneven loads, so that the planner has a decision to make for every cell.
 pub(crate) fn large_cluster(count: u32) -> (Desired, Observed) {
     let cluster = "large".parse().expect("a valid name");
     let desired = Desired::new(cluster, count, ReplicaCount::Three, Tokens::default(), Limits::default());
@@ -105,7 +105,7 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
     }
 }
 
-/// Each cell owns a piece out of each tenth of the key space.
+/// Each cell owns one range in each tenth of the key space.
 fn ranges(cell: u32, cells: u32) -> impl Iterator<Item = KeyRange> {
     let count = u128::from(cells * RANGES_PER_CELL);
     (0..RANGES_PER_CELL).map(move |tenth| {

@@ -1,4 +1,4 @@
-//! What a plan consists of.
+//! The actions that make up a plan.
 
 use std::fmt;
 
@@ -8,85 +8,86 @@ use cell_types::{CellName, Era, KeyRange, Level, PlacementKey, ReplicaCount, Rep
 use crate::FoundingRecord;
 use crate::restore::Restore;
 
-/// One thing to do, and the reason in words, which people are shown.
+/// One step of a plan, with the reason that administrators are shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Action {
     pub verb: Verb,
     pub why: String,
 }
 
-/// Every verb is idempotent, and harmless if what was seen has changed meanwhile.
+/// The operation of an action. Each is idempotent, and harmless if the observed state has changed in the meantime.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verb {
     StartReplica {
         replica: ReplicaName,
     },
-    /// Gracefully: the process hands over and flushes first.
+    /// Stops the replica gracefully: the process first transfers leadership and flushes.
     StopReplica {
         replica: ReplicaName,
     },
-    /// Gracefully, and at once started again, by the newest settings.
+    /// Stops the replica gracefully, and starts it again at once with the current settings.
     RestartReplica {
         replica: ReplicaName,
         restart: Restart,
     },
-    /// Gives a replica up with its volume, which is out of reach, and starts it on an empty one.
+    /// Abandons a replica's unreachable volume, and starts the replica on an empty one.
     ReplaceReplica {
         replica: ReplicaName,
     },
-    /// Moves a volume that its cell has given up out of the way, after stopping its process. Nothing is deleted.
+    /// Stops the process, then releases a volume that its cell does not need any more. A local cluster quarantines the
+    /// directory. On Kubernetes the PVC is deleted, unless `storage.whenScaled` retains that of a decommissioned cell.
     SetVolumeAside {
         replica: ReplicaName,
     },
-    /// Writes the record if there is none. If there is one already, that one counts.
+    /// Writes the bootstrap record if there is none. An existing record takes precedence.
     RecordFounders(FoundingRecord),
-    /// Tells one founder. Only what is recorded may be sent.
+    /// Sends the bootstrap request to one initial member. Only the stored record may be sent.
     Found {
         replica: ReplicaName,
         record: FoundingRecord,
         /// The feature level at which the cell starts. It is not recorded, so a repeated request may name another one.
         level: Level,
     },
-    /// Remembers for ever that the founding is committed.
+    /// Records permanently that the bootstrap is committed.
     ConfirmFounding {
         cell: CellName,
     },
-    /// Remembers for ever that the cell has ended, before the last volume that knows it is gone.
+    /// Records permanently that the cell is decommissioned, before the last volume that knows this is removed.
     ConfirmEnd {
         cell: CellName,
     },
-    /// Asks the leader to let another voter lead.
+    /// Asks the leader to transfer leadership to another voter.
     HandOver {
         cell: CellName,
         leader: ReplicaName,
         to: ReplicaName,
     },
-    /// Asks the leader.
+    /// Asks the leader to change the number of voters.
     SetVoters {
         cell: CellName,
         leader: ReplicaName,
         voters: ReplicaCount,
     },
-    /// Asks the leader to make two ranges of the one that holds this key; the key begins the second.
+    /// Asks the leader to split the range that contains this key. The key starts the second part.
     Split {
         cell: CellName,
         leader: ReplicaName,
         at: PlacementKey,
     },
-    /// Asks the leader to make one range of the two that meet at this key.
+    /// Asks the leader to merge the two ranges that meet at this key.
     Merge {
         cell: CellName,
         leader: ReplicaName,
         at: PlacementKey,
     },
-    /// Asks the leader to hand a whole range over to another cell, while both serve.
+    /// Asks the leader to move a whole range to another cell, while both cells serve.
     Move {
         cell: CellName,
         leader: ReplicaName,
         range: KeyRange,
         to: CellName,
     },
-    /// Asks the leader to keep a range that is on its way out, if it is not gone yet.
+    /// Asks the leader to abort an outgoing move, unless the range has already changed its owner.
     TakeBack {
         cell: CellName,
         leader: ReplicaName,
@@ -98,12 +99,13 @@ pub enum Verb {
         leader: ReplicaName,
         level: Level,
     },
-    /// Asks the leader to end its cell for ever. Refused unless it owns, sends and receives nothing.
+    /// Asks the leader to decommission its cell permanently. Refused unless the cell owns, sends and receives no
+    /// ranges.
     Retire {
         cell: CellName,
         leader: ReplicaName,
     },
-    /// Nothing is left of a retired cell but its records: they need no looking after any more.
+    /// Stops managing a decommissioned cell of which only records are left.
     ForgetCell {
         cell: CellName,
     },
@@ -126,25 +128,25 @@ pub enum Verb {
     RepeatErasure {
         era: Era,
         user: UserId,
-        /// What is newer belongs to the ID's next owner.
+        /// When the original erasure finished. Newer data belongs to the ID's next owner.
         ended: Option<cell_types::Timestamp>,
         ranges: Vec<KeyRange>,
     },
-    /// Nothing to do but look again.
+    /// Nothing can be done before the next observation.
     Wait {
         object: Object,
     },
-    /// Nothing can be done until a person acts.
+    /// Nothing can be done until an administrator acts.
     Blocked {
-        /// The rule that forbids to go on.
+        /// The rule that blocks progress.
         gate: Gate,
         object: Object,
-        /// What clears it.
+        /// What the administrator can do to unblock it.
         clears: String,
     },
 }
 
-/// What is waited for, or blocked.
+/// The object that is awaited or blocked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Object {
     Cell(CellName),
@@ -153,7 +155,7 @@ pub enum Object {
 }
 
 impl Object {
-    /// The cell that it is, or is a replica of.
+    /// The cell itself, or the cell that the replica belongs to.
     pub fn cell(&self) -> Option<CellName> {
         match self {
             Self::Cell(cell) => Some(cell.clone()),
@@ -176,22 +178,22 @@ impl fmt::Display for Object {
 /// When a replica is restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Restart {
-    /// Now: its cell has nothing of it as it is, or gets well by it.
+    /// Immediately: the replica is of no use to its cell as it is, or the restart makes the cell healthy.
     Now,
-    /// As soon as its cell can spare it. Somebody else may be taking another replica away at this moment.
+    /// As soon as the cell can spare the replica. A node drain, for example, may be removing another one right now.
     WhenSpared,
 }
 
-/// Rules that stop a planner until a person decides.
+/// Rules that block the planner until an administrator decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Gate {
-    /// A cell is founded once: a founder's volume is not what was recorded.
+    /// A cell is bootstrapped only once, and an initial member's volume differs from the recorded one.
     FoundingOnce,
-    /// More volumes are gone than the cell can lose.
+    /// The cell has lost more volumes than it can tolerate.
     QuorumLost,
-    /// A replica says that it cannot go on.
+    /// A replica reports that it cannot continue.
     ReplicaFailed,
-    /// Ranges are to move, and every cell that could take them is to be empty or has no room.
+    /// Ranges must move, but every possible target is being drained or is out of space.
     NobodyTakes,
     /// A cell runs on old copies of its volumes, and has stopped serving.
     RolledBack,
@@ -204,7 +206,7 @@ pub enum Gate {
 }
 
 impl Gate {
-    /// For conditions: one word.
+    /// The `reason` of the condition.
     pub const fn reason(self) -> &'static str {
         match self {
             Self::FoundingOnce => "FoundingOnce",
@@ -220,7 +222,7 @@ impl Gate {
 }
 
 impl Verb {
-    /// One word, the same for every action of this kind: for metrics.
+    /// The metric label for all actions of this kind.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::StartReplica { .. } => "StartReplica",

@@ -1,5 +1,5 @@
-//! Moves that a person asked for: any range, which may lie in several cells and end in the middle of what they own. Each
-//! look says what to ask of which cell next; nothing is remembered but the wish.
+//! Range moves that an administrator has requested. A requested range may span several cells, and may end inside an
+//! owned range. The next steps follow from each observation, so only the request is stored.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,10 @@ use crate::{
     Action, Desired, Object, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, ownership, range_text, room,
 };
 
-/// All of it at once.
+/// Full progress.
 const PERMILLE: u32 = 1000;
 
-/// A range that a person wants in a cell, and that is not there yet.
+/// A request to move a range to a cell.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WantedMove {
@@ -27,7 +27,7 @@ pub struct WantedMove {
     pub to: CellName,
 }
 
-/// One range of one cell, as its leader says.
+/// One range of one cell, as the cell's leader reports it.
 #[derive(Debug, Clone, Copy)]
 pub struct Owned<'a> {
     pub cell: &'a CellName,
@@ -38,18 +38,18 @@ pub struct Owned<'a> {
 }
 
 impl<'a> Owned<'a> {
-    /// None until it is measured.
+    /// The range's load. None until it is measured.
     pub fn load(&self) -> Option<&'a RangeLoad> {
         self.status.loads.iter().find(|load| load.range == self.range)
     }
 }
 
-/// Who owns which range, in key order. While one is handed over two cells may name it: the higher epoch counts.
+/// The owner of each range, in key order. During a cutover two cells may report a range, and the higher epoch wins.
 pub fn owned(observed: &Observed) -> Vec<Owned<'_>> {
     owned_by(observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.leader()?))))
 }
 
-/// The same by what one replica of each cell says. Only what leaders say may be acted on.
+/// Like [`owned`], from the report of one replica of each cell. Only the reports of leaders may be acted on.
 pub fn owned_by<'a>(
     cells: impl Iterator<Item = (&'a CellName, (&'a ReplicaName, &'a ReplicaStatus))>,
 ) -> Vec<Owned<'a>> {
@@ -66,19 +66,19 @@ pub fn owned_by<'a>(
     named
 }
 
-/// Whether ranges that go to a cell may stay there.
+/// Whether ranges that move to a cell may stay there.
 pub fn keeps_ranges(desired: &Desired, observed: &Observed, cell: &CellName) -> bool {
     !desired.offline.contains(cell) && cells(desired, observed).contains(cell)
 }
 
-/// Who has which part of a range; none while a cell that owns some of it has no leader that serves.
+/// The owner of each part of a range. None while one of the owners has no serving leader.
 pub fn owners(observed: &Observed, range: KeyRange) -> Option<Vec<WantedMove>> {
     let part = |owned: Owned<'_>| Some(WantedMove { range: owned.range.intersection(range)?, to: owned.cell.clone() });
     let owned = owned_by(observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.serving_leader()?))));
     covers(&owned, range).then(|| owned.into_iter().filter_map(part).collect())
 }
 
-/// What the moves cost that brought a cell what it has; without those that nobody knows of any more.
+/// The statistics of the moves that brought a cell its current ranges, as far as the sources still report them.
 pub fn arrivals(observed: &Observed, to: &CellName) -> Vec<ArrivedMove> {
     let mut owned = owned(observed);
     owned.retain(|owned| owned.cell == to);
@@ -89,7 +89,7 @@ pub fn arrivals(observed: &Observed, to: &CellName) -> Vec<ArrivedMove> {
     leaders.flat_map(|(_, status)| &status.arrived).filter(is_last).copied().collect()
 }
 
-/// Whether a part of what arrived is still named by the cell that had it: it has not heard yet that it may let go.
+/// Whether a source still reports part of a moved range, because it has not learned yet that the target owns it.
 pub fn have_two_owners(arrived: &[WantedMove], observed: &Observed) -> bool {
     observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.leader()?.1))).any(|(cell, status)| {
         let is_named = |range: &KeyRange| arrived.iter().any(|goal| goal.to != *cell && goal.range.overlaps(*range));
@@ -97,12 +97,12 @@ pub fn have_two_owners(arrived: &[WantedMove], observed: &Observed) -> bool {
     })
 }
 
-/// Whether the cells that answer own every key of this range.
+/// Whether the responding cells own every key of this range.
 pub fn has_owners(observed: &Observed, range: KeyRange) -> bool {
     covers(&owned(observed), range)
 }
 
-/// The keys between ranges that are in key order.
+/// The gaps between ranges, which must be in key order.
 pub fn unowned(owned: &[Owned<'_>]) -> Vec<KeyRange> {
     ownership::between(owned.iter().map(|owned| owned.range))
 }
@@ -111,33 +111,33 @@ fn covers(owned: &[Owned<'_>], range: KeyRange) -> bool {
     owned.iter().filter_map(|owned| owned.range.intersection(range)).map(KeyRange::len).sum::<u128>() >= range.len()
 }
 
-/// What to do next for moves that belong together: for all of them a cell sends one range at a time, and takes one.
+/// The next steps for a group of moves. Across the group, a cell sends one range at a time and receives one.
 pub fn next(wanted: &[WantedMove], observed: &Observed) -> Vec<Action> {
     ByHand::default().add(wanted, observed).to_vec()
 }
 
-/// How far the one is that has come least, in parts of a thousand.
+/// The progress of the least advanced move, in permille.
 pub fn permille(wanted: &[WantedMove], observed: &Observed) -> u32 {
     let owned = owned(observed);
     wanted.iter().map(|wanted| wanted.permille_among(&owned)).min().unwrap_or_default()
 }
 
-/// What people ask for in one look at a cluster, all of it together: for all of them a cell sends one range at a time, and takes one.
+/// All requested moves of one reconcile pass. Across all of them, a cell sends one range at a time and receives one.
 #[derive(Debug, Default)]
 pub struct ByHand {
     wanted: Vec<WantedMove>,
-    /// Those of them whose cells can take them now. The others must not keep a cell from being emptied.
+    /// The requests whose targets can accept them now. The others must not keep a cell from being drained.
     possible: Vec<WantedMove>,
-    /// Ranges that are on their way to where they are wanted.
+    /// Ranges that are already moving to their requested targets.
     under_way: Vec<KeyRange>,
     actions: Vec<Action>,
     turns: Turns,
-    /// A restore aborts copies, whoever has asked for them.
+    /// A restore aborts all copies, including requested ones.
     is_restoring: bool,
 }
 
 impl ByHand {
-    /// Adds moves that belong together, and returns what to do next for them.
+    /// Adds a group of moves, and returns their next steps.
     pub fn add(&mut self, wanted: &[WantedMove], observed: &Observed) -> &[Action] {
         let owned = owned(observed);
         self.is_restoring = observed.open_restore().is_some();
@@ -155,8 +155,8 @@ impl ByHand {
         &self.actions[before..]
     }
 
-    /// Whether something earlier wants some of these keys elsewhere: both together would take each other back for ever. Then they
-    /// are not to be added yet, and keep their place before later ones.
+    /// Whether an earlier request sends some of these keys to another cell, so that the two would abort each other
+    /// forever. In that case these moves must not be added yet, and they keep their place ahead of later requests.
     pub fn must_wait(&mut self, wanted: &[WantedMove]) -> bool {
         let differ = |a: &WantedMove, b: &WantedMove| a.to != b.to && a.range.overlaps(b.range);
         let waits = self.wanted.iter().any(|earlier| wanted.iter().any(|wanted| differ(earlier, wanted)));
@@ -166,13 +166,13 @@ impl ByHand {
         waits
     }
 
-    /// For moves that cannot be added yet: later ones that want their keys elsewhere wait for them.
+    /// Queues moves that cannot be added yet. Later requests that send the same keys elsewhere wait for them.
     pub fn keep_place(&mut self, wanted: &[WantedMove]) {
         self.wanted.extend(wanted.iter().cloned());
     }
 
-    /// For a move of which nothing more is to begin: neither the planner nor a later move takes back what is under way,
-    /// unless its target's volumes cannot keep it.
+    /// Holds a move, so that no further part of it starts. Neither the planner nor a later request aborts the parts in
+    /// flight, unless the target's volumes cannot keep them.
     pub fn hold(&mut self, wanted: &WantedMove, observed: &Observed) {
         if observed.open_restore().is_some() || observed.cells.get(&wanted.to).and_then(room::stops_copy).is_some() {
             return;
@@ -182,7 +182,7 @@ impl ByHand {
         self.under_way.extend(under_way);
     }
 
-    /// The whole plan: a person's moves come before what the planner would do with the same ranges, sources or targets.
+    /// Merges the requested moves into a plan. They override planned actions on the same ranges, sources or targets.
     pub fn over(self, mut planned: Vec<Action>) -> Vec<Action> {
         let gives_way = |verb: &Verb| match verb {
             _ if self.is_restoring => false,
@@ -197,17 +197,17 @@ impl ByHand {
 }
 
 impl WantedMove {
-    /// What to do next; nothing when the cell owns all of the range, and none of it is about to leave.
+    /// The next steps. Empty when the target owns the whole range and no part of it is about to leave.
     pub fn next(&self, observed: &Observed) -> Vec<Action> {
         next(std::slice::from_ref(self), observed)
     }
 
-    /// Whether the cell that is to have the range can take it now.
+    /// Whether the target can accept the range now.
     pub fn can_arrive(&self, observed: &Observed) -> bool {
         observed.serves(&self.to)
     }
 
-    /// The parts of it that are on their way to its cell.
+    /// The parts of the range that are moving to the target.
     fn under_way(&self, owned: &[Owned<'_>]) -> Vec<KeyRange> {
         let goes =
             |owned: &&Owned<'_>| owned.status.moves.iter().any(|one| one.range == owned.range && one.to == self.to);
@@ -228,7 +228,7 @@ impl WantedMove {
         }
         for owned in pieces() {
             if !self.can_arrive(observed) && *owned.cell == self.to {
-                // A leader that was deposed, or has just started, may not know that it is on its way out.
+                // A deposed or newly started leader may not know that the range is moving away.
                 let why =
                     format!("the cell has no serving leader, so its ownership of {} cannot be confirmed", owned.range);
                 return vec![Action { verb: Verb::Wait { object: Object::Cell(self.to.clone()) }, why }];
@@ -237,7 +237,7 @@ impl WantedMove {
             } else if let Some(unfit) = target.and_then(ObservedCell::unfit) {
                 return vec![room::blocked(unfit, &format!("{} cannot move to its cell", self.range))];
             } else if !self.can_arrive(observed) {
-                // A copy would be tried for a minute, again and again, and its cell could send nothing else.
+                // A copy would be retried a minute at a time, and the source could send nothing else.
                 let why = match pieces().find(|owned| self.is_at(MovePhase::HandingOver, owned)) {
                     Some(Owned { range, .. }) => {
                         format!(
@@ -250,7 +250,7 @@ impl WantedMove {
             } else if observed.serves(owned.cell) {
                 actions.extend(self.next_of(owned, observed, turns));
             } else {
-                // It takes no turn: the target could take nothing from others meanwhile.
+                // This move reserves no cells, because the target could then receive nothing from other sources.
                 actions.push(wait(&owned.range, format!("{} has no serving leader", owned.cell)));
             }
         }
@@ -290,7 +290,7 @@ impl WantedMove {
             );
             return vec![wait(&range, why)];
         }
-        // That lasts as long as the outage, so it takes no turn.
+        // The wait lasts as long as the outage, so this move reserves no cells.
         if let Some(MoveStatus { range: frozen, to, .. }) = status.moves.iter().find(|one| observed.is_stuck(one)) {
             return vec![wait(&range, format!("{cell} is cutting over {frozen} to {to}, which has no serving leader"))];
         }
@@ -303,7 +303,7 @@ impl WantedMove {
         vec![Action { verb, why: "requested manually".to_owned() }]
     }
 
-    /// How much of the range the cell has, in parts of a thousand, with what is copied of the rest.
+    /// The share of the range that the target owns or has copied, in permille.
     pub fn permille(&self, observed: &Observed) -> u32 {
         permille(std::slice::from_ref(self), observed)
     }
@@ -323,7 +323,8 @@ impl WantedMove {
         u32::try_from(sum / self.range.len()).unwrap_or(PERMILLE).min(PERMILLE)
     }
 
-    /// The cells that this move leaves with nothing. The planner cannot tell them from new ones, and fills them under any policy.
+    /// The cells that this move leaves empty. The planner cannot distinguish them from new cells, and fills them under
+    /// any policy.
     pub fn refilled(&self, desired: &Desired, observed: &Observed) -> Vec<CellName> {
         let owned = owned(observed);
         let keeps = |owned: &&Owned<'_>| *owned.cell == self.to || !self.range.covers(owned.range);
@@ -333,7 +334,7 @@ impl WantedMove {
         emptied.filter(|cell| keeps_ranges(desired, observed, cell)).cloned().collect()
     }
 
-    /// Whether a planner's action would undo or disturb this move.
+    /// Whether a planned action would undo or disturb this move.
     pub fn minds(&self, verb: &Verb) -> bool {
         match verb {
             Verb::Split { at, .. } | Verb::Merge { at, .. } => {
@@ -345,7 +346,7 @@ impl WantedMove {
     }
 }
 
-/// What keeps a range that is on its way out of the cell that is to have it.
+/// The action that keeps an outgoing range in the cell that it was requested for.
 fn stay(owned: &Owned<'_>) -> Option<Action> {
     let Owned { cell, leader, status, range, .. } = *owned;
     let leaving = status.moves.iter().find(|under_way| under_way.range == range)?;
@@ -354,7 +355,7 @@ fn stay(owned: &Owned<'_>) -> Option<Action> {
             verb: Verb::TakeBack { cell: cell.clone(), leader: leader.clone(), range },
             why: format!("the range was moving to {}, but was requested to stay in {cell}", leaving.to),
         },
-        // Nobody can tell who has it: the next look does.
+        // The owner is unknown until a later observation.
         MovePhase::HandingOver | MovePhase::TakingBack => moves::wait_for(cell, leaving),
         MovePhase::CleaningUp => return None,
     })

@@ -1,4 +1,4 @@
-//! Backups as the planner sees them: their settings, the condition `BackedUp`, and what they keep the planner from doing.
+//! Backups in the planner: their settings, the condition `BackedUp`, and the actions that they delay.
 
 use cell_types::restore::{BackupProblem, StoreUse};
 use cell_types::{CellName, Level, MovePhase, MoveStatus, Timestamp};
@@ -20,7 +20,7 @@ pub struct Backup {
     pub region: Option<String>,
     /// On Kubernetes: the Secret with the key and the credentials.
     pub secret: Option<String>,
-    /// Where replicas run on this machine.
+    /// The key file, if replicas run on this machine.
     pub key_file: Option<String>,
     pub interval_s: u32,
     pub keep_days: u32,
@@ -140,7 +140,7 @@ pub(crate) fn guard_store(cell: &Cell<'_>) -> Option<Action> {
     Some(Action { verb: Verb::Blocked { gate: Gate::StoreHoldsBackup, object, clears: clears.to_owned() }, why })
 }
 
-/// The range has arrived, and the source has not started to delete its copy.
+/// Whether the range has arrived, and the source has not started to delete its copy.
 pub(crate) fn is_copy_kept(of: &MoveStatus) -> bool {
     of.phase == MovePhase::CleaningUp && of.permille == 0
 }

@@ -1,4 +1,4 @@
-//! One cell as the rules see it: what is wanted and what is seen, with the questions that several rules ask.
+//! One cell's desired and observed state, with the queries that several rules share.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use cell_types::{CellName, Lifecycle, ReplicaCount, ReplicaName};
 
 use crate::{Desired, ObservedCell, Process, ReplicaStatus, Slot};
 
-/// A slot that nobody has seen.
+/// A slot that was not observed.
 const NO_SLOT: Slot = Slot {
     volume_exists: false,
     volume_ending: false,
@@ -23,16 +23,16 @@ const NO_SLOT: Slot = Slot {
     status: None,
 };
 
-/// What a cell is for.
+/// The planner's intent for a cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// To own ranges.
+    /// The cell should own ranges.
     Serves,
-    /// To own nothing for now, because a person wants so.
+    /// An administrator has taken the cell offline, so it should own nothing for now.
     Offline,
-    /// It is one too many, or its only volume is being deleted: it gives its ranges away, then it ends.
+    /// The cell is surplus, or its only volume is being deleted. It is drained and then decommissioned.
     Leaves,
-    /// It has ended, or never began and is not wanted: what is left of it is cleared away.
+    /// The cell is decommissioned, or was never bootstrapped and is not needed. Its remains are cleaned up.
     Over,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Cell<'a> {
     pub(crate) name: CellName,
     pub(crate) seen: &'a ObservedCell,
     pub(crate) purpose: Purpose,
-    /// Some cell of this cluster is recorded, so the key space has been given away already.
+    /// Some cell of this cluster is recorded, so the key space is already assigned.
     pub(crate) cluster_has_begun: bool,
 }
 
@@ -67,17 +67,17 @@ impl<'a> Cell<'a> {
         self.seen.leader()
     }
 
-    /// The leader of a cell that can do what it is asked.
+    /// The leader, if it has a quorum and serves requests.
     pub(crate) fn serving_leader(&self) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {
         self.seen.serving_leader()
     }
 
-    /// It is to serve, and nobody knows what it carries.
+    /// Whether the cell should serve but has no serving leader, so that its load is unknown.
     pub(crate) fn is_silent(&self) -> bool {
         self.purpose == Purpose::Serves && self.serving_leader().is_none()
     }
 
-    /// It has not ended, whatever it is to do, and has no leader that serves.
+    /// Whether the cell is bootstrapped, is not obsolete, and has no serving leader.
     pub(crate) fn is_founded_and_down(&self) -> bool {
         self.purpose != Purpose::Over && self.is_founded() && self.serving_leader().is_none()
     }
@@ -86,40 +86,41 @@ impl<'a> Cell<'a> {
         self.status(replica).is_some_and(|status| status.lifecycle == Lifecycle::Running)
     }
 
-    /// Its volume may be given up, and it does not run.
+    /// Whether the replica's volume may be abandoned, and the replica is not running.
     pub(crate) fn is_lost(&self, replica: &ReplicaName) -> bool {
         self.slot(replica).lost && !self.runs(replica)
     }
 
-    /// Its volume may be given up, and it does not even answer.
+    /// Whether the replica's volume may be abandoned, and the replica does not even respond.
     pub(crate) fn is_gone(&self, replica: &ReplicaName) -> bool {
         self.slot(replica).lost && self.status(replica).is_none()
     }
 
-    /// The leader names it as a voter.
+    /// Whether the leader lists the replica as a voter.
     pub(crate) fn votes(&self, replica: &ReplicaName) -> bool {
         self.leader().is_some_and(|(_, leader)| leader.voters.contains(replica))
     }
 
-    /// It runs, has caught up with a leader, and takes clients.
+    /// Whether the replica runs, has caught up with a leader, and accepts clients.
     pub(crate) fn serves(&self, replica: &ReplicaName) -> bool {
         self.runs(replica) && self.status(replica).is_some_and(|status| status.serving)
     }
 
-    /// The founding is committed. One replica that has seen the cell alive is enough.
+    /// Whether the bootstrap is committed. The report of one replica is enough.
     pub(crate) fn is_founded(&self) -> bool {
         self.seen.is_founded()
     }
 
-    /// The wanted slots; and on the way from five to one the three in between, which must be well.
+    /// The desired slots. A cell that shrinks from five replicas to one first needs three healthy ones.
     pub(crate) fn needed(&self) -> BTreeSet<ReplicaName> {
         let has_five = self.leader().is_some_and(|(_, leader)| leader.voters_wanted == Some(ReplicaCount::Five));
         let is_between = has_five && self.desired.replicas == ReplicaCount::One;
         self.slots_of(if is_between { ReplicaCount::Three } else { self.desired.replicas })
     }
 
-    /// The slots that should have a process: those needed, founders that are waited for, and every volume that its cell has not given up.
-    /// Existing volumes are always asked first, also those that nobody wants any more: they may be all that is left of the cell.
+    /// The slots that should have a process: the needed ones, awaited initial members, and every volume that the cell
+    /// has not released. Existing volumes are always inspected first, even surplus ones, because they may be all that
+    /// is left of the cell.
     pub(crate) fn must_run(&self) -> BTreeSet<ReplicaName> {
         let mut slots = self.needed();
         let founding = self.seen.founding.iter().filter(|_| !self.is_founded());
@@ -129,8 +130,8 @@ impl<'a> Cell<'a> {
         slots
     }
 
-    /// Not wanted any more, and the leader says that it is no voter and will not become one. One that serves: the cell may have
-    /// grown without one that was deposed.
+    /// Whether the replica is surplus, and the leader reports that it is not a voter and will not become one. Only a
+    /// serving leader counts, because the cell may have grown since a leader was deposed.
     pub(crate) fn has_left(&self, replica: &ReplicaName) -> bool {
         let Some((leader, status)) = self.serving_leader() else { return false };
         let beyond = |count: ReplicaCount| !self.slots_of(count).contains(replica);

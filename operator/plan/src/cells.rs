@@ -1,7 +1,8 @@
-//! Which cells there are, which more there are to be, and what each of them is for.
+//! Determines the existing cells, the cells to add, and the purpose of each.
 //!
-//! Names come from a counter and are never used again. Of too many cells the last ones leave; a cell that has ended does not
-//! count any more, whatever is left of it. Nor does one that is forgotten, until a replica of it runs.
+//! Names come from a counter and are never reused. If there are too many cells, the highest-numbered ones leave. A
+//! decommissioned cell does not count, whatever is left of it. Nor does a forgotten cell, until one of its replicas
+//! runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use crate::cell::{Cell, Purpose};
 use crate::restore::Source;
 use crate::{Desired, Observed, ObservedCell, deleting, ownership};
 
-/// What is seen of a cell that is only wanted.
+/// The observed state of a cell that does not exist yet.
 pub(crate) static NOTHING: ObservedCell = ObservedCell {
     founding: None,
     founding_confirmed: false,
@@ -22,13 +23,13 @@ pub(crate) static NOTHING: ObservedCell = ObservedCell {
 };
 
 pub(crate) struct Cells<'a> {
-    /// By number.
+    /// Ordered by number.
     pub(crate) all: Vec<Cell<'a>>,
-    /// Every cell that counts has said that it has not ended, so it is certain which ones are too many.
+    /// Every counted cell has reported that it is not decommissioned, so it is certain which cells are surplus.
     pub(crate) all_heard: bool,
-    /// Every cell that can have sent a range has a leader that serves: only that knows what its cell has sent.
+    /// Every cell that may have sent a range has a serving leader. Only that leader knows what the cell has sent.
     all_know: bool,
-    /// Cells to which ranges are on their way, as far as is known: they may be asked what became of them.
+    /// The known targets of moves in flight. Their sources may ask them for the outcome.
     targets: BTreeSet<&'a CellName>,
 }
 
@@ -70,21 +71,23 @@ impl<'a> Cells<'a> {
         Self { all, all_heard, all_know, targets: targets(observed) }
     }
 
-    /// Nobody will ask this cell any more what became of a range that was sent to it. Only it could tell, so a cell that has
-    /// ended stays until then.
+    /// Whether no source can still ask this cell for the outcome of a move. Only the target knows the outcome, so a
+    /// decommissioned cell is kept until then.
     pub(crate) fn nobody_asks(&self, cell: &Cell<'_>) -> bool {
-        // One that never began was sent nothing, and its processes may have the room that a silent cell waits for.
+        // A cell that was never created has received nothing, and its processes may hold resources that an unresponsive
+        // cell waits for.
         let never_began = !cell.seen.has_begun() && !cell.seen.has_ended();
         (never_began || (self.all_heard && self.all_know)) && !self.is_target(&cell.name)
     }
 
-    /// Another cell is known to wait for its word on a range.
+    /// Whether another cell is known to wait for this one to report the outcome of a move.
     pub(crate) fn is_target(&self, cell: &CellName) -> bool {
         self.targets.contains(cell)
     }
 }
 
-/// Its replicas were started to list the store of `spec.restore`, whose cluster had decommissioned the cell of this name.
+/// Whether the cell's replicas were started only to list the store of `spec.restore`, whose cluster had decommissioned
+/// the cell of this name.
 fn only_listed_store(observed: &Observed, name: &CellName, seen: &ObservedCell) -> bool {
     let Some(restore) = observed.restore.as_ref().filter(|_| number(name) == 0 && !seen.has_begun()) else {
         return false;
@@ -97,7 +100,7 @@ fn wanted_for(desired: &Desired, name: &CellName) -> Purpose {
     if desired.offline.contains(name) { Purpose::Offline } else { Purpose::Serves }
 }
 
-/// Those that are known to have, and those of which nothing is left while others own every key.
+/// The cells that are known to be decommissioned, and those that have no data left while other cells own every key.
 fn ended(observed: &Observed) -> BTreeSet<&CellName> {
     let (mut ended, mut lost) = (BTreeSet::new(), Vec::new());
     for (name, seen) in &observed.cells {
@@ -110,8 +113,8 @@ fn ended(observed: &Observed) -> BTreeSet<&CellName> {
     if observed.open_restore().is_some() {
         return ended;
     }
-    // Rare, and worth a look at the whole key space: what nobody else owns may come back with the volumes.
-    // A leader that was deposed before its cell ended still names what that had.
+    // This case is rare, so checking the whole key space is affordable: unowned keys may come back with the lost
+    // volumes. A leader that was deposed before its cell was decommissioned still reports the old ranges.
     let living = observed.cells.iter().filter(|(name, _)| !ended.contains(name));
     if !lost.is_empty() && ownership::first_gap(&ownership::directory(living)).is_none() {
         let targets = targets(observed);

@@ -1,4 +1,4 @@
-//! What is wanted: the validated form of a `ChatCluster`.
+//! The desired state: the validated form of a `ChatCluster`.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
@@ -9,13 +9,13 @@ use cell_types::{CellName, ClusterId, KeepDays, Origin, ReplicaCount};
 use crate::autoscale::{self, Autoscaling};
 use crate::{Backup, Environment, RestoreFrom, capacity};
 
-/// So many were tried with the operator, and what it remembers of them is still one object of Kubernetes.
+/// The operator was tested with this many cells, and their state still fits in one Kubernetes object.
 pub const CELLS_MAX: u32 = 10_000;
 
 /// Long enough to notice a bad release, and to roll it back.
 const FINALIZE_AFTER_S: u32 = 600;
 
-/// Why a wish cannot be planned for.
+/// Why a spec is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("cannot create a cluster of {0} cells: the number must be between 1 and {CELLS_MAX}")]
@@ -24,11 +24,11 @@ pub enum Error {
     Autoscaling(#[from] autoscale::Error),
 }
 
-/// A wish that can be planned for.
+/// A validated spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Desired {
     pub cluster: ClusterId,
-    /// How many cells there are to be; which ones is the planner's choice.
+    /// The desired number of cells. The planner chooses which ones.
     cells: u32,
     /// With it, `cells` is only the initial number.
     pub autoscaling: Option<Autoscaling>,
@@ -36,17 +36,18 @@ pub struct Desired {
     autoscaled_cells: Option<u32>,
     /// The limits of a cell that the spec overrides.
     pub capacity: capacity::Overrides,
-    /// Cells that are to give their ranges away and then do nothing: they count among `cells`, and come back when
-    /// they are not named here any more.
+    /// Cells that are drained and then kept idle. They count towards `cells`, and return to service when they are
+    /// removed from this set.
     pub offline: BTreeSet<CellName>,
-    /// Moving ranges to even out the load. Those that fill new cells, or empty cells that are to go, always move.
+    /// The policy for rebalancing. Moves that fill new cells or drain leaving cells run under either policy.
     pub balance: Policy,
-    /// A person has asked for an even load: that of this minute counts, whatever cells have carried before.
+    /// An administrator has requested a rebalance, so only the current load counts and earlier peaks are ignored.
     is_rebalancing: bool,
-    /// Restarting replicas that run with older settings, or from another image. Those that do not run, or that others wait for,
-    /// always restart.
+    /// The policy for restarting replicas with outdated settings or images. A replica that is not running, or that
+    /// others wait for, restarts under either policy.
     pub updates: Policy,
-    /// Raising the feature level once every replica supports a higher one, after which an upgrade cannot be rolled back.
+    /// The policy for raising the feature level once every replica supports a higher one. After that, an upgrade cannot
+    /// be rolled back.
     pub finalize: Policy,
     /// The waiting period before an automatic finalization, in seconds. See [`crate::Observed::is_finalize_deferred`].
     pub finalize_after_s: u32,
@@ -57,9 +58,9 @@ pub struct Desired {
     pub gateways: u32,
     pub tokens: Tokens,
     pub limits: Limits,
-    /// Whose web pages may connect; any if none is named.
+    /// The origins whose web pages may connect. An empty set allows any origin.
     pub origins: BTreeSet<Origin>,
-    /// File with the settings of push providers, where replicas run on this machine.
+    /// The file with the settings of push providers, if replicas run on this machine.
     pub push_file: Option<String>,
     pub retention: Retention,
     /// Every setting of the replicas that was added after release 0.1.0.
@@ -76,56 +77,56 @@ pub struct Desired {
     pub past_restore: Option<RestoreFrom>,
 }
 
-/// Who sees to what need not be done at once.
+/// Who starts work that is not urgent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Policy {
-    /// The planner, by itself.
+    /// The planner starts it.
     #[default]
     Automatic,
-    /// A person, or the planner when a person asks.
+    /// An administrator does it, or asks the planner to.
     Manual,
 }
 
-/// Which users' tokens are taken.
+/// Which user tokens are accepted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tokens {
-    /// Required `iss`; any if none.
+    /// The required `iss`. None accepts any.
     pub issuer: Option<String>,
-    /// Required `aud`; any if none.
+    /// The required `aud`. None accepts any.
     pub audience: Option<String>,
-    /// Address of the public keys that sign them; a shared secret if none.
+    /// The URL of the public keys that verify tokens. None: tokens are signed with a shared secret.
     pub jwks: Option<String>,
     /// The executor mounts a key set, which takes the place of `jwks`.
     pub has_mounted_keys: bool,
 }
 
-/// Bounds of one replica.
+/// The limits of one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// Client connections at one time; none: the server's own default.
+    /// Concurrent client connections. None: the server's default.
     pub connections_max: Option<NonZeroU32>,
-    /// Megabytes per second at which a cell copies ranges to others; none: the server's own default.
+    /// Megabytes per second at which a cell copies ranges to other cells. None: the server's default.
     pub move_rate_mb: Option<NonZeroU32>,
-    /// Connections of one user at one time; none: the server's own default.
+    /// Concurrent connections of one user. None: the server's default.
     pub user_connections_max: Option<NonZeroU32>,
-    /// Commands of one user per second; none: any number.
+    /// Commands of one user per second. None: unlimited.
     pub user_rate: Option<NonZeroU32>,
-    /// Messages into one conversation per second; none: any number.
+    /// Messages into one conversation per second. None: unlimited.
     pub conversation_rate: Option<NonZeroU32>,
-    /// New connections from one address per second; none: any number.
+    /// New connections from one address per second. None: unlimited.
     pub address_rate: Option<NonZeroU32>,
 }
 
-/// For how long messages are kept.
+/// How long messages are kept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Retention {
-    /// Those of direct conversations.
+    /// The retention in direct conversations.
     pub direct_days: KeepDays,
     pub group_days: KeepDays,
 }
 
 impl Desired {
-    /// Nothing is offline, the planner sees to everything by itself, and messages are kept for five years; the fields say otherwise.
+    /// A spec with the defaults: no cell is offline, every policy is automatic, and messages are kept for five years.
     pub fn new(
         cluster: ClusterId,
         cells: u32,
@@ -168,12 +169,12 @@ impl Desired {
         })
     }
 
-    /// What is wanted of a cluster when nothing is said: one cell that survives the loss of any one replica.
+    /// The default spec: one cell that survives the loss of any one replica.
     pub fn default_of(cluster: ClusterId) -> Self {
         Self::new(cluster, 1, ReplicaCount::Three, Tokens::default(), Limits::default()).expect("one cell is possible")
     }
 
-    /// For as long as [`crate::rebalance`] has steps left: the plan takes them.
+    /// Makes the plan include the steps of [`crate::rebalance`], for as long as there are any.
     pub fn begin_rebalancing(&mut self) {
         (self.balance, self.is_rebalancing) = (Policy::Automatic, true);
     }
@@ -182,7 +183,7 @@ impl Desired {
         self.is_rebalancing
     }
 
-    /// How many cells there are to be. Which ones: [`crate::cells`].
+    /// The desired number of cells. [`crate::cells`] returns their names.
     pub fn cells(&self) -> u32 {
         self.autoscaling.map_or(self.cells, |settings| settings.clamp(self.autoscaled_cells.unwrap_or(self.cells)))
     }

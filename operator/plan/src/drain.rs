@@ -1,4 +1,4 @@
-//! Emptying cells that are to own nothing: each range goes to the cell that carries the least.
+//! Drains cells that should own nothing: each range moves to the cell with the lowest load.
 
 use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
@@ -6,8 +6,8 @@ use crate::ledger::Ledger;
 use crate::pieces::{self, Piece, TOLERANCE};
 use crate::{Action, Object, Verb, deleting, room};
 
-/// The least that a range may weigh to be cut on its way out, as a part of the mean: smaller ones are taken as they are, and
-/// the cluster evens out later.
+/// A range is split during a drain only above this fraction of the mean. Smaller ones move whole, and rebalancing
+/// corrects the result later.
 const CUT_MIN: f64 = 0.25;
 
 pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
@@ -15,12 +15,12 @@ pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
     if staying.is_empty() {
         return Vec::from_iter(nobody_takes(ledger));
     }
-    // A cell that is silent may have ended: then another one is not too many.
+    // An unresponsive cell may be decommissioned, in which case another cell is not surplus.
     let sure = ledger.cells.all_heard;
     let givers = ledger.givers(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaves && sure));
     let givers = givers.into_iter().filter(|giver| !ledger.carriers[*giver].pieces.is_empty());
     let givers: Vec<usize> = givers.collect();
-    // None if one of them can take ranges.
+    // None if one of the remaining cells can accept ranges.
     let unfit: Option<Vec<_>> = staying.iter().map(|cell| cell.seen.unfit()).collect();
     if let (Some(giver), Some([unfit, ..])) = (givers.first(), unfit.as_deref()) {
         let waits = format!("no cell can accept the ranges of {}", ledger.carriers[*giver].cell.name);
@@ -28,7 +28,7 @@ pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
     }
     let mut actions = Vec::new();
     let mut takers = ledger.takers();
-    // A cell that was just relieved is the lightest, and has the least room.
+    // A cell that has just shed ranges to free space is the lightest, but has the least space.
     takers.sort_by_key(|taker| room::spare_bytes(ledger.carriers[*taker].cell.seen) == Some(0));
     for (from, to) in givers.into_iter().zip(takers) {
         if ledger.moves_left == 0 {
@@ -57,7 +57,7 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize) -> Action {
         ledger.carriers[from].changes = true;
         return Action { verb: Verb::Split { cell, leader, at }, why };
     }
-    // What cannot be cut goes as it is.
+    // A range that cannot be split moves whole.
     let lightest = || giver.pieces.iter().min_by(|a, b| a.weight.total().total_cmp(&b.weight.total()));
     let Piece { range, weight, .. } = whole.or_else(lightest).expect("a cell that gives has a range").clone();
     let why = format!("{reason}; {taker} has the lowest load");
@@ -66,7 +66,8 @@ fn send(ledger: &mut Ledger<'_>, from: usize, to: usize) -> Action {
     Action { verb, why }
 }
 
-/// No cell is to own anything. That holds whoever answers: it is said of the first one that has ranges, or else may have.
+/// Blocks when no cell is meant to own ranges, whichever cells respond. The action names the first cell that has
+/// ranges, or else the first that may have some.
 fn nobody_takes(ledger: &Ledger<'_>) -> Option<Action> {
     let owner = ledger.carriers.iter().find(|carrier| !carrier.pieces.is_empty()).map(|carrier| carrier.cell);
     let is_unheard = |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.serving_leader().is_none();

@@ -1,4 +1,4 @@
-//! How a cell ends: by an entry in its own log, once it has nothing. Only then its volumes are set aside.
+//! Decommissions a cell by an entry in its own log, once it is empty. Only then are its volumes released.
 
 use cell_types::{Lifecycle, MovePhase, MoveStatus, ReplicaName};
 
@@ -8,7 +8,7 @@ use crate::cells::Cells;
 use crate::ledger::{Carrier, Ledger};
 use crate::{Action, Object, Process, ReplicaStatus, Restart, Slot, Verb};
 
-/// Cells that are too many and own nothing, send nothing and receive nothing.
+/// Decommissions the surplus cells that own, send and receive no ranges.
 pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
     let has_nothing = |carrier: &&Carrier<'_>| {
         carrier.cell.purpose == Purpose::Leaves && carrier.is_empty() && carrier.status.moves.is_empty()
@@ -19,14 +19,14 @@ pub(crate) fn retire(ledger: &Ledger<'_>) -> Vec<Action> {
             format!("{cell} is being removed (desired cells: {}) and is fully drained", carrier.cell.desired.cells());
         Action { verb: Verb::Retire { cell, leader }, why }
     };
-    // A cell that is silent may have ended: then another one is not too many.
+    // An unresponsive cell may be decommissioned, in which case another cell is not surplus.
     if ledger.cells.all_heard { ledger.carriers.iter().filter(has_nothing).map(retire).collect() } else { Vec::new() }
 }
 
-/// The volumes say that their cell has ended, or that nothing is left of it. Once they are gone or silent nobody else does, and it would
-/// be taken for one that has lost everything.
+/// Records the decommissioning once the volumes report it, or report that no data is left. Only the volumes know this,
+/// so without the record the cell would later seem to have lost all its data.
 pub(crate) fn remember(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
-    // The second follows from what others own, so each of them must have a leader that is sure of it.
+    // The second case is inferred from what the other cells own, so each of them must have a serving leader.
     let is_sure = cell.seen.has_ended() || (cell.seen.has_begun() && cells.nobody_asks(cell));
     let is_news = is_sure && !cell.seen.end_confirmed;
     let why = || match cell.seen.has_ended() {
@@ -36,7 +36,8 @@ pub(crate) fn remember(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
     is_news.then(|| Action { verb: Verb::ConfirmEnd { cell: cell.name.clone() }, why: why() })
 }
 
-/// All volumes of a forgotten cell are asked whether it lives, for that takes a majority. None if they are empty, or have told.
+/// Inspects all volumes of a forgotten cell, because only a majority can show whether it is still live. None if the
+/// volumes are empty, or the answer is known.
 pub(crate) fn find_out(cell: &Cell<'_>) -> Option<Vec<Action>> {
     if !cell.seen.may_have_ended() {
         return None;
@@ -52,7 +53,7 @@ pub(crate) fn find_out(cell: &Cell<'_>) -> Option<Vec<Action>> {
          cells own all ranges, delete the PVCs of {} and then its pods",
         cell.name
     );
-    // One that is starting may have read its founding, and not yet which node it is.
+    // A starting replica may have read its bootstrap entry, but not yet its node ID.
     let may_hold_a_part = |status: &ReplicaStatus| {
         status.holds_a_part() || status.has_seen_founding() || status.lifecycle == Lifecycle::Failed
     };
@@ -60,12 +61,13 @@ pub(crate) fn find_out(cell: &Cell<'_>) -> Option<Vec<Action>> {
     cell.answers().any(|(_, status)| may_hold_a_part(status)).then(|| vec![wait])
 }
 
-/// A process that nothing has room for would never answer.
+/// Whether a readable volume has not reported yet. Unreadable ones do not count: a process that cannot be scheduled
+/// never responds.
 fn is_silent(slot: &Slot) -> bool {
     slot.status.is_none() && slot.volume_exists && !slot.volume_unreadable
 }
 
-/// What is left of a cell that has ended, or that never began.
+/// Cleans up a cell that is decommissioned or was never created.
 pub(crate) fn clear_away(cell: &Cell<'_>) -> Vec<Action> {
     let is_left = |slot: &Slot| slot.volume_exists || slot.process != Process::Absent;
     let left: Vec<(&ReplicaName, &Slot)> = cell.seen.slots.iter().filter(|(_, slot)| is_left(slot)).collect();
@@ -77,15 +79,17 @@ pub(crate) fn clear_away(cell: &Cell<'_>) -> Vec<Action> {
     }
     let silent = others.iter().find(|(_, slot)| is_silent(slot));
     match silent {
-        // Nobody said that the cell has ended: every volume is asked what it is.
+        // No replica has reported the decommissioning, so every volume is inspected first.
         Some((replica, slot)) if told.is_empty() && !cell.seen.end_confirmed => vec![ask(replica, slot)],
-        // Those who know of the end go last: one that does not would look for a majority that is gone.
+        // Replicas that know of the decommissioning are removed last. Any other would search for a majority that no
+        // longer exists.
         _ if others.is_empty() => told.into_iter().map(|(replica, slot)| set_aside(cell, replica, slot)).collect(),
         _ => others.into_iter().map(|(replica, slot)| set_aside(cell, replica, slot)).collect(),
     }
 }
 
-/// Another cell may still ask what became of a range that it sent. If one does, the processes have to run for the answer.
+/// Keeps a cell that another cell may still ask for the outcome of a move. If one does ask, the processes must run to
+/// answer.
 pub(crate) fn stay(cell: &Cell<'_>, is_asked: bool) -> Vec<Action> {
     let is_down = |(_, slot): &(&ReplicaName, &Slot)| is_asked && slot.volume_exists && slot.process == Process::Absent;
     let start = |(replica, _): (&ReplicaName, &Slot)| Action {
@@ -111,7 +115,8 @@ pub(crate) fn keep_running(cell: &Cell<'_>, why: &str) -> Vec<Action> {
     verbs.map(|verb| Action { verb, why: why.to_owned() }).collect()
 }
 
-/// A range that is frozen for a cell that was given up: no answer will come. Its source's log may have brought that up only afterwards.
+/// Blocks on a range that is frozen for an abandoned cell, which will never answer. The source's log may reveal such a
+/// range only after the cell was abandoned.
 pub(crate) fn strands(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
     let is_frozen = |of: &&MoveStatus| of.to == cell.name && of.phase == MovePhase::HandingOver;
     let mut sources = cells.all.iter().filter(|_| cell.seen.nothing_is_left());
@@ -134,7 +139,8 @@ fn ask(replica: &ReplicaName, slot: &Slot) -> Action {
     let why = format!("{replica} is no longer needed, but its volume must be inspected before it is released");
     let verb = match slot.process {
         Process::Absent => Verb::StartReplica { replica: replica.clone() },
-        // Nothing else renews the replicas of a cell that is over. A volume that is being deleted would go with the process.
+        // No other rule updates the replicas of an obsolete cell. A volume that is being deleted would disappear with
+        // the process.
         Process::BackingOff if slot.outdated && !slot.volume_ending => {
             Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now }
         }

@@ -1,5 +1,5 @@
-//! Founding happens once per cell: existing volumes are asked first, founders are recorded before they are told, and a
-//! recorded cell is never founded again.
+//! Bootstraps a cell exactly once. Existing volumes are inspected first, initial members are recorded before they are
+//! called, and a recorded cell is never bootstrapped again.
 
 use cell_types::{Epoch, Incarnation, KeyRange, Level, Lifecycle, ReplicaName};
 
@@ -8,10 +8,10 @@ use crate::cell::Cell;
 use crate::cells::number;
 use crate::{Action, FoundingRecord, Levels, Object, ReplicaStatus, Restart, Verb, level};
 
-/// The first cell, `c0`: it is born with the whole key space, every later one with nothing.
+/// The first cell, `c0`, starts with the whole key space. Every later cell starts with no ranges.
 const FIRST: u32 = 0;
 
-/// The next step towards a founded cell; nothing if it is founded and its founding is remembered.
+/// The next bootstrap steps. Empty if the cell is bootstrapped and that is recorded.
 pub(crate) fn found(cell: &Cell<'_>, levels: Levels) -> Vec<Action> {
     match &cell.seen.founding {
         _ if cell.is_founded() => confirm(cell),
@@ -20,7 +20,8 @@ pub(crate) fn found(cell: &Cell<'_>, levels: Levels) -> Vec<Action> {
     }
 }
 
-/// Also a cell whose founders' record is lost: it needs that no more, and must never be founded again.
+/// Also confirms a cell whose bootstrap record is lost. It does not need the record any more, and must never be
+/// bootstrapped again.
 fn confirm(cell: &Cell<'_>) -> Vec<Action> {
     if cell.seen.founding_confirmed {
         return Vec::new();
@@ -37,10 +38,10 @@ pub(crate) fn confirm_restored(cell: &Cell<'_>) -> Action {
 
 fn record(cell: &Cell<'_>) -> Vec<Action> {
     let wanted = cell.slots_of(cell.desired.replicas);
-    // Every volume there is must say that it is empty. One that does not answer may hold the cell.
+    // Every existing volume must report that it is empty. One that does not respond may hold the cell's data.
     for replica in cell.must_run() {
         match cell.status(&replica) {
-            // Fewer are wished, perhaps because nothing has room for this one.
+            // The spec has fewer replicas, perhaps because this one cannot be scheduled.
             None if cell.slot(&replica).volume_unreadable && !wanted.contains(&replica) => {}
             None => return without_answer(cell, &replica),
             Some(status) if status.holds_a_part() => {
@@ -51,12 +52,12 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
                 let clears = "Restore the cluster state from a backup, or start over with new volumes".to_owned();
                 return vec![blocked(&replica, why, clears)];
             }
-            // It says itself what is wrong, and that blocks already.
+            // The replica reports its own error, which already blocks the cell.
             Some(status) if status.lifecycle != Lifecycle::Empty => return Vec::new(),
             Some(_) => {}
         }
     }
-    // The cell was not wanted for a moment.
+    // These volumes were deleted while the cell was briefly not in the spec.
     let doomed = wanted.iter().filter(|replica| cell.slot(replica).volume_ending).cloned();
     let mut restarts: Vec<Action> = doomed.map(start_on_another_volume).collect();
     let is_outdated = |replica: &&ReplicaName| cell.slot(replica).outdated && !cell.slot(replica).volume_ending;
@@ -65,7 +66,8 @@ fn record(cell: &Cell<'_>) -> Vec<Action> {
         return restarts;
     }
     let volume = |replica: ReplicaName| cell.status(&replica).map(|status| (replica, status.volume));
-    // Before any other, so that the key space is given away once, whatever becomes of this cell and its record.
+    // The first cell is recorded before any other, so that the key space is assigned only once, whatever happens to
+    // this cell and its record.
     let first = number(&cell.name) == FIRST && !cell.cluster_has_begun;
     if !first && !cell.cluster_has_begun {
         let why = format!("{} cannot bootstrap before the first cell, which initially owns all ranges", cell.name);
@@ -98,7 +100,7 @@ fn without_answer(cell: &Cell<'_>, silent: &ReplicaName) -> Vec<Action> {
         );
         return vec![blocked(silent, why, clears)];
     }
-    // As they are wished, they may leave room for it.
+    // With the current settings, the other replicas may leave room to schedule this one.
     let is_in_the_way = |(replica, status): &(&ReplicaName, &ReplicaStatus)| {
         let is_empty = status.lifecycle == Lifecycle::Empty && !status.holds_a_part();
         slot.unplaced.is_some() && is_empty && cell.slot(replica).outdated
@@ -122,7 +124,7 @@ fn start_as_wished(replica: ReplicaName) -> Action {
 
 fn tell(cell: &Cell<'_>, record: &FoundingRecord, level: Level) -> Vec<Action> {
     let lost = record.founders.iter().find(|(replica, volume)| {
-        // A slot whose process runs makes itself a volume; without one, a missing volume is only seen here.
+        // A running process creates a new volume in place of a missing one, so the loss shows as a different volume ID.
         cell.status(replica).is_some_and(|status| status.volume != **volume)
     });
     if let Some((replica, volume)) = lost {

@@ -1,4 +1,4 @@
-//! How a cluster is, as conditions that people and tools read.
+//! The health of a cluster, as conditions for administrators and tools.
 
 use std::fmt;
 
@@ -12,38 +12,38 @@ use crate::{
     plan_following, relief, renew, restore, room,
 };
 
-/// More names than this say less.
+/// The most cell names that a message lists.
 const NAMES_MAX: usize = 3;
 
-/// What a cluster's status shows.
+/// The conditions in a cluster's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Health {
     pub conditions: Vec<Condition>,
 }
 
-/// One condition, in the form that Kubernetes has.
+/// One condition, in the form that Kubernetes uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Condition {
     pub kind: ConditionKind,
     pub holds: bool,
     /// One word in camel case.
     pub reason: &'static str,
-    /// For people.
+    /// A human-readable explanation.
     pub message: String,
 }
 
-/// The conditions that mean something in this version.
+/// The condition types of this version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConditionKind {
     /// Every cell has a leader and every range an owner.
     Ready,
     /// There are actions to perform or to wait for.
     Progressing,
-    /// Fewer voters are well than there are to be.
+    /// Fewer voters are healthy than the spec requires.
     Degraded,
-    /// No range is on its way, and none had better be.
+    /// No range is moving, and no move is needed.
     Balanced,
-    /// A person has to act.
+    /// An administrator has to act.
     Blocked,
     /// Replicas cannot verify tokens, or accept those of other applications. It does not affect `Ready`.
     TokenWarning,
@@ -63,18 +63,19 @@ impl Health {
     }
 }
 
-/// Judges what was seen. A new cell that owns nothing yet does not keep the cluster from being ready: its users are served.
+/// Derives the conditions from the observed state. A new cell that owns nothing yet does not affect `Ready`, because
+/// all users are served.
 pub fn assess(desired: &Desired, observed: &Observed) -> Health {
     assess_but_for(desired, observed, has_nothing_yet)
 }
 
-/// The same, but it is ready only once new cells have a leader, too: so `chatctl status` promises.
+/// Like [`assess`], but `Ready` also requires a leader in each new cell, as `chatctl status` guarantees.
 pub fn assess_every_cell(desired: &Desired, observed: &Observed) -> Health {
     assess_but_for(desired, observed, |_| false)
 }
 
 fn assess_but_for(desired: &Desired, observed: &Observed, is_excused: fn(&Cell<'_>) -> bool) -> Health {
-    // A person may have asked for a move that makes the load uneven, and then it goes on.
+    // An administrator may have requested a move that unbalances the load, and such a move is not aborted.
     let actions = plan_following(desired, observed, Policy::Manual);
     let cells = Cells::of(desired, observed);
     let mut conditions = vec![
@@ -133,7 +134,8 @@ fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
     }
 }
 
-/// What a person can do when so many voters have been out of reach for long that no others can replace them; else nothing.
+/// Advice for an administrator if so many voters are permanently unreachable that the rest cannot replace them.
+/// Otherwise empty.
 fn last_resort(cell: &Cell<'_>) -> String {
     let knowing = cell.answers().map(|(_, status)| status).filter(|status| !status.voters.is_empty());
     let Some(status) = knowing.max_by_key(|status| status.raft_term) else { return String::new() };
@@ -149,7 +151,7 @@ fn last_resort(cell: &Cell<'_>) -> String {
     )
 }
 
-/// Whether users notice when it does not serve, now or soon.
+/// Whether an outage of this cell affects users, now or soon.
 fn counts(cell: &Cell<'_>) -> bool {
     match cell.purpose {
         Purpose::Serves | Purpose::Offline => true,
@@ -158,7 +160,7 @@ fn counts(cell: &Cell<'_>) -> bool {
     }
 }
 
-/// Nobody needs a new cell before it owns something.
+/// A new cell is not needed until it owns a range.
 fn has_nothing_yet(cell: &Cell<'_>) -> bool {
     !cell.is_founded() || cell.leader().is_some_and(|(_, status)| status.ranges.is_empty())
 }
@@ -205,7 +207,7 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
         return condition(false, "Unknown", "no cell is reporting its load".to_owned());
     };
     let carries = format!("{} carries {}", ledger.carriers[heaviest].cell.name, ledger.times_mean(heaviest));
-    // One to a cell that is down gets nowhere, and who waits for it is to hear why.
+    // A move to a cell that is down makes no progress, so the condition reports the outage instead.
     let is_served = |cell: &CellName| ledger.carriers.iter().any(|carrier| carrier.cell.name == *cell);
     let moves =
         ledger.carriers.iter().flat_map(|carrier| &carrier.status.moves).filter(|one| is_served(&one.to)).count();
@@ -234,7 +236,7 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
     }
 }
 
-/// Whether ranges would move by the load of this minute alone.
+/// Whether ranges would move if only the current load counted, without recent peaks.
 fn is_in_a_lull(cells: &Cells<'_>) -> bool {
     let mut ledger = Ledger::of(cells);
     ledger.heeds_peaks = false;

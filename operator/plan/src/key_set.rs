@@ -1,7 +1,7 @@
-//! Judges a cluster that verifies tokens with an identity provider's key set.
+//! Checks a cluster that verifies tokens with an identity provider's key set.
 //!
-//! A provider signs the tokens of many applications with the same keys, and only `iss` and `aud` tell them apart. The spec's
-//! validation requires an audience.
+//! A provider signs the tokens of many applications with the same keys, and only `iss` and `aud` distinguish them. The
+//! spec's validation requires an audience.
 
 use crate::cell::{Cell, Purpose};
 use crate::{Condition, ConditionKind, Desired};

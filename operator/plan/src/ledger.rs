@@ -1,4 +1,4 @@
-//! Which cell carries what. A range on its way counts where it will be, so that nobody is relieved or filled twice.
+//! The load of each cell. A range in flight counts at its target, so that no cell is relieved or filled twice.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -11,42 +11,44 @@ use crate::pieces::{Piece, share_bytes};
 use crate::weight::Weight;
 use crate::{ReplicaStatus, backup, ownership, room};
 
-/// Of this many cells, one may send a range at one time: a move costs both ends disk and network, and most of a cluster is to
-/// serve undisturbed.
+/// One in this many cells may send a range at a time. A move costs disk and network at both ends, and most of a cluster
+/// should serve undisturbed.
 const CELLS_PER_MOVE: usize = 4;
 
-/// A cell that serves, and so may give and take.
+/// The load of a serving cell, which can be the source or the target of a move.
 pub(crate) struct Carrier<'a> {
     pub(crate) cell: &'a Cell<'a>,
     pub(crate) leader: &'a ReplicaName,
     pub(crate) status: &'a ReplicaStatus,
-    /// By key.
+    /// The ranges that are not moving, in key order.
     pub(crate) pieces: Vec<Piece>,
-    /// With what is on its way here, without what is on its way out.
+    /// Includes incoming ranges, and excludes outgoing ones.
     pub(crate) weight: Weight,
-    /// Sends a range. One at a time: two copies take as long as one after the other, and hold up twice as many users.
+    /// The cell is sending a range. It sends one at a time, because two parallel copies are no faster and delay twice
+    /// as many users.
     pub(crate) gives: bool,
-    /// Receives a range. One at a time: until it is there, nobody knows what its load does to this cell.
+    /// The cell is receiving a range. It receives one at a time, because the effect of a range's load is unknown until
+    /// it has arrived.
     pub(crate) takes: bool,
-    /// One of its ranges is cut or sent by this plan.
+    /// This plan splits or moves one of the cell's ranges.
     pub(crate) changes: bool,
-    /// It keeps what it has: see [`Ledger::set_apart`].
+    /// The cell keeps its load. See [`LoadMap::exclude`].
     is_apart: bool,
-    /// Cells that serve, or soon will: what keys weigh depends on it.
+    /// The number of cells that serve or soon will. The weight of keys depends on it.
     serving: usize,
 }
 
 pub(crate) struct Ledger<'a> {
     pub(crate) cells: &'a Cells<'a>,
-    /// By number.
+    /// Ordered by cell number.
     pub(crate) carriers: Vec<Carrier<'a>>,
-    /// What the cells that serve, or soon will, carry on average.
+    /// The mean load of the cells that serve or soon will.
     pub(crate) mean: f64,
-    /// What each of them should carry: the mean of those that were not [set apart](Self::set_apart).
+    /// The load that each cell should carry: the mean of the cells that are not [excluded](Self::exclude).
     pub(crate) share: f64,
-    /// How many those are.
+    /// The number of cells that are not excluded.
     sharing: usize,
-    /// How many more moves may begin.
+    /// How many more moves may start.
     pub(crate) moves_left: usize,
     /// Whether targets are judged by their recent peak load, so that a briefly idle cell does not count as having spare capacity
     /// (see [`crate::balance`]). False during a requested rebalance while all cells serve. Drains ignore peaks, and so does a
@@ -56,7 +58,7 @@ pub(crate) struct Ledger<'a> {
 
 impl<'a> Ledger<'a> {
     pub(crate) fn of(cells: &'a Cells<'a>) -> Self {
-        // A cell that has nothing yet will soon carry its part. One that has no leader keeps what it has, whatever that is.
+        // A new cell will soon carry its share. A cell without a leader keeps its load, which is unknown.
         let others_own_all =
             LazyCell::new(|| ownership::is_all_served(cells.all.iter().map(|cell| (&cell.name, cell.seen))));
         let serves = |cell: &&Cell<'_>| {
@@ -67,18 +69,18 @@ impl<'a> Ledger<'a> {
         let living = cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
         let carriers: Vec<Carrier<'a>> = living.clone().filter_map(|cell| Carrier::of(cell, serving)).collect();
         let moves_left = living.count().div_ceil(CELLS_PER_MOVE);
-        // A `rebalance` waits for a cell that is silent, and would follow every swing for so long.
+        // A `rebalance` waits for an unresponsive cell, and would follow every load swing in the meantime.
         let heeds_peaks = cells.all.iter().any(|cell| cell.is_silent() || !cell.desired.is_rebalancing());
         let mut ledger = Self { cells, carriers, mean: 0.0, share: 0.0, sharing: serving, moves_left, heeds_peaks };
         ledger.settle_moves();
         let all: f64 = ledger.carriers.iter().map(|carrier| carrier.weight.total()).sum();
-        // Something is divided by it, also before anybody owns anything.
+        // The mean is used as a divisor, even before any cell owns a range.
         ledger.mean = (all / serving as f64).max(f64::MIN_POSITIVE);
         ledger.share = ledger.mean;
         ledger
     }
 
-    /// A cell keeps what it has, for it cannot give any of it: the others share the rest.
+    /// Excludes a cell that cannot shed any of its load. The other cells share the rest.
     pub(crate) fn set_apart(&mut self, carrier: usize) {
         self.carriers[carrier].is_apart = true;
         if self.sharing > 1 {
@@ -88,13 +90,14 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    /// The most that a cell carries which was not set apart.
+    /// The highest load of any cell that is not excluded.
     pub(crate) fn heaviest(&self) -> f64 {
         let sharing = self.carriers.iter().filter(|carrier| !carrier.is_apart);
         sharing.map(|carrier| carrier.weight.total()).fold(0.0, f64::max)
     }
 
-    /// A move lasts until its source has removed what it had: so the target has been measured for a while when it may get more.
+    /// Accounts for moves in flight. A move lasts until the source has deleted its copy, so the target has been
+    /// measured for a while before it may receive more.
     fn settle_moves(&mut self) {
         let indices: BTreeMap<&CellName, usize> =
             self.carriers.iter().enumerate().map(|(index, carrier)| (&carrier.cell.name, index)).collect();
@@ -104,7 +107,7 @@ impl<'a> Ledger<'a> {
             for under_way in status.moves.iter().filter(|of| !only_awaits_backup(source, of)) {
                 self.carriers[from].gives = true;
                 let to = indices.get(&under_way.to).copied();
-                // It copies nothing, and stays frozen for as long as its target is down.
+                // Such a move copies nothing, and stays frozen for as long as its target is down.
                 let is_stuck = to.is_none() && under_way.phase == MovePhase::HandingOver;
                 self.moves_left = self.moves_left.saturating_sub(usize::from(!is_stuck));
                 let Some(to) = to else { continue };
@@ -123,7 +126,7 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    /// Cells that may take ranges for good, the lightest first.
+    /// The cells that may receive ranges and keep them, lightest first.
     pub(crate) fn takers(&self) -> Vec<usize> {
         let mut takers = self.indices(|carrier| {
             carrier.cell.purpose == Purpose::Serves && !carrier.takes && carrier.cell.seen.unfit().is_none()
@@ -132,7 +135,7 @@ impl<'a> Ledger<'a> {
         takers
     }
 
-    /// Cells for this purpose that may send a range now, the heaviest first.
+    /// The cells with a matching purpose that may send a range now, heaviest first.
     pub(crate) fn givers(&self, purpose: impl Fn(Purpose) -> bool) -> Vec<usize> {
         let mut givers = self.indices(|carrier| purpose(carrier.cell.purpose) && !carrier.gives && !carrier.changes);
         givers.sort_by(|a, b| self.weight(*b).total_cmp(&self.weight(*a)));
@@ -143,7 +146,7 @@ impl<'a> Ledger<'a> {
         self.carriers[carrier].weight.total()
     }
 
-    /// What a cell counts for when a giver looks for room: its peak, unless the giver cannot wait.
+    /// A cell's weight when a source searches for a target: its peak, unless the source cannot wait.
     pub(crate) fn weight_beside(&self, giver: usize, carrier: usize) -> f64 {
         let weight = self.carriers[carrier].weight;
         if self.heeds_peaks && !self.carriers[giver].weight.may_be_saturated() {
@@ -153,12 +156,12 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    /// How many times the mean a cell carries, for people.
+    /// A cell's load as a multiple of the mean, for messages.
     pub(crate) fn times_mean(&self, carrier: usize) -> String {
         format!("{:.1} times the mean load", self.weight(carrier) / self.mean)
     }
 
-    /// Notes a move that this plan begins.
+    /// Accounts for a move that this plan starts.
     pub(crate) fn begin_move(&mut self, from: usize, to: usize, weight: Weight) {
         (self.carriers[from].gives, self.carriers[from].changes) = (true, true);
         self.carriers[to].takes = true;
@@ -202,25 +205,25 @@ impl<'a> Carrier<'a> {
         })
     }
 
-    /// What a range weighs if it has all the bytes that it shares with others of this cell.
+    /// A range's weight if it holds all the bytes that it shares with other ranges of this cell.
     pub(crate) fn at_worst(&self, piece: &Piece) -> f64 {
         let sharing = self.status.loads.iter().filter(|load| share_bytes(piece.range, load.range));
         (piece.weight + sharing.map(|load| Weight::of_bytes(load.bytes)).sum()).total()
     }
 
-    /// The most bytes that a range may hold: with all of those that it shares with others of this cell.
+    /// The most bytes that a range may hold, including all that it shares with other ranges of this cell.
     pub(crate) fn bytes_at_worst(&self, range: KeyRange) -> u64 {
         let loads =
             self.status.loads.iter().filter(|load| load.range.overlaps(range) || share_bytes(range, load.range));
         loads.map(|load| load.bytes).sum()
     }
 
-    /// Of a range that it owns, also while that is on its way out.
+    /// The weight of a range that the cell owns, even while the range is moving away.
     pub(crate) fn weight_of(&self, range: KeyRange) -> Weight {
         weigh(range, &loads(self.status), self.serving)
     }
 
-    /// It owns nothing, and nothing is on its way to it.
+    /// Whether the cell owns no range and receives none.
     pub(crate) fn is_empty(&self) -> bool {
         self.status.ranges.is_empty() && !self.takes
     }
@@ -236,14 +239,14 @@ fn owns(status: &ReplicaStatus, range: KeyRange) -> bool {
     status.ranges.iter().any(|(owned, _)| owned.contains(range.start()))
 }
 
-/// By the start of their ranges.
+/// Keyed by the start of the range.
 type Loads<'a> = BTreeMap<PlacementKey, &'a RangeLoad>;
 
 fn loads(status: &ReplicaStatus) -> Loads<'_> {
     status.loads.iter().map(|load| (load.range.start(), load)).collect()
 }
 
-/// A range that was just cut or merged is measured by its former shape.
+/// A range that was just split or merged is weighed by the measurements of its former boundaries.
 fn weigh(range: KeyRange, loads: &Loads<'_>, serving: usize) -> Weight {
     let first = loads.range(..=range.start()).next_back().map_or(range.start(), |(start, _)| *start);
     let load = loads.range(first..=range.last()).map(|(_, load)| Weight::of_load(load, range)).sum::<Weight>();

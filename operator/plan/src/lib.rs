@@ -1,7 +1,8 @@
-//! The planner of every executor, local or on Kubernetes: from what is wanted and what is seen to what is to be done next.
+//! The planner that every executor uses, locally or on Kubernetes. It computes the next actions from the desired and
+//! the observed state.
 //!
-//! Pure and synchronous: no I/O, no clock, no memory between calls. Executors perform one action at a time, idempotently,
-//! look again, and ask again. An empty plan means: converged.
+//! The planner is pure and synchronous: it has no I/O, no clock, and no state between calls. An executor performs one
+//! action at a time, idempotently, then observes and plans again. An empty plan means that the cluster has converged.
 
 pub mod action;
 pub mod asked;
@@ -57,12 +58,12 @@ use cell_types::CellName;
 use cells::Cells;
 use ledger::Ledger;
 
-/// What to do next, and why. Actions of one plan may be performed in any order, or only some of them.
+/// The next actions, with their reasons. The actions of one plan may be performed in any order, or only in part.
 pub fn plan(desired: &Desired, observed: &Observed) -> Vec<Action> {
     plan_following(desired, observed, desired.balance)
 }
 
-/// The same; with `moves` of [`Policy::Manual`] no copy is taken back for the sake of an even load.
+/// Like [`plan`]. If `moves` is [`Policy::Manual`], no move is aborted for the sake of balance.
 fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<Action> {
     let cells = Cells::of(desired, observed);
     let levels = levels(observed);
@@ -87,8 +88,8 @@ fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<
     moves::prepared(actions, observed)
 }
 
-/// The next steps towards an even load, as after [`Desired::begin_rebalancing`]: for a person who asks. Moves under way are
-/// waited for, so an empty plan means here too that there is no more to do.
+/// The next steps of a requested rebalance, as after [`Desired::begin_rebalancing`]. Moves in flight are awaited, so
+/// here too an empty plan means that nothing is left to do.
 pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
     if let Some(restore) = observed.open_restore() {
         return restore.order.cells.keys().take(1).map(|cell| restore::hold(Object::Cell(cell.clone()))).collect();
@@ -101,13 +102,13 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
         verb: Verb::Wait { object: Object::Cell(cell.name.clone()) },
         why: "the cell has no serving leader, so its load is unknown".to_owned(),
     };
-    // One that is to be emptied counts too, unless others are known to own everything.
+    // A draining cell counts too, unless the other cells are known to own every key.
     let has_gap = LazyCell::new(|| !ownership::is_all_served(observed.cells.iter()));
     let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && *has_gap;
     let mut actions: Vec<Action> =
         cells.all.iter().filter(|cell| cell.is_silent() || may_carry(cell)).map(wait).collect();
     actions.extend(moves::follow(&ledger, Policy::Automatic));
-    // How even the load is shows only when cells that are to be empty are.
+    // The balance can be judged only once the draining cells are empty.
     let draining = drain::give_away(&mut ledger).into_iter();
     actions.extend(draining.filter(|action| !matches!(action.verb, Verb::Blocked { .. })));
     actions.extend(even_out(&mut ledger, Policy::Automatic));
@@ -117,10 +118,10 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
     moves::prepared(actions, observed)
 }
 
-/// The cells that there are to be, by number: those that stay, then new ones, whose names come from the counter.
+/// The desired cells, ordered by number: those that stay, then new ones, whose names come from the counter.
 pub fn cells(desired: &Desired, observed: &Observed) -> Vec<CellName> {
     let cells = Cells::of(desired, observed);
-    // While a cell is silent that may have ended, no other is surely too many.
+    // While an unresponsive cell may be decommissioned, no other cell is certainly surplus.
     let stays = |cell: &Cell<'_>| match cell.purpose {
         Purpose::Serves | Purpose::Offline => true,
         Purpose::Leaves => !cells.all_heard,
@@ -129,7 +130,7 @@ pub fn cells(desired: &Desired, observed: &Observed) -> Vec<CellName> {
     cells.all.iter().filter(|cell| stays(cell)).map(|cell| cell.name.clone()).collect()
 }
 
-/// A cell by itself: its processes, its founding, its voters.
+/// The actions for one cell alone: its processes, its bootstrap and its voters.
 fn look_after(cells: &Cells<'_>, cell: &Cell<'_>, levels: Levels) -> Vec<Action> {
     if cell.purpose == Purpose::Over {
         if let Some(questions) = ending::find_out(cell) {

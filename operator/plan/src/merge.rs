@@ -1,4 +1,4 @@
-//! Making one range of two neighbours, where there are more than are of use.
+//! Merges neighbouring ranges in cells that have more ranges than are useful.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use crate::cell::Purpose;
 use crate::ledger::{Carrier, Ledger};
 use crate::{Action, Policy, Verb, room};
 
-/// With this many ranges, a cell can give away any part of its load to within an eighth.
+/// With this many ranges, a cell can shed any fraction of its load to within an eighth.
 const USEFUL: usize = 8;
 
-/// The only cell has one range under either policy, as if there had never been others.
+/// A cluster's only cell is merged down to one range under either policy.
 pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let alone = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves).count() == 1;
     if balance == Policy::Manual && !alone {
@@ -24,7 +24,7 @@ pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     // A nearly full cell would split them again, to find a range that fits elsewhere.
     let has_room = |carrier: &&Carrier<'_>| alone || room::excess_bytes(carrier.cell.seen).is_none();
     let merge = |carrier: &Carrier<'_>| {
-        // What is not worth a move together will not be cut again.
+        // Two ranges that are not worth a move together will not be split again.
         let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL, WORTH * ledger.share) };
         let at = lightest_pair(carrier, limit).filter(|_| carrier.pieces.len() > useful)?;
         let (cell, leader) = (carrier.cell.name.clone(), carrier.leader.clone());
@@ -37,7 +37,8 @@ pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     ledger.carriers.iter().filter(rests).filter(knows).filter(has_room).filter_map(merge).collect()
 }
 
-/// Where the two neighbours meet that are lightest together. Not two that would be cut again: at their next peak, or for a hand-over.
+/// The boundary between the two neighbours with the lowest combined weight. Pairs that would be split again, at their
+/// next peak or for a cutover, are skipped.
 fn lightest_pair(carrier: &Carrier<'_>, limit: f64) -> Option<PlacementKey> {
     let may_be_one = |both: KeyRange| limit.is_infinite() || !carrier.status.took_too_long.contains(&both);
     let pairs = carrier.pieces.windows(2).filter(|pair| pair[0].range.join(pair[1].range).is_some_and(may_be_one));

@@ -1,5 +1,5 @@
-//! Moves under way: they are waited for, or taken back if they lead to a cell that is to be empty or has no room, or would have to be
-//! undone.
+//! Tracks moves in flight. A move is awaited, or aborted if its target is being drained or is out of space, or if it
+//! would have to be undone.
 
 use std::collections::BTreeMap;
 
@@ -18,13 +18,13 @@ pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     let follow = |from: usize, under_way: &MoveStatus| {
         let (carrier, to) = (&ledger.carriers[from], &under_way.to);
         let why_not = match purposes.get(to) {
-            // Later nobody can tell: the target may own it already.
+            // In later phases the target may already own the range.
             _ if under_way.phase != MovePhase::Copying => None,
             Some(Purpose::Serves) if let Some(why) = target(to).and_then(|cell| room::stops_copy(cell.seen)) => {
                 Some(why)
             }
             Some(Purpose::Serves) => in_vain(ledger, from, under_way).filter(|_| balance == Policy::Automatic),
-            // A cell that is silent may have ended: then this one is not too many.
+            // An unresponsive cell may be decommissioned, in which case this one is not surplus.
             Some(Purpose::Leaves) if !ledger.cells.all_heard => None,
             _ => Some(format!("{to} is being drained, so {} keeps this range", carrier.cell.name)),
         };
@@ -40,7 +40,7 @@ pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
     moves.map(|(from, under_way)| follow(from, under_way)).chain(forgets).collect()
 }
 
-/// Why a range had better stay in a cell that serves.
+/// The reason to keep a range in its serving source, if there is one.
 fn in_vain(ledger: &Ledger<'_>, from: usize, under_way: &MoveStatus) -> Option<String> {
     let source = Some(&ledger.carriers[from]).filter(|source| source.cell.purpose == Purpose::Serves)?;
     if room::excess_bytes(source.cell.seen).is_some() {
@@ -53,7 +53,7 @@ fn in_vain(ledger: &Ledger<'_>, from: usize, under_way: &MoveStatus) -> Option<S
     })
 }
 
-/// Until a cell has heard that a copy was taken back, it is not empty and takes no other range.
+/// Waits for a target to learn that a move was aborted. Until then it is not empty and accepts no other range.
 fn forget(ledger: &Ledger<'_>, carrier: &Carrier<'_>) -> Option<Action> {
     let cell = carrier.cell;
     let range = carrier.status.receives.first()?;
@@ -63,7 +63,7 @@ fn forget(ledger: &Ledger<'_>, carrier: &Carrier<'_>) -> Option<Action> {
         .then(|| Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why })
 }
 
-/// Until a range has left a cell, or stays there.
+/// Waits until a move has finished or is aborted.
 pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
     let to = &under_way.to;
     let why = match under_way.phase {
@@ -83,7 +83,7 @@ pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
     Action { verb: Verb::Wait { object: Object::Range(under_way.range) }, why }
 }
 
-/// In place of each move that would be given up, what must come before it.
+/// Replaces each move that would fail with the action that must precede it.
 pub(crate) fn prepared(actions: Vec<Action>, observed: &Observed) -> Vec<Action> {
     let before = |verb: &Verb| {
         wait_for_restore(verb, observed)
@@ -100,7 +100,7 @@ fn wait_for_restore(verb: &Verb, observed: &Observed) -> Option<Action> {
     observed.open_restore().map(|_| restore::hold(Object::Cell(cell.clone())))
 }
 
-/// A cell refuses a range while it removes what it had of it, which can take longer than the source goes on offering.
+/// A cell refuses a range while it deletes its old copy, which can take longer than the source retries.
 fn wait_for_removal(verb: &Verb, observed: &Observed) -> Option<Action> {
     let Verb::Move { range, to, .. } = verb else { return None };
     let (_, target) = observed.cells.get(to)?.leader()?;
@@ -109,7 +109,8 @@ fn wait_for_removal(verb: &Verb, observed: &Observed) -> Option<Action> {
     Some(Action { verb: Verb::Wait { object: Object::Range(*range) }, why })
 }
 
-/// What could not be handed over in time goes in smaller parts, if the cell may have one more range: people waited for it in vain.
+/// Splits a range whose cutover timed out, if the cell may have one more range. Its users have already waited in vain
+/// once.
 fn cut(verb: &Verb, observed: &Observed) -> Option<Action> {
     let Verb::Move { cell, leader, range, .. } = verb else { return None };
     let (_, status) = observed.cells.get(cell)?.leader()?;

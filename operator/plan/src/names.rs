@@ -1,8 +1,8 @@
-//! Names: cells are `c0`, `c1` … from a counter, their slots `c0-0`, `c0-1` ….
+//! Cell names (`c0`, `c1` and so on) come from a counter. Slots are named `c0-0`, `c0-1` and so on.
 
 use cell_types::CellName;
 
-/// The number that is above those of all these cells.
+/// The lowest number above those of all these cells.
 pub fn number_after<'a>(cells: impl IntoIterator<Item = &'a CellName>) -> u32 {
     cells.into_iter().filter_map(number_of).max().map_or(0, |last| last.saturating_add(1))
 }

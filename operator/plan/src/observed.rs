@@ -1,4 +1,4 @@
-//! What is seen: the record of the founding, volumes, processes, and what each replica says.
+//! The observed state: bootstrap records, volumes, processes, and the status of each replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use cell_types::{
 use crate::Recovery;
 use crate::restore::Restore;
 
-/// Everything an executor saw in one look. What it could not ask is absent, never guessed.
+/// One observation of a cluster by an executor. Anything that could not be queried is absent, never guessed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observed {
     /// Every cell that has a record, a volume or a process, and is not forgotten.
     pub cells: BTreeMap<CellName, ObservedCell>,
-    /// The number of the next cell's name: above every one that was ever used.
+    /// The number for the next cell's name. It is above every number that was ever used.
     pub next_cell: u32,
     /// The waiting period before an automatic finalization has not passed yet. The executor measures it.
     pub is_finalize_deferred: bool,
@@ -30,34 +30,35 @@ impl Observed {
         self.restore.as_ref().filter(|restore| restore.is_open())
     }
 
-    /// Whether this cell has a leader that can do what it is asked.
+    /// Whether this cell has a serving leader.
     pub fn serves(&self, cell: &CellName) -> bool {
         self.cells.get(cell).and_then(ObservedCell::serving_leader).is_some()
     }
 
-    /// Whether the move's range is frozen for a cell that does not serve: then nobody serves that range either.
+    /// Whether the move's range is frozen for a target that does not serve. No cell serves the range in that case.
     pub fn is_stuck(&self, under_way: &MoveStatus) -> bool {
         under_way.phase == MovePhase::HandingOver && !self.serves(&under_way.to)
     }
 }
 
-/// One cell, as seen.
+/// The observed state of one cell.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedCell {
     pub founding: Option<FoundingRecord>,
-    /// The founding is known to be committed. Never goes back to false.
+    /// The bootstrap is known to be committed. Never goes back to false.
     pub founding_confirmed: bool,
-    /// The cell is known to have ended. Never goes back to false.
+    /// The cell is known to be decommissioned. Never goes back to false.
     pub end_confirmed: bool,
-    /// Its name was given out, and nothing is on record of it: it was cleared away and something has come back, or the record is lost.
+    /// The name was used before, but the cell has no record: it was cleaned up and a part has reappeared, or the record
+    /// is lost.
     pub forgotten: bool,
-    /// Its last one, if it had any.
+    /// The cell's latest recovery, if any.
     pub recovery: Option<Recovery>,
     /// Every slot that has a process or a volume.
     pub slots: BTreeMap<ReplicaName, Slot>,
 }
 
-/// The replica whose volume keeps its cell from taking ranges.
+/// A replica whose volume keeps its cell from accepting ranges.
 #[derive(Clone, Copy)]
 pub(crate) enum Unfit<'a> {
     Full(&'a ReplicaName),
@@ -65,34 +66,34 @@ pub(crate) enum Unfit<'a> {
 }
 
 impl ObservedCell {
-    /// The replicas that answered.
+    /// The replicas that responded, with their statuses.
     pub fn answers(&self) -> impl Iterator<Item = (&ReplicaName, &ReplicaStatus)> {
         self.slots.iter().filter_map(|(replica, slot)| Some((replica, slot.status.as_ref()?)))
     }
 
-    /// Of two that say they lead, the one with the higher term does; in one term, the one with the higher node id.
+    /// The leader. If two replicas claim the role, the higher term wins, and within a term the higher node ID.
     pub fn leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
         let leaders = self.answers().filter(|(_, status)| status.role == Role::Leader);
         leaders.max_by_key(|(_, status)| (status.raft_term, status.node))
     }
 
-    /// The leader of a cell that can do what it is asked.
+    /// The leader, if it has a quorum and serves requests.
     pub fn serving_leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
         self.elected_leader().filter(|(_, status)| status.serving)
     }
 
     /// The leader, if a majority follows it. It can commit entries even while it serves no clients.
     pub(crate) fn elected_leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
-        // A voter of a later term may follow another one, which does not answer.
+        // A voter in a later term may follow another leader, which does not respond.
         self.leader().filter(|(_, leader)| self.most_run(&leader.voters, |voter| voter.raft_term <= leader.raft_term))
     }
 
-    /// A majority of the voters answers: a leader without them goes on calling itself one, and can do nothing.
+    /// Whether a majority of the voters responds. A leader without a quorum still reports its role, but can do nothing.
     pub(crate) fn has_quorum(&self, voters: &BTreeSet<ReplicaName>) -> bool {
         self.most_run(voters, |_| true)
     }
 
-    /// The same, of those for which `counts` holds.
+    /// Whether a majority of the voters runs and satisfies `counts`.
     fn most_run(&self, voters: &BTreeSet<ReplicaName>, counts: impl Fn(&ReplicaStatus) -> bool) -> bool {
         let runs = |replica: &&ReplicaName| {
             let status = self.slots.get(*replica).and_then(|slot| slot.status.as_ref());
@@ -101,7 +102,7 @@ impl ObservedCell {
         2 * voters.iter().filter(runs).count() > voters.len()
     }
 
-    /// Every slot that has a volume has said what is on it.
+    /// Whether every slot with a readable volume has reported its status.
     pub(crate) fn is_all_heard(&self) -> bool {
         self.slots.values().all(|slot| slot.status.is_some() || !slot.volume_exists || slot.volume_unreadable)
     }
@@ -116,12 +117,13 @@ impl ObservedCell {
         self.leader()?.1.durability.backup.as_ref()
     }
 
-    /// It is bootstrapped and not decommissioned.
+    /// Whether the cell is bootstrapped and not decommissioned.
     pub fn is_living(&self) -> bool {
         self.is_founded() && !self.has_ended() && !self.may_have_ended()
     }
 
-    /// Its volume is deleted and goes when its process ends, and without it no majority serves and is whole that would rebuild it.
+    /// Whether the replica's volume is being deleted and disappears with its process, while no intact, serving majority
+    /// could rebuild it.
     pub(crate) fn has_last_volume(&self, replica: &ReplicaName) -> bool {
         let others_serve = self.serving_leader().is_some_and(|(_, leader)| {
             let others =
@@ -131,13 +133,13 @@ impl ObservedCell {
         self.is_founded() && self.slots.get(replica).is_some_and(|slot| slot.volume_ending) && !others_serve
     }
 
-    /// The replicas of a living cell whose volume is being deleted and is kept only by their process.
+    /// The replicas of a live cell whose volume is being deleted and is kept only by their process.
     pub fn deleting_volumes(&self) -> impl Iterator<Item = &ReplicaName> {
         let deleting = self.slots.iter().filter(|(_, slot)| slot.volume_exists && slot.volume_ending && !slot.lost);
         deleting.filter(|_| self.is_living()).map(|(replica, _)| replica)
     }
 
-    /// Why it is to get no ranges, if so.
+    /// Why the cell must not receive ranges, if there is a reason.
     pub(crate) fn unfit(&self) -> Option<Unfit<'_>> {
         let voters = self.leader().map(|(_, leader)| &leader.voters);
         let deleted = voters.and_then(|voters| {
@@ -149,32 +151,33 @@ impl ObservedCell {
         deleted.map(Unfit::Deleted).or_else(full)
     }
 
-    /// The founding is committed. One replica that has seen the cell alive is enough.
+    /// Whether the bootstrap is committed. The report of one replica is enough.
     pub(crate) fn is_founded(&self) -> bool {
         self.founding_confirmed || self.answers().any(|(_, status)| status.has_seen_founding())
     }
 
-    /// One replica that has applied the end is enough.
+    /// Whether the cell is decommissioned. One replica that has applied the entry is enough.
     pub fn has_ended(&self) -> bool {
         self.end_confirmed || self.answers().any(|(_, status)| status.retired)
     }
 
-    /// It is forgotten, and no replica can tell: one knows of its cell's end only when its peers have confirmed its start.
+    /// Whether the cell is forgotten and no replica knows its fate. A replica learns of the decommissioning only after
+    /// its peers have confirmed its start.
     pub(crate) fn may_have_ended(&self) -> bool {
         self.forgotten && !self.has_ended() && !self.answers().any(|(_, status)| status.lifecycle == Lifecycle::Running)
     }
 
-    /// Founders are recorded, so the cell exists or will.
+    /// Whether initial members are recorded or the cell is bootstrapped, so that it exists or will.
     pub(crate) fn has_begun(&self) -> bool {
         self.founding.is_some() || self.is_founded()
     }
 
-    /// It has begun and not ended, and no volume knows of it.
+    /// Whether the cell was created and is not decommissioned, but no volume has its data.
     pub(crate) fn has_lost_all(&self) -> bool {
         self.has_begun() && !self.has_ended() && self.nothing_is_left()
     }
 
-    /// Every volume there is says that it knows nothing of the cell, and none is a founder's.
+    /// Whether every existing volume reports that it has no state of the cell, and none belongs to an initial member.
     pub(crate) fn nothing_is_left(&self) -> bool {
         let founders = self.founding.iter().flat_map(|record| record.founders.values());
         let founders: Vec<&VolumeId> = founders.collect();
@@ -185,7 +188,8 @@ impl ObservedCell {
     }
 }
 
-/// Who founds a cell. Written once, by compare-and-swap, before any founder is told; it lives as long as the volumes.
+/// The initial members of a cell. The record is written once, by compare-and-swap, before any member is called, and is
+/// kept as long as the volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct FoundingRecord {
     pub cluster: ClusterId,
@@ -193,59 +197,59 @@ pub struct FoundingRecord {
     pub incarnation: Incarnation,
     pub founders: BTreeMap<ReplicaName, VolumeId>,
     pub voters: ReplicaCount,
-    /// What the cell is born with: everything at epoch 1 for the first cell, nothing for a later one.
+    /// The initial ranges: the whole key space at epoch 1 for the first cell, and none for a later one.
     pub ranges: Vec<OwnedRange>,
 }
 
-/// One slot, as seen.
+/// The observed state of one slot.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Slot {
-    /// There is a volume, whatever is on it.
+    /// The slot has a volume, whatever it contains.
     pub volume_exists: bool,
-    /// It is deleted, and goes when the process ends, however much later.
+    /// The volume is being deleted, and disappears whenever the process exits.
     pub volume_ending: bool,
     /// Its volume has been in deletion for a while, and nothing has stopped its process, so the planner has to act.
     pub needs_new_volume: bool,
-    /// Nothing can be learned from it: it is only asked for so far, or is deleted and has no process any more.
+    /// The volume cannot be inspected: it is not provisioned yet, or it is being deleted and has no process.
     pub volume_unreadable: bool,
     pub process: Process,
-    /// No machine takes its process: why.
+    /// Why the process cannot be scheduled.
     pub unplaced: Option<String>,
-    /// Its process ends again and again: what it said last.
+    /// The last error of a process that keeps exiting.
     pub failure: Option<String>,
     /// Another container that keeps clients from the replica, and makes a disruption budget count it as missing.
     pub unready_sidecar: Option<String>,
-    /// Its process was asked to end, and may still answer.
+    /// The process was asked to terminate, and may still respond.
     pub ending: bool,
-    /// Its process was started by older settings than those wished for now, or from an older image.
+    /// The process was started with settings or an image that differ from the current spec.
     pub outdated: bool,
-    /// Its process was started before its cell was recovered, and does not know.
+    /// The process was started before its cell was recovered, and does not know of the recovery.
     pub of_earlier_incarnation: bool,
-    /// Its volume has been out of reach for so long that it may be given up.
+    /// The volume has been unreachable for so long that it may be abandoned.
     pub lost: bool,
-    /// None: it does not answer.
+    /// None if the replica does not respond.
     pub status: Option<ReplicaStatus>,
 }
 
-/// By which epoch a cell owns a range.
+/// A range, and the epoch at which a cell owns it.
 pub type OwnedRange = (KeyRange, Epoch);
 
-/// What is known of a slot's process.
+/// The state of a slot's process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Process {
-    /// None; it may be started.
+    /// There is no process, and one may be started.
     #[default]
     Absent,
-    /// It ended by itself, and is started again after a while.
+    /// The process has exited by itself, and is restarted after a delay.
     BackingOff,
     Running,
 }
 
-/// What a replica says of itself and its cell.
+/// A replica's report on itself and its cell.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaStatus {
     pub volume: VolumeId,
-    /// None: its cell has never known this volume.
+    /// None if this volume has never been a member of the cell.
     pub node: Option<NodeId>,
     pub lifecycle: Lifecycle,
     pub role: Role,
@@ -255,30 +259,32 @@ pub struct ReplicaStatus {
     /// The highest feature level that its program supports.
     pub level_supported: Level,
     pub voters: BTreeSet<ReplicaName>,
-    /// Part of what the founding commits: a replica that knows it has seen its cell founded.
+    /// The bootstrap commits this value, so a replica that reports it knows that its cell is bootstrapped.
     pub voters_wanted: Option<ReplicaCount>,
     pub ranges: Vec<OwnedRange>,
-    /// From the leader: how heavy each of its cell's ranges is.
+    /// From the leader: the load of each of its cell's ranges.
     pub loads: Vec<RangeLoad>,
-    /// From the leader: it has taken over only just now, so the messages and sessions in `loads` may be far too few or too many.
+    /// From the leader: it was elected only recently, so the messages and sessions in `loads` may be far too low or too
+    /// high.
     pub measuring: bool,
-    /// Ranges on their way out of its cell. Only the leader knows how far they are.
+    /// The cell's outgoing moves. Only the leader knows their progress.
     pub moves: Vec<MoveStatus>,
-    /// From the leader: moves out of its cell that arrived lately.
+    /// From the leader: outgoing moves that have completed recently.
     pub arrived: Vec<ArrivedMove>,
-    /// From the leader: ranges that could not be handed over in time lately.
+    /// From the leader: ranges whose cutover has timed out recently.
     pub took_too_long: Vec<KeyRange>,
-    /// From the leader: what it has heard of other cells that own some of its ranges by a later epoch.
+    /// From the leader: known claims of other cells on its ranges, at a later epoch.
     pub outranked: Vec<Claim>,
     /// Ranges that other cells are sending here.
     pub receives: Vec<KeyRange>,
-    /// The cell has ended: it owns nothing and never will again.
+    /// The cell is decommissioned: it owns nothing and never will again.
     pub retired: bool,
-    /// It takes clients, and has caught up with its cell since it started.
+    /// The replica accepts clients, and has caught up with its cell since it started.
     pub serving: bool,
-    /// It knows no key of the identity provider: only who resumes gets in there.
+    /// The replica has none of the identity provider's keys, so it admits only clients that resume.
     pub lacks_token_keys: bool,
-    /// Its scrub has found damage in its state, and it stays only because its cell cannot spare it yet.
+    /// The scrub has detected damage in the replica's state. The replica stays only because its cell cannot spare it
+    /// yet.
     pub damaged: bool,
     /// Its volume is nearly full.
     pub lacks_room: bool,
@@ -310,12 +316,12 @@ pub struct Durability {
 }
 
 impl ReplicaStatus {
-    /// It has applied the founding, so the founding is committed.
+    /// Whether the replica has applied the bootstrap entry, which is therefore committed.
     pub(crate) fn has_seen_founding(&self) -> bool {
         self.voters_wanted.is_some()
     }
 
-    /// Its volume holds a part in the cell: more than an empty volume that only looks for one.
+    /// Whether the volume holds state of the cell, unlike an empty volume that is only discovering its peers.
     pub(crate) fn holds_a_part(&self) -> bool {
         self.node.is_some() || matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Founding)
     }

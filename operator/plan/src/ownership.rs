@@ -1,10 +1,10 @@
-//! Who owns the key space, from what the cells' leaders say.
+//! The ownership of the key space, as the cells' leaders report it.
 
 use cell_types::{CellName, Claim, Directory, Epoch, KeyRange, MoveStatus, PlacementKey};
 
 use crate::ObservedCell;
 
-/// What the leaders own.
+/// The ranges that the leaders report.
 pub(crate) fn directory<'a>(cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>) -> Directory {
     let mut directory = Directory::default();
     for (name, seen) in cells {
@@ -15,12 +15,13 @@ pub(crate) fn directory<'a>(cells: impl Iterator<Item = (&'a CellName, &'a Obser
     directory
 }
 
-/// Whether every key has an owner by the word of leaders that serve: others may name what has long gone.
+/// Whether serving leaders own every key. Other leaders may report ranges that have long since moved.
 pub(crate) fn is_all_served<'a>(cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>) -> bool {
     first_gap(&directory(cells.filter(|(_, seen)| seen.serving_leader().is_some()))).is_none()
 }
 
-/// A range between two cells is owned by one of them. Asked one after the other, both may say that it is the other.
+/// Adds the ranges in flight. One of the two cells owns such a range, but queried one after the other, each may report
+/// that the other does.
 pub(crate) fn add_moving<'a>(
     directory: &mut Directory,
     cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>,
@@ -35,12 +36,12 @@ pub(crate) fn add_moving<'a>(
     }
 }
 
-/// What nobody owns, in key order.
+/// The unowned ranges, in key order.
 pub(crate) fn gaps(directory: &Directory) -> Vec<KeyRange> {
     between(directory.claims().map(|claim| claim.range))
 }
 
-/// The rest of the key space, beside ranges that come in key order.
+/// The rest of the key space. `ranges` must be in key order.
 pub(crate) fn between(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
     let gap = |start: u128, end: u128| KeyRange::new(PlacementKey::new(start.try_into().ok()?), end).ok();
     let (mut gaps, mut next) = (Vec::new(), 0);
@@ -52,7 +53,7 @@ pub(crate) fn between(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
     gaps
 }
 
-/// The first key that nobody owns.
+/// The first unowned key.
 pub(crate) fn first_gap(directory: &Directory) -> Option<PlacementKey> {
     gaps(directory).first().map(|gap| gap.start())
 }

@@ -1,4 +1,4 @@
-//! Which of a cell's ranges has the weight that is to go, and where to cut one that is too heavy.
+//! Chooses the range that has the weight to be moved, and the key at which to split a range that is too heavy.
 
 use std::ops::RangeInclusive;
 
@@ -6,32 +6,33 @@ use cell_types::{KeyRange, PlacementKey};
 
 use crate::weight::Weight;
 
-/// A range may be this much heavier than what is to go: cuts are made by estimate, and a second one for the last tenth costs
-/// more than it evens out.
+/// A range may exceed the weight to be moved by this factor. Splits rest on estimates, and a second split for the last
+/// tenth costs more than it gains.
 pub(crate) const TOLERANCE: f64 = 1.15;
 
-/// A range that rests: nobody is moving it.
+/// A range that is not moving, with its weight.
 #[derive(Debug, Clone)]
 pub(crate) struct Piece {
     pub(crate) range: KeyRange,
     pub(crate) weight: Weight,
-    /// Half of its messages are for keys before this one.
+    /// Half of the range's messages are for keys before this one.
     pub(crate) middle: Option<PlacementKey>,
 }
 
-/// More ranges than a cell ever needs to give its load away. What so many cuts did not divide within a slice belongs to one user.
+/// More ranges than a cell ever needs to shed its load. Load within a slice that this many splits have not divided
+/// belongs to one user.
 const NARROW_PIECES_MAX: usize = 64;
 
-/// People may have made many by hand. A cell refuses to have more than 1,024.
+/// Administrators may have created many ranges manually. A cell refuses to have more than 1,024.
 pub(crate) const PIECES_MAX: usize = 1_000;
 
-/// The range whose weight is nearest to what is wished, of those that are allowed.
+/// The range whose weight is nearest to `amount`, among those with an allowed weight.
 pub(crate) fn nearest(pieces: &[Piece], wish: f64, allowed: RangeInclusive<f64>) -> Option<&Piece> {
     let off = |piece: &Piece| (piece.weight.total() - wish).abs();
     pieces.iter().filter(|piece| allowed.contains(&piece.weight.total())).min_by(|a, b| off(a).total_cmp(&off(b)))
 }
 
-/// The lightest range that is too heavy, can be cut and `is_worth` it, and the key at which to cut it.
+/// The lightest range that is too heavy, can be split and satisfies `is_worth`, with the key at which to split it.
 pub(crate) fn too_heavy(
     pieces: &[Piece],
     wish: f64,
@@ -44,12 +45,12 @@ pub(crate) fn too_heavy(
     cuts.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()))
 }
 
-/// A load need not lie evenly over the keys: half of it is before the middle, and more is not known. Keys and bytes mostly do, so
-/// what is wished can be cut off. One slice is not cut for its bytes, which may all be at one key.
+/// The split key. A measured load may be uneven over the keys, and only its median is known. Keys and bytes are mostly
+/// even, so `amount` can be split off directly. A single slice is not split for its bytes, which may all be at one key.
 fn cut(piece: &Piece, wish: f64) -> Option<PlacementKey> {
     let (range, start) = (piece.range, piece.range.start().get());
     if let Some(middle) = piece.middle.filter(|_| piece.weight.is_mostly_measured()) {
-        // Both parts have a key at least.
+        // Each part has at least one key.
         return between_slices(range, middle).or(Some(middle.clamp(PlacementKey::new(start + 1), range.last())));
     }
     let keys = range.len() as f64 * (wish / piece.weight.total());
@@ -57,14 +58,15 @@ fn cut(piece: &Piece, wish: f64) -> Option<PlacementKey> {
     between_slices(range, PlacementKey::new(start.saturating_add(keys as u64).saturating_add(half_a_slice)))
 }
 
-/// Where the slice of this key begins, or else the nearest one that begins inside the range: the bytes of both parts are known then.
-/// None if the range lies in one slice.
+/// The start of this key's slice, or else the nearest slice boundary inside the range, so that the bytes of both parts
+/// are known. None if the range lies in one slice.
 pub(crate) fn between_slices(range: KeyRange, key: PlacementKey) -> Option<PlacementKey> {
     let (first, last) = (range.start().slice(), range.last().slice());
     (first < last).then(|| KeyRange::of_slice(key.slice().clamp(first + 1, last)).start())
 }
 
-/// Whether one of two ranges lies in one slice, and the other has keys there too. A cell cannot tell which has the bytes.
+/// Whether one of two ranges lies within a single slice that the other also touches. A cell cannot determine which of
+/// them has the bytes.
 pub(crate) fn share_bytes(one: KeyRange, other: KeyRange) -> bool {
     let slices = |range: KeyRange| range.start().slice()..=range.last().slice();
     let lies_in = |inner: RangeInclusive<u16>, outer: RangeInclusive<u16>| {
@@ -88,7 +90,7 @@ mod tests {
         KeyRange::new(PlacementKey::new(start), end).unwrap()
     }
 
-    /// With 1,000 messages a second as the unit.
+    /// The unit of `weight` is 1,000 messages a second.
     fn piece(range: KeyRange, weight: f64, middle: Option<u64>) -> Piece {
         let millimessages_per_s = (weight * 1e6) as u64;
         let load = RangeLoad {

@@ -1,4 +1,4 @@
-//! Ranges in JSON as people write them, `START-END`: numbers in JSON do not reach to the end of the key space.
+//! Serializes a range as the text `START-END`, because JSON numbers cannot represent the whole key space.
 
 use cell_types::KeyRange;
 use serde::{Deserialize, Deserializer, Serializer};
@@ -11,7 +11,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<KeyRang
     String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
 }
 
-/// The same for several ranges, or of what has ranges in it.
+/// The same for a list of ranges, or of values that contain ranges.
 pub mod list {
     use std::fmt::Display;
     use std::str::FromStr;

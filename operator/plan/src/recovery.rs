@@ -10,15 +10,16 @@ use crate::{Action, Process, Restart, Verb, range_text};
 
 pub use crate::restore::Refusal;
 
-/// What executors remember of a cell's last recovery, for as long as its volumes live, and tell each of its replicas.
+/// A cell's latest recovery. Executors store it for as long as the cell's volumes exist, and pass it to each replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Recovery {
-    /// Replicas of an earlier one are strangers to the cell.
+    /// The cell refuses replicas of an earlier incarnation.
     pub incarnation: Incarnation,
-    /// The volume that it went on from.
+    /// The volume that the cell continued from.
     pub from: VolumeId,
-    /// The replica with that volume, if it led a majority: the others could go on without it, so it is restarted last.
+    /// The replica with that volume, if it led a majority. The others could continue without it, so it is restarted
+    /// last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<ReplicaName>,
     /// The ranges that the cell owns afterwards. Release 0.1.0 also listed those of other cells.
@@ -29,10 +30,10 @@ pub struct Recovery {
     pub without: Vec<CellName>,
 }
 
-/// What a person says who has a cell recovered.
+/// The arguments of `recover`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
-    /// The replica to go on from; not needed where only one is left.
+    /// The replica to continue from. Optional if only one is left.
     pub from: Option<ReplicaName>,
     /// The ranges that may begin empty if no copy of them is left.
     #[serde(default, with = "range_text::list")]
@@ -42,7 +43,7 @@ pub struct Order {
     pub without: Vec<CellName>,
 }
 
-/// As the flags of the command `recover`.
+/// Formats the order as the flags of `recover`.
 impl fmt::Display for Order {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let from = self.from.iter().map(|replica| format!("--from {replica}"));
@@ -53,12 +54,12 @@ impl fmt::Display for Order {
 }
 
 impl Recovery {
-    /// Which cell of its name one is after its last recovery, if there was any.
+    /// A cell's incarnation after its latest recovery, if any.
     pub fn incarnation_after(last: Option<&Self>) -> Incarnation {
         last.map_or(Incarnation::FIRST, |recovery| recovery.incarnation)
     }
 
-    /// What the cell's replicas are told: flags without their dashes, and values.
+    /// The flags for the cell's replicas, as names without dashes and values.
     pub fn flags(&self) -> Vec<(&'static str, String)> {
         let mut flags = vec![("incarnation", self.incarnation.to_string()), ("recover", self.from.to_string())];
         if !self.claims.is_empty() {
@@ -68,11 +69,12 @@ impl Recovery {
     }
 }
 
-/// Processes that do not know of the recovery belong to a cell that is no more.
+/// Restarts the processes that do not know of the recovery, because they belong to an earlier incarnation.
 pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
     let of_before =
         || cell.seen.slots.iter().filter(|(_, slot)| slot.of_earlier_incarnation && slot.process != Process::Absent);
-    // If the leader went first, two others could go on and acknowledge what it never gets. None of them answers a planner any more.
+    // If the leader restarted first, two other replicas could continue and acknowledge writes that it never receives.
+    // None of them responds to the planner any more.
     let leader = cell.seen.recovery.as_ref().and_then(|recovery| recovery.leader.as_ref());
     let others = of_before().filter(|(replica, slot)| Some(*replica) != leader && !slot.lost);
     let last = leader.filter(|_| others.count() > 1);

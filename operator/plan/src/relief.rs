@@ -84,7 +84,7 @@ fn can_be_relieved(ledger: &Ledger<'_>, cell: &Cell<'_>) -> bool {
     giver.gives || next_step(ledger, giver, takers.collect()).is_some()
 }
 
-/// The taker with the most room, and the next step towards a move to it.
+/// The target with the most room, and the next step towards a move to it.
 fn next_step(ledger: &Ledger<'_>, giver: &Carrier<'_>, takers: Vec<usize>) -> Option<(usize, Step)> {
     let excess = room::excess_bytes(giver.cell.seen)?;
     let spare = |taker: usize| Some((taker, room::spare_bytes(ledger.carriers[taker].cell.seen)? / FILLS_ONE_IN));
@@ -115,7 +115,7 @@ struct Choice {
 }
 
 impl Choice {
-    /// Towards a range that frees about `wanted` bytes, or more if they all lie in one slice.
+    /// A step towards a range that frees about `wanted` bytes, or more if they all lie in one slice.
     fn by_bytes(&self, wanted: u64) -> Option<Step> {
         let mut ranges = self.ranges.clone();
         ranges.sort_by_key(|(_, bytes)| *bytes);
@@ -128,7 +128,7 @@ impl Choice {
         small.iter().rev().find_map(moved).or_else(split).or_else(|| large.iter().find_map(moved))
     }
 
-    /// Towards the range with the most users.
+    /// A step towards moving the range with the most users.
     fn by_keys(&self) -> Option<Step> {
         let fitting = self.ranges.iter().filter(|(_, bytes)| *bytes <= self.bytes_max);
         let widest = fitting.map(|(range, _)| *range).max_by_key(|range| range.len())?;

@@ -1,5 +1,5 @@
-//! Renewing replicas that were started by older settings, or from an older image: one at a time in each cell, and only where
-//! the cell is well without it. The first cell goes alone, as a canary.
+//! The rolling update of replicas with outdated settings or images. Each cell restarts one replica at a time, and only
+//! if it stays available without that replica. The first cell is updated alone, as a canary.
 
 use cell_types::ReplicaName;
 
@@ -8,20 +8,21 @@ use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::{Action, Object, Policy, Process, Restart, Verb, deleting, room};
 
-/// Of so many cells one may be in the middle of being renewed.
+/// One in this many cells may be updating at a time.
 const CELLS_PER_RENEWAL: usize = 10;
 
 pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     let living = || cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
     let mut outdated: Vec<&Cell<'_>> = living().filter(|cell| !outdated(cell).is_empty()).collect();
     outdated.sort_by_key(|cell| keyless(cell, true).is_empty());
-    // What does not run has nothing to lose: perhaps the newer image is what mends it.
+    // Restarting a replica that is not running risks nothing, and the newer image may fix it.
     let idle = outdated.iter().filter(|cell| !deleting::is_rebuilding(cell));
     let mut actions: Vec<Action> =
         idle.filter_map(|cell| at_once(cell).or_else(|| left_behind(cell, updates))).collect();
     actions.extend(outdated.iter().filter_map(|cell| keep_last_volume(cell)));
     outdated.retain(|cell| keep_last_volume(cell).is_none() && !deleting::is_rebuilding(cell));
-    // A new cell that finds no node, or has lost it, has no users, and the wished settings may be what makes room for it.
+    // A new cell that cannot be scheduled, or has lost its node, has no users, and the desired settings may free
+    // resources for it.
     let has_no_place = |cell: &Cell<'_>| {
         !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some() || slot.lost)
     };
@@ -41,31 +42,31 @@ pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
     actions
 }
 
-/// In place of a restart that would lose what the cell has.
+/// Replaces a restart that would lose the cell's data.
 fn keep_last_volume(cell: &Cell<'_>) -> Option<Action> {
     let replica = outdated(cell).into_iter().find(|replica| cell.seen.has_last_volume(replica))?.clone();
     let why = format!("the volume of {replica} is being deleted, and a restart could lose all data of {}", cell.name);
-    // Those that are new to the cell may wait for this very restart.
+    // Replicas that are new to the cell may be waiting for this very restart.
     let is_new = |replica| !cell.votes(replica) && cell.status(replica).is_some_and(|status| !status.holds_a_part());
     let slots = || cell.seen.slots.iter().filter(|(replica, slot)| slot.volume_exists && !is_new(*replica));
     let volumes = || slots().map(|(_, slot)| slot);
     let is_handled = deleting::is_replaced(cell.desired, cell.seen) || deleting::rebuild(cell).is_some();
     if is_handled || volumes().filter(|slot| !slot.volume_ending).count() > volumes().count() / 2 {
-        // Until the others serve again, or the data has moved.
+        // Wait until the other replicas serve again, or the data has moved.
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica) }, why });
     }
     let clears = room::how_to_keep(&replica);
     Some(Action { verb: Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica), clears }, why })
 }
 
-/// Those at which nobody can sign in, of the outdated ones or of the others.
+/// The replicas that cannot verify tokens, among either the outdated or the updated ones.
 fn keyless<'a>(cell: &Cell<'a>, is_outdated: bool) -> Vec<&'a ReplicaName> {
     let answers = cell.seen.answers().filter(|(_, status)| status.lacks_token_keys);
     let outdated = outdated(cell);
     answers.map(|(replica, _)| replica).filter(|replica| outdated.contains(replica) == is_outdated).collect()
 }
 
-/// The others keep their keys only as long as they run.
+/// The other replicas keep their keys only as long as they run.
 fn wait_for_keys(replica: &ReplicaName) -> Action {
     let why =
         format!("the rolling update is paused until {replica} has loaded the identity provider's keys: check its log");
@@ -85,7 +86,7 @@ fn wait_for_sidecar(cell: &Cell<'_>) -> Option<Action> {
     Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why })
 }
 
-/// Those that run with older settings, or from another image than is wished.
+/// The replicas whose settings or image differ from the spec.
 pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
     cell.seen
         .slots
@@ -95,26 +96,28 @@ pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
         .collect()
 }
 
-/// Those that answer, and were started as is wished. Of one that ends nobody says how it was started.
+/// The responding replicas that run with the current spec. The settings of a terminating replica are unknown.
 fn renewed<'a>(cell: &Cell<'a>) -> impl Iterator<Item = &'a ReplicaName> {
     cell.answers()
         .map(|(replica, _)| replica)
         .filter(|replica| !cell.slot(replica).outdated && !cell.slot(replica).ending)
 }
 
-/// Every voter serves, so one of them can be missed. Those that are to join do not count: perhaps they wait for this very
-/// renewal, because the others were started without knowing them.
+/// Whether every voter serves, so that one can be spared. Joining replicas do not count: they may be waiting for this
+/// very update, because the voters were started without their addresses.
 fn is_well(cell: &Cell<'_>) -> bool {
     unwell_voters(cell).is_some_and(|unwell| unwell.is_empty())
 }
 
-/// Voters that do not serve, or are about to end. None for a cell without a leader, and for one of two, of which none can be missed.
+/// The voters that do not serve or are terminating. None for a cell without a leader, and for a cell with two voters,
+/// which can spare neither.
 fn unwell_voters<'a>(cell: &Cell<'a>) -> Option<Vec<&'a ReplicaName>> {
     let (_, leader) = cell.serving_leader().filter(|(_, leader)| leader.voters.len() != 2)?;
     Some(leader.voters.iter().filter(|voter| cell.slot(voter).ending || !cell.serves(voter)).collect())
 }
 
-/// An upgrade was taken back because one of its replicas answers and never serves. The cell will not be well before that one is renewed.
+/// Restarts an outdated replica that responds but never serves, as after the rollback of an upgrade. The cell cannot
+/// become healthy until that replica is updated.
 fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
     let unwell = unwell_voters(cell)?;
     let [replica] = unwell[..] else { return None };
@@ -137,14 +140,15 @@ fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
     })
 }
 
-/// Some of its replicas cannot join before those that vote know them, which takes a restart. A disruption budget counts them as
-/// missing, and would let nobody go.
+/// Whether new replicas cannot join until the voters restart and learn of them. A disruption budget counts the new
+/// replicas as missing, and would allow no eviction.
 fn is_awaited(cell: &Cell<'_>) -> bool {
     cell.serving_leader().is_some_and(|(_, status)| !cell.slots_of(cell.desired.replicas).is_subset(&status.voters))
 }
 
 fn at_once(cell: &Cell<'_>) -> Option<Action> {
-    // The others can only join one that was told of them. Before one of them answers, it might not start again.
+    // New replicas can join only a leader that knows their addresses. Until one of them responds, the leader might not
+    // start again.
     if let Some((leader, status)) = cell.serving_leader()
         && status.voters.len() == 1
         && cell.slots_of(cell.desired.replicas).len() > 1
@@ -158,7 +162,8 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
         let why = format!("{leader} was started as a single replica and needs the addresses of its new peers");
         return Some(restart(leader, Restart::Now, why));
     }
-    // Neither of two voters is renewed before a third one has joined, which its older settings may keep it from.
+    // Neither of two voters is updated before a third has joined, and outdated settings may keep the third from
+    // joining.
     if let Some((_, status)) = cell.serving_leader().filter(|(_, status)| status.voters.len() == 2) {
         let is_to_join = |replica: &&ReplicaName| {
             let slot = cell.slot(replica);
@@ -172,7 +177,7 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
             return Some(restart(third, Restart::Now, why));
         }
     }
-    // One that is only silent may be well, and out of reach of whoever asks.
+    // A replica that is merely unresponsive may be healthy, and only unreachable for the executor.
     let is_broken = |replica: &&ReplicaName| {
         cell.slot(replica).process == Process::BackingOff && !cell.seen.has_last_volume(replica)
     };
@@ -181,14 +186,14 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
     Some(restart(broken, Restart::Now, why))
 }
 
-/// Followers first: the leader's place is changed once, and at a moment of our choice.
+/// Updates followers first, so that leadership changes only once, at a chosen moment.
 fn next(cell: &Cell<'_>) -> Option<Action> {
     let (leader, status) = cell.serving_leader()?;
-    // A cell that shrinks keeps whoever leads at that moment, which a restart would change.
+    // A shrinking cell keeps its current leader, which a restart would change.
     if status.voters.len() > cell.slots_of(cell.desired.replicas).len() && !is_awaited(cell) {
         return None;
     }
-    // These first: if the new settings are no better, nothing more is lost.
+    // These restart first: if the new settings are no better, nothing more is lost.
     let outdated = Some(keyless(cell, true)).filter(|keyless| !keyless.is_empty()).unwrap_or_else(|| outdated(cell));
     // A disruption budget already counts these as missing, and would refuse to let another one go first.
     let unready = unready(cell);
@@ -203,7 +208,7 @@ fn next(cell: &Cell<'_>) -> Option<Action> {
     if wanted.iter().all(|replica| replica == leader) {
         return Some(restart(leader, when, why));
     }
-    // None if nobody can take over yet: see `at_once`.
+    // None if no other voter can take over yet. See `urgent_restart`.
     let to = status.voters.iter().filter(|voter| *voter != leader).min_by_key(|voter| !wanted.contains(*voter))?;
     Some(Action { verb: Verb::HandOver { cell: cell.name.clone(), leader: leader.clone(), to: to.clone() }, why })
 }

@@ -1,13 +1,14 @@
-//! Replacing a replica whose volume is out of reach: slowly and with care, because what it holds is given up.
+//! Replaces a replica whose volume is unreachable. This is done cautiously, because the volume's data is abandoned.
 
 use crate::cell::Cell;
 use crate::{Action, Object, Verb};
 
-/// One at a time, and only while a majority serves and all that are not lost run: then nothing is held by the lost ones alone.
+/// Replaces one replica at a time, and only while a majority serves and all other voters run. No data is then held by
+/// lost replicas alone.
 pub(crate) fn replace(cell: &Cell<'_>) -> Vec<Action> {
     let wanted = cell.needed();
     let Some(lost) = wanted.iter().find(|replica| cell.is_lost(replica)) else { return Vec::new() };
-    // Those that are still to join hold nothing, and may wait for a restart that waits for this.
+    // Replicas that have yet to join hold no data, and may be waiting for a restart that waits for this replacement.
     let others_run = cell.serving_leader().is_some_and(|(_, leader)| {
         wanted.intersection(&leader.voters).all(|replica| cell.runs(replica) || cell.is_lost(replica))
     });

@@ -1,4 +1,4 @@
-//! Which slots have a process: started when they should, stopped one at a time when their cell has let them go.
+//! Starts the processes that a cell needs, and stops those that it has removed, one at a time.
 
 use cell_types::{Lifecycle, ReplicaName};
 
@@ -28,7 +28,7 @@ pub(crate) fn start(cell: &Cell<'_>) -> Vec<Action> {
     cell.must_run().into_iter().filter(absent).map(start).collect()
 }
 
-/// The highest ordinal goes first, and the next one only when nothing is left of it.
+/// Stops the highest ordinal first, and the next one only when nothing is left of the previous one.
 pub(crate) fn stop(cell: &Cell<'_>) -> Vec<Action> {
     let removed = cell.answers().find(|(_, status)| status.lifecycle == Lifecycle::Removed);
     if let Some((replica, _)) =
@@ -41,7 +41,7 @@ pub(crate) fn stop(cell: &Cell<'_>) -> Vec<Action> {
     let is_left_over = |slot: &Slot| slot.volume_exists || slot.process != Process::Absent;
     let left = cell.seen.slots.iter().filter(|(replica, slot)| cell.has_left(replica) && is_left_over(slot));
     let Some((replica, slot)) = left.max_by_key(|(replica, _)| replica.ordinal()) else { return Vec::new() };
-    // A StatefulSet would end that voter too. The cell grows again first, and then has the right ones.
+    // A StatefulSet would terminate that voter too. The cell first grows again, and then has the right voters.
     let is_later = |voter: &ReplicaName| voter.ordinal() > replica.ordinal();
     if cell.leader().is_some_and(|(_, leader)| leader.voters.iter().any(is_later)) {
         return Vec::new();
@@ -56,7 +56,7 @@ pub(crate) fn stop(cell: &Cell<'_>) -> Vec<Action> {
     vec![Action { verb, why }]
 }
 
-/// What keeps each replica from being a member that answers.
+/// Reports what keeps each replica from being a responding member.
 pub(crate) fn wait(cell: &Cell<'_>) -> Vec<Action> {
     let mut actions = Vec::new();
     for replica in cell.must_run() {

@@ -1,8 +1,8 @@
-//! A cell with a volume that is nearly full takes no ranges: a full one would stop it, for its own users too. Nor does one most of whose
-//! volumes are being deleted.
+//! Disk space rules. A cell with a nearly full volume accepts no ranges, because a full volume would stop it for its
+//! own users too. Nor does a cell in which most volumes are being deleted.
 //!
-//! A copy that fills its target's leader is left to the cells: it pauses while the volume may grow, and then is given up, to go in smaller
-//! parts. One that fills a follower is taken back.
+//! The cells themselves handle a copy that fills the target's leader: it pauses while the volume may grow, and is then
+//! abandoned and retried in smaller parts. The planner aborts a copy that fills a follower.
 
 use cell_types::{ReplicaName, Space};
 
@@ -34,7 +34,7 @@ pub(crate) fn excess_bytes(cell: &ObservedCell) -> Option<u64> {
     spaces.map(|space| space.used_bytes.saturating_sub(used_bytes_max(space))).max()
 }
 
-/// How to keep a volume whose claim is being deleted.
+/// Advice on keeping a volume whose PVC is being deleted.
 pub(crate) fn how_to_keep(replica: &ReplicaName) -> String {
     format!(
         "Set the reclaim policy of its PersistentVolume to Retain. Only then delete the pod of {replica}, and \
@@ -42,7 +42,7 @@ pub(crate) fn how_to_keep(replica: &ReplicaName) -> String {
     )
 }
 
-/// Whoever has asked for one more cell must hear why it gets nothing.
+/// Reports why an added cell receives no ranges.
 pub(crate) fn stay_empty(ledger: &Ledger<'_>) -> Vec<Action> {
     let stays_empty = |carrier: &Carrier<'_>| {
         let cell = carrier.cell;
@@ -52,7 +52,7 @@ pub(crate) fn stay_empty(ledger: &Ledger<'_>) -> Vec<Action> {
     ledger.carriers.iter().filter_map(stays_empty).collect()
 }
 
-/// `waits`: what cannot be done because of it.
+/// `consequence` describes what the obstacle prevents.
 pub(crate) fn blocked(unfit: Unfit<'_>, waits: &str) -> Action {
     let (replica, is, clears) = match unfit {
         Unfit::Full(replica) => (replica, "nearly full", "Free up space on that disk, or expand the volume".to_owned()),
@@ -62,7 +62,7 @@ pub(crate) fn blocked(unfit: Unfit<'_>, waits: &str) -> Action {
     Action { verb, why: format!("the volume of {replica} is {is}, so {waits}") }
 }
 
-/// Why a copy to this cell is taken back, if so. It pauses by itself only for the leader's own volume.
+/// The reason to abort a copy to this cell, if any. A copy pauses by itself only for the leader's own volume.
 pub(crate) fn stops_copy(target: &ObservedCell) -> Option<String> {
     match target.unfit()? {
         Unfit::Deleted(replica) => Some(format!("the volume of {replica} is being deleted")),

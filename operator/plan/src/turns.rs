@@ -1,5 +1,5 @@
-//! Moves by hand take turns: a cell sends one range at a time, and takes one. So the first one arrives sooner, and both cells go on
-//! serving others.
+//! Serializes requested moves: a cell sends one range at a time, and receives one. The first range then arrives sooner,
+//! and both cells keep serving other users.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +7,8 @@ use cell_types::{CellName, MovePhase};
 
 use crate::Observed;
 
-/// The cells at the ends of moves that are under way, begin with this look, or wait for their turn. Those that wait keep their place: else
-/// later ones could keep one of their two cells busy for ever.
+/// The sources and targets of moves that are in flight, start in this pass, or are queued. Queued moves reserve their
+/// cells, because later moves could otherwise keep one of the two busy forever.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
     sources: BTreeSet<CellName>,
@@ -16,7 +16,7 @@ pub(crate) struct Turns {
 }
 
 impl Turns {
-    /// By what sources say that serve: a target may still wait for a copy that nobody makes any more.
+    /// Uses only the reports of serving sources, because a target may still wait for a copy that has stopped.
     pub(crate) fn note_under_way(&mut self, observed: &Observed) {
         for (cell, (_, status)) in observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.serving_leader()?)))
         {

@@ -1,7 +1,9 @@
-//! Who votes in a founded cell: the slots below the wanted number, reached one step at a time, and only from a settled state.
+//! Changes the voters of a bootstrapped cell to the slots below the desired count, one step at a time and only from a
+//! settled state.
 //!
-//! A cell is told how many voters it is to have, and chooses them itself: when there are too many, silent ones leave first,
-//! then the last slots, never its leader. So the leader's place is seen to here, before there are too many.
+//! The planner sets only the number of voters, and the cell chooses them. If there are too many, unresponsive ones
+//! leave first, then the highest slots, but never the leader. So this module moves the leadership before it lowers the
+//! number.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +50,7 @@ pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     Vec::from_iter(action)
 }
 
-/// There are as many voters as wanted, and not all the right ones: more are wanted for now, or for good.
+/// Raises the voter count, temporarily or permanently, when the cell has the right number of voters but the wrong ones.
 fn make_room(cell: &Cell<'_>, leader: &ReplicaName, wanted: ReplicaCount) -> Option<Action> {
     let slots: Vec<String> = cell.slots_of(cell.desired.replicas).iter().map(ToString::to_string).collect();
     let why = format!("the desired voters of {} are {}", cell.name, slots.join(", "));
@@ -58,7 +60,7 @@ fn make_room(cell: &Cell<'_>, leader: &ReplicaName, wanted: ReplicaCount) -> Opt
     }
 }
 
-/// All that are to stay vote. They must be well, and one of them must lead, before the others leave.
+/// All remaining replicas are voters. They must be healthy, and one of them must lead, before the others leave.
 fn shrink(
     cell: &Cell<'_>,
     leader: &ReplicaName,
@@ -85,7 +87,7 @@ fn shrink(
                  leave {name}"
         );
         let is_one_ending = cell.seen.slots.values().any(|slot| slot.ending && !slot.lost);
-        // Not by the disruption budget, which one that is to leave may have used up for good.
+        // This bypasses the disruption budget, which a leaving replica may have used up permanently.
         let verb = match cell.seen.has_last_volume(replica) || is_one_ending {
             false => Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
             true => Verb::Wait { object: Object::Replica(replica.clone()) },
@@ -101,7 +103,8 @@ fn shrink(
     step.map(|step| set_voters(cell, leader, step, why))
 }
 
-/// Without this replica no majority is left, and those that are lost are not replaced, because they are to leave.
+/// Blocks if no majority is left without this replica. The lost voters are not replaced, because they are meant to
+/// leave.
 fn cannot_be_rebuilt(cell: &Cell<'_>, replica: &ReplicaName) -> Option<Action> {
     let voters = &cell.leader()?.1.voters;
     let needed = cell.needed();
@@ -121,7 +124,8 @@ fn set_voters(cell: &Cell<'_>, leader: &ReplicaName, voters: ReplicaCount, why: 
     Action { verb: Verb::SetVoters { cell: cell.name.clone(), leader: leader.clone(), voters }, why }
 }
 
-/// None if nothing is to change. Never from 5 to 1 at once: in between the cell must be well with 3.
+/// The next voter count, or None if it stays. A cell never goes from 5 to 1 at once: it must be healthy with 3 in
+/// between.
 fn next_step(from: ReplicaCount, to: ReplicaCount) -> Option<ReplicaCount> {
     use ReplicaCount::{Five, One, Three};
     match (from, to) {
@@ -131,8 +135,8 @@ fn next_step(from: ReplicaCount, to: ReplicaCount) -> Option<ReplicaCount> {
     }
 }
 
-/// Volumes that are gone for good, as opposed to replicas that are down. Said only when every replica answers: a silent one may
-/// know a later set of voters, and hold what seems lost.
+/// Blocks if too many volumes are permanently lost, as opposed to replicas that are down. This is reported only when
+/// every replica responds, because an unresponsive one may know a later voter set and hold the data that seems lost.
 fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
     let leads = |(_, status): (_, &ReplicaStatus)| cell.seen.has_quorum(&status.voters);
     if cell.leader().is_some_and(leads) || cell.must_run().iter().any(|replica| cell.status(replica).is_none()) {

@@ -1,33 +1,35 @@
-//! How heavy a range is: one number made of its messages, bytes, sessions and keys, with what is uncertain of it kept apart.
+//! The weight of a range: one number that combines its messages, bytes, sessions and keys, with the uncertain part kept
+//! separate.
 //!
-//! The unit is a cell that carries as much as it should. Each part is divided by what fills a cell, and the parts are added:
-//! so the one that a cluster is short of decides, and one that there is plenty of hardly matters.
+//! The unit is a fully loaded cell. Each resource is divided by the amount that fills a cell, and the results are
+//! added. So the scarce resource decides, and a plentiful one hardly matters.
 
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, SubAssign};
 
 use cell_types::{KeyRange, RangeLoad};
 
-/// A quarter of what three replicas on two cores do: the rest is for peaks, and for the time after a failover.
+/// A quarter of what three replicas on two cores sustain. The rest is for peaks, and for the time after a failover.
 const MESSAGES_PER_S_FULL: f64 = 10_000.0;
 
 /// A replica that lost its volume copies this much in minutes over an ordinary network.
 const BYTES_FULL: f64 = 100e9;
 
-/// About 1 GB of memory, with their windows and caches.
+/// These sessions take about 1 GB of memory, with their windows and caches.
 const SESSIONS_FULL: f64 = 100_000.0;
 
-/// What the keys of a mean cell weigh by themselves. Users are spread evenly over the keys, so where there is little load yet,
-/// even keys are the best guess; from 100 messages a second and cell on, the load decides.
+/// The weight of an average cell's keys alone. Users are spread evenly over the keys, so under little load an even
+/// split of keys is the best guess. From 100 messages a second per cell, the load decides.
 const KEYS: f64 = 0.01;
 
-/// A measurement of messages or sessions may be off by this part of what is true: a minute is short, and days have their tides.
+/// The relative error of a measurement of messages or sessions. A minute is a short sample, and load varies over the
+/// day.
 const DOUBT: f64 = 0.2;
 
-/// From here on a cell may be doing all that it can, and its load may be more than is measured.
+/// At this weight a cell may be saturated, so the demand may be higher than the measured load.
 const SATURATED: f64 = 2.0;
 
-/// Fewer messages and sessions than this are not felt in a cell: 50 messages a second, or 500 sessions.
+/// A smaller measured weight has no noticeable effect on a cell. It equals 50 messages a second, or 500 sessions.
 const FELT: f64 = 0.005;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -36,17 +38,17 @@ pub(crate) struct Weight {
     certain: f64,
     /// Messages and sessions.
     measured: f64,
-    /// The same when its cell was busiest lately.
+    /// Messages and sessions at the cell's recent peak.
     peak: f64,
 }
 
 impl Weight {
-    /// Of the keys alone, in a cluster of this many cells.
+    /// The weight of the keys alone, in a cluster of this many cells.
     pub(crate) fn of_keys(range: KeyRange, cells: usize) -> Self {
         Self { certain: KEYS * cells as f64 * share(range, KeyRange::ALL), ..Self::default() }
     }
 
-    /// Of the part of a measured range that lies in `range`.
+    /// The weight of the part of a measured range that lies in `range`.
     pub(crate) fn of_load(load: &RangeLoad, range: KeyRange) -> Self {
         let part = load.range.intersection(range).map_or(0.0, |both| share(both, load.range));
         let sessions = f64::from(load.sessions) / SESSIONS_FULL;
@@ -55,7 +57,7 @@ impl Weight {
         Self { certain: part * load.bytes as f64 / BYTES_FULL, measured, peak }
     }
 
-    /// Of bytes alone.
+    /// The weight of bytes alone.
     pub(crate) fn of_bytes(bytes: u64) -> Self {
         Self { certain: bytes as f64 / BYTES_FULL, ..Self::default() }
     }
@@ -64,44 +66,46 @@ impl Weight {
         self.certain + self.measured
     }
 
-    /// The total when it was heaviest lately, which may be now.
+    /// The total at the recent peak, which may be now.
     pub(crate) fn at_peak(self) -> f64 {
         self.certain + self.peak.max(self.measured)
     }
 
-    /// Of a cell: then it cannot show that it is busier than others have been.
+    /// Whether a cell with this weight may be saturated. It then cannot show that it is busier than other cells have
+    /// been.
     pub(crate) fn may_be_saturated(self) -> bool {
         self.measured >= SATURATED
     }
 
-    /// If everything measured was an overstatement.
+    /// The lower bound, if every measurement was too high.
     pub(crate) fn at_least(self) -> f64 {
         self.certain + self.measured / (1.0 + DOUBT)
     }
 
-    /// If everything measured was an understatement.
+    /// The upper bound, if every measurement was too low.
     pub(crate) fn at_most(self) -> f64 {
         self.certain + self.measured / (1.0 - DOUBT)
     }
 
-    /// Whether this part of a giver's weight is better off at the taker: it has messages or sessions that are felt, or else it evens out
-    /// the keys and bytes. Sent away only to make room for a load that stays, it would have to come back when that ends.
+    /// Whether moving this part of the source's weight to the target helps: it has noticeable messages or sessions, or
+    /// else it balances the keys and bytes. A range that moved only to make room for a load that stays would have to
+    /// move back when that load stops.
     pub(crate) fn relieves(self, giver: Self, taker: Self) -> bool {
         self.measured >= FELT || self.certain < giver.certain - taker.certain
     }
 
-    /// With no more keys and bytes than this.
+    /// Caps the weight of keys and bytes.
     pub(crate) fn certain_up_to(self, most: f64) -> Self {
         Self { certain: self.certain.min(most), ..self }
     }
 
-    /// Most of it comes from messages and sessions, so it need not lie evenly over the keys.
+    /// Whether most of the weight comes from messages and sessions, which may be uneven over the keys.
     pub(crate) fn is_mostly_measured(self) -> bool {
         self.measured > self.certain
     }
 }
 
-/// Which part of a range's keys another one has.
+/// The fraction of the keys of `whole` that `part` has.
 fn share(part: KeyRange, whole: KeyRange) -> f64 {
     part.len() as f64 / whole.len() as f64
 }
@@ -126,7 +130,7 @@ impl AddAssign for Weight {
 
 impl SubAssign for Weight {
     fn sub_assign(&mut self, other: Self) {
-        // Never below nothing, whatever is lost in the last digits.
+        // Rounding errors must not make a weight negative.
         self.certain = (self.certain - other.certain).max(0.0);
         self.measured = (self.measured - other.measured).max(0.0);
         self.peak = (self.peak - other.peak).max(0.0);

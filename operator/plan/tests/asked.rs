@@ -1,4 +1,4 @@
-//! Moves that people ask for, beside what the planner wants.
+//! Requested moves, and how they combine with the planner's own.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -101,7 +101,7 @@ fn the_planner_leaves_both_cells_alone_between_which_a_move_waits_and_no_others(
 #[test]
 fn a_move_is_done_when_the_cell_owns_everything_and_may_be_asked_for_again() {
     let mut seen = observed(&[("c0", &[LOW, HIGH]), ("c1", &[HIGH])]);
-    // The source names it until it hears that the target has it.
+    // The source reports the range until it learns that the target owns it.
     status(&mut seen, "c1").ranges[0].1 = Epoch::new(2);
     assert_eq!(next(&wanted(HIGH, "c1"), &seen), [""; 0]);
     assert!(have_two_owners(&[wanted(HIGH, "c1")], &seen) && !have_two_owners(&[wanted(LOW, "c0")], &seen));
@@ -304,7 +304,7 @@ fn a_move_by_hand_goes_on_though_it_makes_the_load_uneven_also_when_it_is_held()
     held.hold(&wanted(LOW, "c1"), &seen);
     assert!(held.must_wait(&[wanted(LOW, "c2")]));
     elsewhere.hold(&wanted(LOW, "c2"), &seen);
-    // By this very copy: taken back, it would begin again.
+    // This very copy fills the volume. If it were aborted, it would start again.
     status(&mut seen, "c1").lacks_room = true;
     filling.add(&[wanted(LOW, "c1")], &seen);
     assert_eq!([nobody, asked, held, elsewhere, filling].map(keeps), [true, false, false, true, false]);
@@ -317,7 +317,7 @@ fn a_move_by_hand_goes_on_though_it_makes_the_load_uneven_also_when_it_is_held()
 
 #[test]
 fn a_range_has_not_arrived_by_the_word_of_a_leader_that_does_not_serve() {
-    // Just restarted, it knows only its last checkpoint: its log may have a move of this range.
+    // A leader that has just restarted knows only its last checkpoint, and its log may contain a move of this range.
     let mut seen = observed(&[("c0", &[LOW, HIGH]), ("c1", &[])]);
     status(&mut seen, "c0").serving = false;
     assert_eq!(next(&wanted(LOW, "c0"), &seen), ["wait for c0"]);

@@ -33,7 +33,7 @@ struct Autoscaled {
     writes: usize,
 }
 
-/// Users who fill so many cells.
+/// Users whose load fills `load` cells.
 fn users(load: f64) -> Users {
     Users::of(1, 300, load * f64::from(FULL), |_| 1.0)
 }

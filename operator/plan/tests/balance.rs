@@ -1,4 +1,4 @@
-//! Evening out: skewed users, measurements that are off, loads that swing.
+//! Rebalancing with skewed users, inaccurate measurements and fluctuating loads.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -9,12 +9,12 @@ use support::cluster::{Cluster, Noise, name, wish};
 use support::example;
 use support::users::{Dice, Users};
 
-/// The first hundredth of the users writes a hundred times as much as the others.
+/// One user in a hundred writes a hundred times as much as the others.
 fn a_few_heavy_users(seed: u64, messages_per_s: f64) -> Users {
     Users::of(seed, 20_000, messages_per_s, |number| if number.is_multiple_of(100) { 100.0 } else { 1.0 })
 }
 
-/// From the lightest to the heaviest, by a power law, it is a hundred times as much.
+/// Rates follow a power law, and the heaviest user writes a hundred times as much as the lightest.
 fn a_power_law(seed: u64, messages_per_s: f64) -> Users {
     Users::of(seed, 20_000, messages_per_s, |number| 100.0 * (number as f64 + 1.0).powf(-0.465))
 }
@@ -50,18 +50,19 @@ fn a_load_that_swings_by_a_fifth_moves_next_to_nothing() {
             let before = cluster.moves_begun;
             cluster.steps(1_000).moves_begun - before
         };
-        // What is uneven in truth shows by and by, and is evened out once.
+        // A real imbalance shows over time, and is corrected once.
         let (first, later) = (moves(&mut cluster), moves(&mut cluster));
         assert!(first <= 2 * cells as usize && later <= 3 + cells as usize / 10, "{cells}: {first}, then {later}");
     }
 }
 
-/// A thousand users write 8,000 messages a second, and two more write so many.
+/// A thousand users write 8,000 messages a second, and two more write at `rates`.
 fn beside_two_who_write(seed: u64, rates: [f64; 2]) -> Users {
     Users::of(seed, 1_002, 8_000.0 + rates[0] + rates[1], |number| rates.get(number).copied().unwrap_or(8.0))
 }
 
-/// Moves in each of thirty periods, in which the two write now so much, now so much, for so many steps.
+/// The number of moves in each of thirty periods. In a period, the two hot users write at the rates of each phase for
+/// `steps` steps.
 fn moves_by_period(seed: u64, cells: u32, phases: [[f64; 2]; 2], steps: usize, heeds_peaks: bool) -> Vec<usize> {
     let mut cluster = Cluster::settled(cells, beside_two_who_write(seed, [0.0; 2]));
     if !heeds_peaks {
@@ -96,7 +97,7 @@ fn a_load_that_comes_and_goes_is_made_room_for_once() {
     assert!(forgetful > 100, "these loads show nothing: {forgetful} moves where peaks do not count");
 }
 
-/// The messages of each cell, by the mean of them; the lightest first.
+/// Each cell's message rate as a multiple of the mean, lightest first.
 fn shares(cluster: &Cluster) -> Vec<f64> {
     let mean = cluster.users.messages_per_s(KeyRange::ALL) / cluster.cells.len() as f64;
     let mut shares: Vec<_> = cluster.cells.values().map(|cell| cluster.messages_per_s(cell) / mean).collect();
@@ -104,7 +105,7 @@ fn shares(cluster: &Cluster) -> Vec<f64> {
     shares
 }
 
-/// Four cells, one of which has made room for a user who is silent now.
+/// Four cells, one of which has shed ranges for a hot user who is idle now.
 fn in_a_lull() -> Cluster {
     let mut cluster = Cluster::settled(4, beside_two_who_write(3, [4_000.0, 0.0]));
     cluster.lately = vec![beside_two_who_write(3, [4_000.0, 0.0])];
@@ -144,7 +145,7 @@ fn a_cell_in_a_lull_does_not_keep_a_new_one_from_being_filled() {
     assert!(shares[0] < 0.25 && shares[1] > 0.6, "{shares:?}");
 }
 
-/// What is planned for cells that have had so many messages a second at their peaks, and now have so many.
+/// The plan for cells with these peak and current message rates.
 fn after_peaks(cells: &[(u64, u64)]) -> Vec<Action> {
     let mut cluster = Cluster::settled(cells.len().try_into().unwrap(), a_few_heavy_users(5, 8_000.0));
     let mut observed = cluster.observed();
@@ -194,7 +195,7 @@ fn a_scale_down_that_is_called_off_is_taken_back_beside_a_user_who_is_heavier_th
     assert!(tried > 0);
 }
 
-/// Whether `c0` merges any of its nine ranges, of which only the first two are light, after this change to what it says.
+/// Whether `c0` merges any of its nine ranges, of which only the first two are light, after this change to its status.
 fn merges(change: impl Fn(&mut ReplicaStatus)) -> bool {
     let ends = ["0", "10", "20"].map(String::from).into_iter().chain((2..=8).map(|n| format!("{n}000000000000000")));
     let ranges: Vec<_> = ends.collect::<Vec<_>>().windows(2).map(|ends| ends.join("-")).collect();
@@ -222,7 +223,7 @@ fn two_light_ranges_are_not_merged_if_they_would_be_cut_again() {
     assert!(!merges(|status| status.measuring = true), "a new leader does not know yet");
 }
 
-/// What is planned when the leader of `c0` says so many percent of what it carries.
+/// The plan when the leader of `c0` reports `percent` of its real load.
 fn planned_by(cluster: &mut Cluster, percent: u64, measuring: bool) -> Vec<String> {
     let mut observed = cluster.observed();
     for slot in observed.cells.get_mut(&name(0)).unwrap().slots.values_mut() {
@@ -258,7 +259,7 @@ fn a_new_cell_is_filled_also_by_one_whose_leader_is_new() {
 fn one_user_who_is_heavier_than_a_cell_is_left_alone_by_the_others() {
     let users = Users::of(8, 1_000, 8_000.0, |number| if number == 0 { 1_000.0 } else { 1.0 });
     let mut cluster = Cluster::settled(4, users);
-    // Half of everything is one user, so no cell can have less than that: twice the mean.
+    // One user causes half of the load, so the heaviest cell has at least twice the mean.
     assert!((1.9..2.1).contains(&cluster.heaviest_by_mean()), "{}", cluster.heaviest_by_mean());
     assert_eq!(cluster.planned(), Vec::<String>::new());
 }
@@ -266,7 +267,7 @@ fn one_user_who_is_heavier_than_a_cell_is_left_alone_by_the_others() {
 #[test]
 fn a_person_may_ask_for_what_does_not_go_by_itself() {
     let mut cluster = Cluster::settled(4, a_few_heavy_users(5, 8_000.0));
-    // Other users come, and they are elsewhere.
+    // The users are replaced by others at different keys.
     cluster.users = Users::of(9, 40, 8_000.0, |number| if number.is_multiple_of(8) { 10.0 } else { 1.0 });
     cluster.desired.balance = Policy::Manual;
     assert_eq!(cluster.planned(), Vec::<String>::new());
@@ -306,7 +307,7 @@ fn while_a_cell_is_down_nobody_knows_whether_the_load_is_even() {
 
 #[test]
 fn light_neighbours_are_merged_and_heavy_ones_stay_apart() {
-    // Each of twelve equal parts is worth a move; crumbs at the start are not.
+    // Each of twelve equal parts is worth a move, but tiny ranges at the start are not.
     for (part, left) in [(1 << 20, 8), ((1 << 63) / 12, 12)] {
         let mut cluster = Cluster::settled(2, Users::none());
         let [whole] = cluster.owned(0)[..] else { panic!("{:?}", cluster.owned(0)) };

@@ -1,4 +1,4 @@
-//! Evening out where many bytes lie at one key, and cells know only in which slice.
+//! Rebalancing when many bytes lie at one key, and cells know only the slice.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -10,18 +10,18 @@ use support::users::{Dice, Users};
 
 const GB: u64 = 1_000_000_000;
 
-/// Where the first of [`Users::of`] this seed is.
+/// The key of the first user that [`Users::of`] generates from this seed.
 fn first_key(seed: u64) -> PlacementKey {
     PlacementKey::new(Dice::new(seed).roll())
 }
 
-/// One user writes half of all messages, and has so many bytes.
+/// One user writes half of all messages, and stores `bytes`.
 fn a_hot_user(seed: u64, bytes: u64) -> Users {
     let users = Users::of(seed, 300, 1_000.0, |number| if number == 0 { 300.0 } else { 1.0 });
     users.with_bytes_at(first_key(seed), bytes)
 }
 
-/// As a move by hand leaves it.
+/// Splits a range, as a requested move would.
 fn cut(cluster: &mut Cluster, at: PlacementKey) {
     for cell in cluster.cells.values_mut() {
         let Some(range) = cell.ranges.keys().copied().find(|range| range.contains(at)) else { continue };
@@ -30,7 +30,7 @@ fn cut(cluster: &mut Cluster, at: PlacementKey) {
     }
 }
 
-/// Nothing is moved, cut or merged any more, and soon.
+/// Asserts that moves, splits and merges stop soon.
 #[track_caller]
 fn assert_settles(cluster: &mut Cluster) {
     let before = cluster.moves_begun;
@@ -89,7 +89,7 @@ fn no_range_moves_that_would_only_make_two_cells_swap_their_weights() {
     assert_settles(&mut cluster);
 }
 
-/// Few users or many, alike or not, with up to four heaps of bytes.
+/// Random users: few or many, uniform or skewed, with up to four concentrations of bytes.
 fn any_users(dice: &mut Dice) -> Users {
     let (count, messages_per_s) = ([0, 3, 30, 1_000][dice.below(4)], [30.0, 600.0, 5_000.0, 60_000.0][dice.below(4)]);
     let (hot, times) = (dice.below(4), [5.0, 100.0, 2_000.0][dice.below(3)]);

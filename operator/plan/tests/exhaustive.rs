@@ -1,7 +1,9 @@
-//! Every order of every step, crash, wipe and stale plan of a small founding: it is done once, and it is done.
+//! Explores every interleaving of steps, crashes, wipes and stale plans in a small bootstrap. It must happen only once,
+//! and it must complete.
 //!
-//! The model executes the planner's actions on slots that behave as replicas do. A plan may be performed late
-//! (after things have changed), in part, or twice; processes may end at any time; volumes may vanish while they are down.
+//! The model executes the planner's actions on slots that behave as replicas do. A plan may be performed late (after
+//! the state has changed), in part, or twice. Processes may exit at any time, and volumes may vanish while their
+//! process is down.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -12,7 +14,7 @@ use cell_types::{Lifecycle, ReplicaName, VolumeId};
 use operator_plan::{FoundingRecord, ObservedCell, Process, ReplicaStatus, Slot, Verb};
 use support::{Seen, count, replica};
 
-/// What a fault plan may do in all.
+/// The cell's size, and the total number of faults to inject.
 #[derive(Clone, Copy)]
 struct Budget {
     replicas: u32,
@@ -23,7 +25,7 @@ struct Budget {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Machine {
     running: bool,
-    /// What is on the volume: its id and how far its replica has come.
+    /// The volume's ID and its replica's lifecycle state.
     volume: Option<(VolumeId, Lifecycle)>,
 }
 
@@ -34,14 +36,14 @@ struct World {
     confirmed: bool,
     /// An action that was planned earlier and may still be performed.
     pending: Option<PlannedVerb>,
-    /// Founders of the cell that exists, once its founding was committed.
+    /// The initial members of the cell, once its bootstrap is committed.
     founded_by: Option<BTreeMap<ReplicaName, VolumeId>>,
     crashes: u8,
     wipes: u8,
     volumes_made: u8,
 }
 
-/// [`Verb`] without what cannot be hashed.
+/// [`Verb`] without the parts that cannot be hashed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 enum PlannedVerb {
     Start(ReplicaName),
@@ -65,7 +67,7 @@ impl World {
         }
     }
 
-    /// What a planner sees, with at most one slot that does not answer in time.
+    /// The planner's observation, with at most one slot that does not respond in time.
     fn seen(&self, silent: Option<&ReplicaName>) -> Seen {
         let mut cell =
             ObservedCell { founding: self.record.clone(), founding_confirmed: self.confirmed, ..Default::default() };
@@ -84,7 +86,8 @@ impl World {
         let mut status = support::status(name.ordinal().unwrap(), lifecycle);
         status.volume = volume;
         if lifecycle == Lifecycle::Founding && name.ordinal() == Some(1) {
-            // A replica may as well call itself running when it was told: it knows of no committed founding.
+            // A replica may also report that it is running once it was called, although it knows of no committed
+            // bootstrap.
             status.lifecycle = Lifecycle::Running;
         }
         if lifecycle == Lifecycle::Running {
@@ -161,7 +164,7 @@ impl World {
         }
     }
 
-    /// What replicas do by themselves: commit a founding that a majority obeyed, and join a cell that lives.
+    /// Models what replicas do by themselves: commit a bootstrap that a majority has accepted, and join a live cell.
     fn settle(&mut self) {
         let obeyed: BTreeMap<_, _> = self
             .machines
@@ -180,7 +183,7 @@ impl World {
         }
         assert_eq!(self.founded_by, recorded, "founded twice");
         for (_, machine) in self.machines.iter_mut().filter(|(_, machine)| machine.running) {
-            // Members take part; an empty volume finds the cell and joins.
+            // Members participate, and an empty volume discovers the cell and joins.
             machine.volume = machine.volume.map(|(volume, _)| (volume, Lifecycle::Running));
         }
     }
@@ -199,7 +202,7 @@ impl World {
             }
         }
         if let Some(verb) = &self.pending {
-            // Performed and kept: it may be performed again, late.
+            // The action stays pending, so it may be performed again later.
             push(&|world| world.perform(verb));
         }
         for (name, machine) in &self.machines {
@@ -219,7 +222,7 @@ impl World {
         next
     }
 
-    /// No more faults: performs whole plans until nothing is planned, or only waited for.
+    /// Performs whole plans without further faults, until only waits are left.
     fn heal(mut self, budget: Budget) -> Self {
         for _ in 0..12 {
             for verb in self.plans(budget, None) {

@@ -1,4 +1,4 @@
-//! Upgrades and replacements of replicas: in which order, and when not.
+//! Rolling updates and replacements of replicas: their order, and when they must not happen.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -12,7 +12,7 @@ use operator_plan::{
 };
 use support::{Seen, desired, replica};
 
-/// A cell that is well, with these slots outdated.
+/// A healthy cell in which these slots are outdated.
 fn seen(replicas: u32, outdated: &[u32]) -> Seen {
     let mut seen = Seen::serving(replicas);
     for ordinal in 0..replicas {
@@ -101,7 +101,7 @@ fn voters_that_do_not_know_of_more_replicas_are_renewed_although_those_do_not_vo
         growing.status(ordinal).voters_wanted = Some(support::count(5));
     }
     let planned = plan(&desired(5), &growing.observed());
-    // A disruption budget counts those who wait as missing, and would let nobody go.
+    // A disruption budget counts the joining replicas as missing, and would allow no eviction.
     let restart = Verb::RestartReplica { replica: replica(1), restart: Restart::Now };
     assert!(planned.iter().any(|action| action.verb == restart), "{planned:?}");
 }
@@ -146,7 +146,7 @@ fn with_manual_updates_only_what_does_not_run_or_is_waited_for_is_renewed() {
     assert!(planned(&wish, &growing).contains(&"restart c0-0".to_owned()), "{:?}", planned(&wish, &growing));
 }
 
-/// Cells of one replica, alike but for their names.
+/// Cells of one replica that differ only in their names.
 fn many(cells: u32, is_outdated: impl Fn(u32) -> bool, is_silent: impl Fn(u32) -> bool) -> Observed {
     let one = |number: u32| {
         let name: CellName = format!("c{number}").parse().unwrap();

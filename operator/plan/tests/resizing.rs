@@ -1,5 +1,5 @@
-//! From any number of replicas to any other, with processes that end on the way: no voter is ever stopped by the planner, the
-//! cell keeps a quorum, and it ends converged.
+//! Resizes a cell from any number of replicas to any other, while processes exit. The planner never stops a voter, the
+//! cell keeps its quorum, and it converges.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -11,16 +11,16 @@ use operator_plan::{ObservedCell, Process, Slot, Verb};
 use proptest::prelude::*;
 use support::{Seen, count, record, replica};
 
-/// A cell that changes its voters as it is asked to.
+/// A model cell that changes its voters on request.
 struct CellModel {
     founders: u32,
-    /// How many replicas it is to have.
+    /// The desired number of replicas.
     to: u32,
-    /// Running processes, by slot; a slot that is listed has a volume.
+    /// Whether each slot's process runs. Every listed slot has a volume.
     slots: BTreeMap<ReplicaName, bool>,
     voters: BTreeSet<ReplicaName>,
     wanted: ReplicaCount,
-    /// Leadership was handed over to this one.
+    /// The replica that leadership was transferred to.
     led_by: Option<ReplicaName>,
 }
 
@@ -37,7 +37,7 @@ impl CellModel {
         }
     }
 
-    /// None without a quorum. If the leader was not told to hand over, the last slot leads, which is the hardest case.
+    /// None without a quorum. Unless leadership was transferred, the last slot leads, which is the hardest case.
     fn leader(&self) -> Option<&ReplicaName> {
         let live: Vec<_> = self.voters.iter().filter(|name| self.slots.get(*name) == Some(&true)).collect();
         let handed_over = live.iter().copied().find(|name| self.led_by.as_ref() == Some(name));
@@ -69,8 +69,9 @@ impl CellModel {
         Seen(cell)
     }
 
-    /// One change of membership, if there is a quorum. Too many: those that are down go first, then the last slots, never the
-    /// leader. Too few: whoever runs joins, the last slot first, which is the hardest case.
+    /// Makes one membership change, if there is a quorum. With too many voters, those that are down leave first, then
+    /// the last slots, but never the leader. With too few, a running replica joins, the last slot first, which is the
+    /// hardest case.
     fn settle(&mut self) {
         let Some(leader) = self.leader().cloned() else { return };
         let wanted = usize::try_from(self.wanted.get()).unwrap();
@@ -104,7 +105,7 @@ impl CellModel {
                 );
                 self.slots.remove(&replica);
             }
-            // A replica that does not lead any more refuses.
+            // A replica that has lost the leadership refuses.
             Verb::SetVoters { leader, .. } | Verb::HandOver { leader, .. } if Some(&leader) != self.leader() => {}
             Verb::HandOver { to, .. } => {
                 assert!(self.voters.contains(&to), "{to} has no vote");
@@ -120,7 +121,7 @@ impl CellModel {
     }
 }
 
-/// At each round one action is performed; a process may end before it.
+/// Each round performs one plan, and a process may exit before it.
 fn resize(from: u32, to: u32, ends: &[Option<u32>]) {
     let mut cell = CellModel::founded(from);
     cell.to = to;
@@ -153,7 +154,7 @@ fn every_size_becomes_every_other() {
 }
 
 proptest! {
-    // A failure prints its input; there is no file of them beside the tests.
+    // A failure prints its input, so no regression file is kept beside the tests.
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]

@@ -1,4 +1,4 @@
-//! No range moves to a cell with a volume that is nearly full, and whoever waits for one is told.
+//! No range moves to a cell with a nearly full volume, and the plan reports what waits for it.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;

@@ -309,7 +309,7 @@ fn a_slot_that_left_is_stopped_only_on_the_leaders_word() {
 
 #[test]
 fn no_voter_is_stopped_on_the_word_of_a_leader_that_was_deposed() {
-    // The cell has grown to five without it, and its successor does not answer.
+    // The cell has grown to five without this leader, and its successor does not respond.
     let mut seen = Seen::serving(5).silent(1);
     (2..5).for_each(|ordinal| seen.status(ordinal).raft_term = 2);
     let deposed = seen.status(0);

@@ -1,4 +1,4 @@
-//! More cells and fewer: from any number to any other, changed half-way, with moves that fail.
+//! Scaling from any number of cells to any other, with spec changes halfway and with moves that fail.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -18,7 +18,7 @@ fn busy(cells: u32) -> Cluster {
     Cluster::settled(cells, Users::of(1, 2_000, 4_000.0, |number| if number % 50 == 0 { 20.0 } else { 1.0 }))
 }
 
-/// As if nobody had ever asked for more than one cell.
+/// Asserts that the cluster is as if it had never been scaled beyond one cell.
 fn assert_untouched(cluster: &Cluster) {
     assert_eq!(cluster.cells.len(), 1, "{:?}", cluster.names());
     assert_eq!(cluster.cells.values().next().unwrap().ranges.keys().collect::<Vec<_>>(), [&KeyRange::ALL]);
@@ -106,7 +106,7 @@ fn the_first_cell_may_end_like_any_other() {
     assert!(cluster.owned(0).is_empty() && cluster.owned(1) == [KeyRange::ALL]);
 }
 
-/// Of two cells one owns everything. The other one is not recorded, and its replica says this.
+/// Two cells, one of which owns every key. The other is not recorded, and its replica reports `lifecycle`.
 fn beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>) -> Observed {
     let owned = |cell| if cell == unrecorded { &[][..] } else { &["0-10000000000000000"] };
     let mut observed = example::observed(&[("c0", owned(0)), ("c1", owned(1))]);
@@ -128,7 +128,7 @@ fn a_cell_too_many_whose_record_is_lost_keeps_its_volume_unless_that_is_empty() 
     assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);
 }
 
-/// Its processes may have the room that the silent cell waits for.
+/// The new cell's processes may hold resources that the unresponsive cell waits for.
 #[test]
 fn a_cell_that_never_began_is_taken_back_though_another_is_silent() {
     let is_set_aside = |lifecycle| {
@@ -204,7 +204,7 @@ fn a_move_holds_the_next_one_up_only_while_its_source_is_heard() {
         assert!(!cluster.step().is_empty(), "nothing moves");
     }
     assert!(!begins(&mut cluster), "{:?}", cluster.planned());
-    // It may be down for an hour, and the other cell is to be emptied meanwhile.
+    // The source may be down for an hour, and the other cell must be drained in the meantime.
     cluster.silent = source(&cluster);
     assert!(begins(&mut cluster), "{:?}", cluster.planned());
 }
@@ -371,14 +371,14 @@ fn a_cluster_stays_ready_while_ranges_move_and_says_that_they_do() {
     assert!(moving > 0 && health.conditions.iter().any(|condition| condition.reason == "Even"), "{health:#?}");
 }
 
-/// A wish, for how many rounds it is left alone, and what is the matter meanwhile.
+/// A spec, the number of rounds for which it stays unchanged, and the faults during that time.
 #[derive(Debug, Clone)]
 struct Episode {
     cells: u32,
     rounds: usize,
     offline: Option<u32>,
     silent: u32,
-    /// Other users come: how many, and how much more than the others every seventh of them does.
+    /// The new users: their number, and the relative rate of every seventh one.
     users: (usize, f64),
 }
 
@@ -401,7 +401,7 @@ proptest! {
         for (seed, Episode { cells, rounds, offline, silent, users: (count, heavy) }) in episodes.iter().enumerate() {
             let part = |number: usize| if number.is_multiple_of(7) { *heavy } else { 1.0 };
             cluster.users = Users::of(seed as u64, *count, *count as f64 * 20.0, part);
-            // One of many, so that somebody takes what it has.
+            // Only one of several cells goes offline, so that another can accept its ranges.
             cluster.desired.offline = offline.filter(|_| *cells > 1).map(name).into_iter().collect();
             cluster.scale(*cells).silent = Some(name(*silent));
             cluster.steps(*rounds);

@@ -1,4 +1,4 @@
-//! A plan for a thousand cells takes a moment, not a minute: nothing in it looks at every pair.
+//! A plan for a thousand cells is fast, because no rule examines every pair of cells.
 
 #[path = "../examples/speed.rs"]
 mod speed;
@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use operator_plan::{Action, Verb};
 
-/// The target is 100 ms for a release build on a quiet machine; this is neither. Something quadratic takes minutes.
+/// The target is 100 ms for a release build on an idle machine, and this test has neither. A quadratic algorithm takes
+/// minutes.
 const TIME_MAX: Duration = Duration::from_secs(20);
 
 #[test]

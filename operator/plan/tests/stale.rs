@@ -1,4 +1,5 @@
-//! Whose word does not count: a leader that was deposed or has just started, and volumes that their peers have not confirmed.
+//! Reports that must not be trusted: those of a deposed or newly started leader, and those of volumes that their peers
+//! have not confirmed.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -15,7 +16,7 @@ const ALL: &str = "0-10000000000000000";
 const LOW: &str = "0-8000000000000000";
 const HIGH: &str = "8000000000000000-10000000000000000";
 
-/// Its followers know of a later term.
+/// A cell whose followers know of a later term than its leader.
 fn deposed() -> Seen {
     let mut seen = Seen::serving(3);
     (1..3).for_each(|ordinal| seen.status(ordinal).raft_term = 2);
@@ -51,7 +52,7 @@ fn all_is_not_done_by_the_word_of_a_deposed_leader() {
     assert_eq!(deposed().planned(3), ["wait for c0"]);
 }
 
-/// c0 is not on record, and c1 has everything. One cell is wished.
+/// c0 has no record, and c1 owns every key. The spec has one cell.
 fn beside_forgotten(left: Seen) -> Observed {
     let mut seen = observed(&[("c0", &[]), ("c1", &[ALL])]);
     seen.cells.insert(cell("c0"), ObservedCell { forgotten: true, slots: left.0.slots, ..ObservedCell::default() });

@@ -1,4 +1,4 @@
-//! What delays a step of the autoscaler that is due.
+//! The conditions that delay a due step of the autoscaler.
 
 use std::collections::BTreeSet;
 

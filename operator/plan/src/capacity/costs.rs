@@ -1,4 +1,4 @@
-//! What the benchmarks measured. `docs/reference/performance.md` has the commands and the machine.
+//! Costs that the benchmarks measured. `docs/reference/performance.md` has the commands and the machine.
 
 /// Mailbox entries per second on one core of a leader. At 5,000 direct messages per second, each cost it 46 µs.
 pub const MESSAGES_PER_S: u32 = 40_000;
@@ -30,7 +30,7 @@ pub const BODY_SHARE: f64 = 0.53;
 /// What a message takes in its conversation, in addition to its body.
 pub const HISTORY_BYTES: f64 = 30.0;
 
-/// What it takes besides within the deduplication window: its `mid`, its hash and its entry in a bucket.
+/// The additional bytes of a message within the deduplication window: its `mid`, its hash and its entry in a bucket.
 pub const DEDUPE_BYTES: f64 = 40.0;
 
 /// What a message takes in one mailbox, in addition to its body, with its share of the receipts.

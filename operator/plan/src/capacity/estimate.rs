@@ -15,7 +15,7 @@ const MAILBOX_DAYS_MAX: f64 = 30.0;
 
 const DEDUPE_DAYS: f64 = 35.0;
 
-/// What the cluster is to carry. No number is negative.
+/// The load that the cluster must carry. No number is negative.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Workload {
     pub users: f64,
@@ -25,11 +25,11 @@ pub struct Workload {
     /// The message rate at the peak, as a multiple of the daily mean.
     pub peak: f64,
     pub body_bytes: f64,
-    /// Of history.
+    /// The years of history that are kept.
     pub years: f64,
 }
 
-/// What it is built from. Every number is above zero.
+/// The servers that the cluster is built from. Every number is above zero.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Servers {
     pub replicas: ReplicaCount,

@@ -9,7 +9,7 @@ use cell_types::{CellName, Claim, Directory, Epoch, KeyRange, MovePhase};
 use super::{Restore, Source};
 use crate::{Observed, OwnedRange, ReplicaStatus, ownership};
 
-/// What a cell that is not restored holds.
+/// The ranges and copies that a cell holds if it is not being restored.
 pub(super) struct Holding<'a> {
     pub(super) cell: &'a CellName,
     pub(super) served: Vec<KeyRange>,

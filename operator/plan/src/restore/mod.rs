@@ -87,7 +87,7 @@ pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, le
         if is_named && !restore.recoveries.contains_key(&cell.name) {
             actions.extend(prepare(cell));
         } else if cell.seen.has_begun() && (is_named || !restore.order.cells.contains_key(&cell.name)) {
-            // Until the loaded replica leads, the others look like lost voters.
+            // Until the loaded replica leads, the others appear to be lost voters.
             let is_starting = is_named && restore.phase == Phase::Starting;
             let is_false_alarm =
                 |verb: &Verb| is_starting && matches!(verb, Verb::Blocked { gate: Gate::QuorumLost, .. });
@@ -111,7 +111,7 @@ fn prepare(cell: &Cell<'_>) -> Vec<Action> {
     restarts.chain(recovery::renounce(cell)).chain(replicas::start(cell)).chain(failures).collect()
 }
 
-/// Takes the place of a change to ranges.
+/// The wait that replaces a change to ranges during a restore.
 pub(crate) fn hold(object: Object) -> Action {
     Action { verb: Verb::Wait { object }, why: "ranges do not move until the restore is done".to_owned() }
 }

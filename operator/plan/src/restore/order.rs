@@ -55,7 +55,7 @@ impl From<&Source> for LoadSource {
 }
 
 impl Order {
-    /// The parts of `empty`, which no source has a copy of, that this order does not allow to begin empty.
+    /// The parts of `empty` (ranges without any copy) that this order does not allow to begin empty.
     pub(super) fn unconsented(&self, empty: &[KeyRange], loaded: &BTreeMap<CellName, Loaded>) -> Vec<KeyRange> {
         if self.allow_empty || self.cells.values().all(|source| *source == Source::Nothing) {
             return Vec::new();
@@ -144,8 +144,9 @@ fn check_others(observed: &Observed, order: &Order) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// It was rolled back, or the open order has named it and not every cell has entered that era. The other cells have fenced it then,
-/// and a range that is frozen for it stays undecided only while the newest order names it.
+/// Whether the cell was rolled back, or the open order names it and not every cell has entered that era. In the second
+/// case the other cells have fenced it, and a range that is frozen for it stays undecided only while the newest order
+/// names it.
 fn needs_restore(observed: &Observed, name: &CellName, seen: &ObservedCell) -> bool {
     let undecided = observed.open_restore().filter(|restore| restore.phase != Phase::Resyncing);
     seen.rolled_back().is_some() || undecided.is_some_and(|restore| restore.loaders.contains_key(name))
@@ -247,7 +248,8 @@ fn only_survivor<'a>(name: &CellName, seen: &'a ObservedCell) -> Result<&'a Repl
     }
 }
 
-/// Some keys have no owner, or this cell's have a second one: volumes were rolled back before that could be detected.
+/// Whether some keys have no owner, or this cell's keys have a second one. Volumes were then rolled back before that
+/// could be detected.
 fn is_inconsistent(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> bool {
     let living = || observed.cells.iter().filter(|(_, seen)| seen.is_living());
     let (mut all, others) =

@@ -17,7 +17,7 @@ use crate::{Action, Object, Observed, ObservedCell, Recovery, ReplicaStatus, Ver
 /// An erasure mostly waits for the cells, so several run at once.
 const ERASURES_AT_ONCE: usize = 32;
 
-/// What keeps a phase from ending: the actions that it needs first.
+/// The actions that must complete before a phase can finish.
 type Pending = Vec<Action>;
 
 /// The elected leader of a cell that takes part.
@@ -46,7 +46,7 @@ pub(super) fn next(restore: &Restore, observed: &Observed) -> Vec<Action> {
     outcome.map_or_else(|pending| pending, |record| vec![record])
 }
 
-/// How far a replica is with the load for this restore.
+/// A replica's progress in loading the state for this restore.
 pub(super) fn load_state<'a>(
     restore: &Restore,
     observed: &'a Observed,
@@ -131,7 +131,7 @@ impl<'a> Run<'a> {
         require(pending).map(|()| leaders)
     }
 
-    /// Everything that takes part, from [`Phase::Starting`] on.
+    /// The leaders of all participating cells, from [`Phase::Starting`] on.
     fn fenced_all(&self) -> Result<Vec<Leader<'a>>, Pending> {
         let named = self.restore.loaders.keys().map(|cell| (cell, self.observed.cells.get(cell).unwrap_or(&NOTHING)));
         self.fenced(self.restore.order.others(self.observed).chain(named))

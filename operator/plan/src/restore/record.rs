@@ -11,7 +11,7 @@ use super::{Order, Source};
 use crate::names::number_after;
 use crate::{Recovery, RestoreFrom, range_text, view};
 
-/// An order, how far it is, and what was decided.
+/// An order, its progress, and the decisions made for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Restore {
@@ -20,7 +20,7 @@ pub struct Restore {
     pub since: Era,
     pub order: Order,
     pub phase: Phase,
-    /// Why it has failed. In other phases, a warning.
+    /// The cause of a failure. In other phases, a warning.
     pub message: Option<String>,
     /// The replica that loads each named cell. A decommissioned cell has none, and is only fenced.
     pub loaders: BTreeMap<CellName, ReplicaName>,
@@ -34,11 +34,11 @@ pub struct Restore {
     /// The ranges without any copy.
     #[serde(with = "range_text::list")]
     pub empty: Vec<KeyRange>,
-    /// To repeat before clients are served. Emptied afterwards.
+    /// The revocations to repeat before clients are served. Emptied afterwards.
     pub revocations: Vec<Revocation>,
     /// The users whose erasure is still to be repeated.
     pub erasures: BTreeSet<UserId>,
-    /// When each of those erasures ended, if its source has said so.
+    /// When each of those erasures finished, if its source has reported that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub erased_at: BTreeMap<UserId, cell_types::Timestamp>,
     /// Every later order keeps it.
@@ -138,7 +138,7 @@ impl Restore {
         }
     }
 
-    /// It is running or has failed.
+    /// Whether the restore is running or has failed.
     pub fn is_open(&self) -> bool {
         self.phase != Phase::Done
     }

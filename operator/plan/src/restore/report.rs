@@ -1,4 +1,4 @@
-//! What an administrator reads of a restore: the outcome of `--dry-run`, and the progress.
+//! Reports on a restore for administrators: the outcome of `--dry-run`, and the progress.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,5 +1,5 @@
-//! A cluster that does what it is told: cells are founded, ranges move and sometimes fail to, volumes go. It refuses whatever no
-//! planner may ask for.
+//! A model cluster that executes plans: it bootstraps cells, moves ranges (sometimes unsuccessfully) and removes
+//! volumes. It panics on any action that a planner must not request.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,16 +15,16 @@ use operator_plan::{
 use super::count;
 use super::users::{Dice, Users, remember};
 
-/// Rounds that a move takes.
+/// The number of rounds that a move takes.
 const MOVE_ROUNDS: u32 = 4;
 
-/// How measurements differ from what is true.
+/// How measurements differ from the real load.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Noise {
     None,
-    /// Each range by itself, each time anew.
+    /// Independent noise for each range and each observation.
     Ranges(f64),
-    /// All ranges of a cell together, as in waves, each cell with its own.
+    /// All ranges of a cell vary together, in a wave with a period of its own for each cell.
     Waves(f64),
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct ModelCell {
     founding: Option<FoundingRecord>,
     confirmed: bool,
     end_confirmed: bool,
-    /// The volumes, and who was told to found the cell.
+    /// Each replica's volume, and whether it has received the bootstrap request.
     volumes: BTreeMap<ReplicaName, (VolumeId, bool)>,
     pub(crate) retired: bool,
     pub(crate) level: Level,
@@ -56,12 +56,12 @@ pub(crate) struct Cluster {
     pub(crate) desired: Desired,
     pub(crate) cells: BTreeMap<CellName, ModelCell>,
     pub(crate) users: Users,
-    /// What they did at other times that cells remember; they have stored as much as by the first.
+    /// Earlier loads that the cells remember as peaks. The first one determines the stored bytes.
     pub(crate) lately: Vec<Users>,
     pub(crate) noise: Noise,
-    /// A cell that nobody can ask.
+    /// A cell that does not respond.
     pub(crate) silent: Option<CellName>,
-    /// Of so many moves, one fails; none if 0.
+    /// One in this many moves fails. With 0, none does.
     pub(crate) one_fails_of: usize,
     pub(crate) moves_begun: usize,
     pub(crate) round: u32,
@@ -82,7 +82,7 @@ pub(crate) fn wish(cells: u32, replicas: u32) -> Desired {
 }
 
 impl Cluster {
-    /// Nothing has been started yet.
+    /// A cluster in which nothing has been started yet.
     pub(crate) fn new(cells: u32, replicas: u32, users: Users) -> Self {
         Self {
             desired: wish(cells, replicas),
@@ -102,7 +102,7 @@ impl Cluster {
         }
     }
 
-    /// Of one replica each, and settled.
+    /// A converged cluster with one replica in each cell.
     pub(crate) fn settled(cells: u32, users: Users) -> Self {
         let mut cluster = Self::new(cells, 1, users);
         cluster.settle();
@@ -117,7 +117,7 @@ impl Cluster {
         self
     }
 
-    /// Until nothing is planned.
+    /// Steps until the plan is empty.
     pub(crate) fn settle(&mut self) -> &mut Self {
         for _ in 0..20_000 {
             if self.step().is_empty() {
@@ -134,7 +134,7 @@ impl Cluster {
         self
     }
 
-    /// One look, one plan, all of it performed; then time passes.
+    /// Observes, plans and performs the whole plan, then advances time.
     pub(crate) fn step(&mut self) -> Vec<Action> {
         let actions = self.plan();
         self.check(&actions);
@@ -143,7 +143,7 @@ impl Cluster {
             self.perform(&action.verb);
         }
         if actions.iter().any(|action| matches!(action.verb, Verb::Move { .. })) {
-            // What a silent cell sends cannot be known.
+            // The moves of an unresponsive cell are unknown to the planner.
             let heard = self.cells.iter().filter(|(name, _)| self.silent.as_ref() != Some(*name));
             let under_way: usize = heard.map(|(_, cell)| cell.moves.len()).sum();
             assert!(under_way <= self.cells.len().div_ceil(4), "{under_way} moves among {} cells", self.cells.len());
@@ -181,7 +181,7 @@ impl Cluster {
         self.cells.values().map(|cell| part(cell) / KeyRange::ALL.len() as f64).collect()
     }
 
-    /// Messages of the heaviest cell by those of a mean one, in truth.
+    /// The real message rate of the heaviest cell, as a multiple of the mean.
     pub(crate) fn heaviest_by_mean(&self) -> f64 {
         let cells: Vec<f64> = self.cells.values().map(|cell| self.messages_per_s(cell)).collect();
         cells.iter().copied().fold(0.0, f64::max) / (cells.iter().sum::<f64>() / cells.len() as f64)
@@ -225,7 +225,7 @@ impl Cluster {
         1.0 + swing * (f64::from(self.round) * std::f64::consts::TAU / period + number * 2.4).sin()
     }
 
-    /// No range is named twice.
+    /// Asserts that no two actions touch the same range.
     fn check(&self, actions: &[Action]) {
         let mut touched: Vec<(CellName, KeyRange)> = Vec::new();
         let resting = |cell: &CellName, key: PlacementKey| {
@@ -369,7 +369,7 @@ impl Cluster {
         }
     }
 
-    /// Every key has one owner, from the founding on.
+    /// Asserts that every key has exactly one owner, from the bootstrap on.
     fn check_ownership(&mut self) {
         let mut owned: Vec<KeyRange> = self.cells.values().flat_map(|cell| cell.ranges.keys().copied()).collect();
         owned.sort();

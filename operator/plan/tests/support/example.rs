@@ -1,4 +1,4 @@
-//! For tests: what is seen of cells that own ranges, in a few words.
+//! Short constructors for the observed state of cells that own ranges.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
     }
 }
 
-/// Cells of one replica each, by name, with what they own.
+/// Cells of one replica each, from their names and ranges.
 pub(crate) fn observed(cells: &[(&str, &[&str])]) -> Observed {
     let seen = |(name, ranges): &(&str, &[&str])| {
         let replica = ReplicaName::in_cell(&cell(name), 0);
@@ -67,7 +67,7 @@ pub(crate) fn observed(cells: &[(&str, &[&str])]) -> Observed {
     }
 }
 
-/// The one replica of a cell, to be changed.
+/// The status of a cell's only replica, for a test to change.
 pub(crate) fn status<'a>(observed: &'a mut Observed, name: &str) -> &'a mut ReplicaStatus {
     let seen = observed.cells.get_mut(&cell(name)).unwrap();
     seen.slots.values_mut().next().unwrap().status.as_mut().unwrap()

@@ -1,4 +1,4 @@
-//! Arrangements that several tests share: what is wanted, and what is seen, in a few words.
+//! Shared fixtures: short constructors for desired and observed states.
 #![allow(dead_code, reason = "each test binary uses some of these")]
 
 pub(crate) mod cluster;
@@ -71,22 +71,22 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
     }
 }
 
-/// What is seen, changed step by step by a test.
+/// The observed state of one cell, which a test builds step by step.
 #[derive(Clone, Default)]
 pub(crate) struct Seen(pub(crate) ObservedCell);
 
 impl Seen {
-    /// Nothing has been started yet.
+    /// A cell in which nothing has been started yet.
     pub(crate) fn nothing() -> Self {
         Self::default()
     }
 
-    /// All processes answer, on empty volumes.
+    /// All processes respond, on empty volumes.
     pub(crate) fn empty(replicas: u32) -> Self {
         (0..replicas).fold(Self::default(), |seen, ordinal| seen.answering(ordinal, Lifecycle::Empty))
     }
 
-    /// A founded cell that serves, led by slot 0.
+    /// A bootstrapped, serving cell that slot 0 leads.
     pub(crate) fn serving(replicas: u32) -> Self {
         let seen = (0..replicas).fold(Self::default(), |seen, ordinal| seen.answering(ordinal, Lifecycle::Running));
         let mut seen = seen.recorded(replicas).led(0, 0..replicas, replicas);
@@ -123,7 +123,7 @@ impl Seen {
         self
     }
 
-    /// The slot answers, on a volume that is not its first.
+    /// The slot responds, on a volume that is not its first.
     pub(crate) fn wiped(mut self, ordinal: u32, lifecycle: Lifecycle) -> Self {
         self = self.answering(ordinal, lifecycle);
         self.status(ordinal).volume = VolumeId::new(u128::from(ordinal) + 900);
@@ -140,7 +140,7 @@ impl Seen {
         self
     }
 
-    /// The slot leads and says who votes; every member agrees on the voters.
+    /// Makes the slot the leader, with voters that every member agrees on.
     pub(crate) fn led(mut self, ordinal: u32, voters: impl IntoIterator<Item = u32>, wanted: u32) -> Self {
         let voters: std::collections::BTreeSet<_> = voters.into_iter().map(replica).collect();
         for slot in self.0.slots.values_mut() {
@@ -165,7 +165,7 @@ impl Seen {
         Observed { cells: [("c0".parse().unwrap(), self.0.clone())].into(), next_cell: 1, ..Observed::default() }
     }
 
-    /// The plan's verbs as people read them.
+    /// The plan's verbs as text.
     pub(crate) fn planned(&self, replicas: u32) -> Vec<String> {
         self.actions(replicas).iter().map(|action| action.verb.to_string()).collect()
     }
@@ -175,7 +175,7 @@ impl Seen {
     }
 }
 
-/// Makes what is seen of c0 that of any cell.
+/// Inserts a fixture of c0 under another cell's name.
 pub(crate) fn put(seen: &mut Observed, name: &str, what: Seen) {
     let rename = |(replica, slot): (ReplicaName, _)| {
         (ReplicaName::in_cell(&example::cell(name), replica.ordinal().unwrap()), slot)

@@ -1,4 +1,5 @@
-//! Cells of one replica that answer a restore's actions as real ones do, and refuse a step that is out of turn.
+//! Model cells of one replica that respond to a restore's actions as real ones do, and panic on a step that is out of
+//! order.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ pub(crate) const NOW_S: u64 = 1_800_000_000;
 pub(crate) struct Restoring {
     pub(crate) desired: Desired,
     pub(crate) seen: Observed,
-    /// What loading each cell gives. Without an entry, nothing.
+    /// The result of loading each cell. A cell without an entry loads no data.
     pub(crate) sources: BTreeMap<CellName, LoadState>,
     pub(crate) revoked: Vec<(CellName, Revocation)>,
     pub(crate) erased: Vec<UserId>,

@@ -1,8 +1,8 @@
-//! Users with their messages, spread over the key space as hashing does it.
+//! Model users and their messages, spread over the key space as by a hash.
 
 use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad};
 
-/// Numbers that look random and follow from a seed.
+/// A seeded pseudo-random number generator.
 pub(crate) struct Dice(u64);
 
 impl Dice {
@@ -18,7 +18,7 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 
-    /// From 0 to 1.
+    /// A fraction from 0 to 1.
     pub(crate) fn part(&mut self) -> f64 {
         self.roll() as f64 / u64::MAX as f64
     }
@@ -28,12 +28,12 @@ impl Dice {
     }
 }
 
-/// What users do, by key.
+/// The load that users cause, by key.
 pub(crate) struct Users {
     keys: Vec<u64>,
-    /// Messages a second of all users up to this one.
+    /// The cumulative message rate of all users up to this one.
     sums: Vec<f64>,
-    /// Bytes that lie at one key each, beside those that go with the messages.
+    /// Bytes that are concentrated at single keys, in addition to those that follow from the message rates.
     heaps: Vec<(PlacementKey, u64)>,
 }
 
@@ -42,7 +42,7 @@ impl Users {
         Self { keys: Vec::new(), sums: Vec::new(), heaps: Vec::new() }
     }
 
-    /// The n-th user has this part of all messages, relative to the others.
+    /// `part(n)` is the n-th user's message rate, relative to the others.
     pub(crate) fn of(seed: u64, count: usize, messages_per_s: f64, part: impl Fn(usize) -> f64) -> Self {
         let mut dice = Dice::new(seed);
         let mut users: Vec<(u64, f64)> = (0..count).map(|number| (dice.roll(), part(number))).collect();
@@ -56,7 +56,7 @@ impl Users {
         Self { keys, sums, heaps: Vec::new() }
     }
 
-    /// With a large group, or all that one user has kept.
+    /// Adds bytes at one key, such as a large group or one user's whole history.
     pub(crate) fn with_bytes_at(mut self, key: PlacementKey, bytes: u64) -> Self {
         self.heaps.push((key, bytes));
         self
@@ -67,7 +67,7 @@ impl Users {
         self.up_to(end) - self.up_to(first)
     }
 
-    /// As a leader measures it, if its clock and luck are off by a factor. `owned`: all ranges of its cell.
+    /// The load as a leader measures it, off by `factor`. `owned` lists all ranges of its cell.
     pub(crate) fn load(&self, range: KeyRange, epoch: Epoch, owned: &[KeyRange], factor: f64) -> RangeLoad {
         let (first, end) = self.inside(range);
         let messages = self.messages_per_s(range);
@@ -84,7 +84,7 @@ impl Users {
         }
     }
 
-    /// A cell knows its bytes by slice: ranges that it has in one share them as they share its keys.
+    /// A cell counts its bytes by slice. Ranges within one slice share its bytes in proportion to their keys.
     fn counted(&self, range: KeyRange, owned: &[KeyRange]) -> f64 {
         let error = |slice: KeyRange| {
             let parts = || owned.iter().filter_map(|owned| owned.intersection(slice));
@@ -111,7 +111,7 @@ impl Users {
     }
 }
 
-/// Gives the loads of a cell the peaks of the busiest of these times, and the bytes of the first.
+/// Sets a cell's peak loads from the busiest of the past loads, and its bytes from the first.
 pub(crate) fn remember(loads: &mut [RangeLoad], lately: &[Users], owned: &[KeyRange]) {
     let all = |users: &Users| owned.iter().map(|range| users.messages_per_s(*range)).sum::<f64>();
     let Some(busiest) = lately.iter().max_by(|a, b| all(a).total_cmp(&all(b))) else { return };
