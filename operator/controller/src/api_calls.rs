@@ -1,4 +1,4 @@
-//! Counts what the operator asks the API server for, limits the wait, and sets the clock by the answers.
+//! Counts the operator's requests to the API server, limits their duration, and sets the clock from the responses.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -14,35 +14,38 @@ use tower::{BoxError, Layer, Service};
 use crate::clock::Clock;
 use crate::ops::Meters;
 
-/// Until an answer begins; a watch goes on after that. A call to one of several API servers whose machine is gone would hang for a
-/// quarter of an hour or for ever, while the lease is renewed at another one. Admission webhooks may take 30 s.
+/// The time until a response must begin; a watch continues after that. If one of several API servers loses its machine,
+/// a call to it would hang for a quarter of an hour or forever, while the lease is renewed at another one. Admission
+/// webhooks may take 30 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(35);
 
-/// A watch on a machine that is gone just falls silent. Five seconds after this it begins anew where it was, without a list.
+/// A watch on a lost machine simply stops delivering. Five seconds after this timeout it resumes where it was, without
+/// a new list.
 const WATCH_SECONDS: u32 = 55;
 
-/// With TLS. The next attempt may lead to another API server.
+/// Includes the TLS handshake. The next attempt may reach another API server.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
-/// Within an answer, whose machine may go before its end. The time for which the connection has rested before counts too:
-/// up to 90 s in hyper's pool, and then [`ANSWER_WITHIN`].
+/// The longest pause within a response, whose server may fail before it is complete. The connection's earlier idle time
+/// counts too: up to 90 s in hyper's pool, and then [`RESPONSE_TIMEOUT`].
 const SILENCE_MAX: Duration = Duration::from_secs(130);
 
-/// For every client.
+/// Applies the timeouts that every client uses.
 pub(crate) fn limited(mut config: kube::Config) -> kube::Config {
-    // It would ask again for minutes where a disruption budget says no, and meanwhile nobody looks. Who asked comes back anyway.
+    // kube would retry for minutes when a disruption budget refuses, and nothing would be reconciled meanwhile. The
+    // next reconciliation retries anyway.
     config.default_retry = false;
     config.connect_timeout = Some(CONNECT_WITHIN);
     config.read_timeout = Some(SILENCE_MAX);
     config
 }
 
-/// For every watch.
+/// The configuration that every watch uses.
 pub(crate) fn watching() -> watcher::Config {
     watcher::Config::default().timeout(WATCH_SECONDS)
 }
 
-/// For [`kube::client::ClientBuilder::with_layer`].
+/// The layer for [`kube::client::ClientBuilder::with_layer`].
 pub(crate) struct Counted(pub(crate) Arc<Meters>, pub(crate) Arc<Clock>);
 
 impl<S> Layer<S> for Counted {
@@ -73,7 +76,7 @@ where
 
     fn call(&mut self, request: Request<A>) -> Self::Future {
         let is_watch = request.uri().query().is_some_and(|query| query.split('&').any(|part| part == "watch=true"));
-        // As the API server's own metrics have it.
+        // The API server's own metrics use the same method name.
         let method = if is_watch { "WATCH" } else { request.method().as_str() }.to_owned();
         let meters = self.meters.clone();
         let (clock, asked) = (self.clock.clone(), Instant::now());

@@ -1,4 +1,4 @@
-//! How long a cluster waits after looks that failed one after the other.
+//! The delay before a cluster is reconciled again after consecutive failures.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard};
@@ -10,10 +10,10 @@ use crate::cluster::Guarded;
 
 const FIRST: Duration = Duration::from_secs(1);
 
-/// What cells do is seen only by looking, also while Kubernetes refuses something else.
+/// Changes inside cells are noticed only by polling, which must continue while Kubernetes refuses another request.
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// Each cluster has its own.
+/// The number of consecutive failures of each cluster.
 #[derive(Default)]
 pub(crate) struct Backoff(Mutex<HashMap<ObjectRef<Guarded>, u32>>);
 
@@ -22,7 +22,7 @@ impl Backoff {
         self.0.lock().expect("no panic happens under this lock")
     }
 
-    /// Until the next look, after one that failed.
+    /// Records a failure, and returns the delay until the next reconciliation.
     pub(crate) fn failed(&self, cluster: ObjectRef<Guarded>) -> Duration {
         let mut failures = self.failures();
         let before = failures.entry(cluster).or_default();
@@ -31,7 +31,7 @@ impl Backoff {
         wait
     }
 
-    /// A look went well.
+    /// Call it after a successful reconciliation.
     pub(crate) fn reset(&self, cluster: &ObjectRef<Guarded>) {
         self.failures().remove(cluster);
     }

@@ -1,6 +1,8 @@
-//! What time it is at the API server, whose time stamps say since when a pod is gone, and so when its volume is given up.
+//! The time at the API server. Its timestamps show since when a pod is terminating, and so decide when the pod's volume
+//! is abandoned.
 //!
-//! This machine's wall clock counts only until the first answer: each has a `Date` (RFC 9110, 6.6.1), and the lease brings one every second.
+//! This machine's wall clock counts only until the first response. Each response has a `Date` header (RFC 9110, 6.6.1),
+//! and renewing the lease causes one every second.
 
 use std::sync::{Mutex, MutexGuard};
 
@@ -10,10 +12,10 @@ use k8s_openapi::jiff::fmt::rfc2822::DateTimeParser;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use tokio::time::Instant;
 
-/// A `Date` has whole seconds, and so had the one that this clock was set by.
+/// A `Date` has whole seconds, and so did the one that set this clock.
 const SKEW_MAX: SignedDuration = SignedDuration::from_secs(2);
 
-/// A time, and when it was.
+/// A timestamp, and the instant at which it was current.
 pub(crate) struct Clock(Mutex<(Timestamp, Instant)>);
 
 impl Clock {
@@ -30,7 +32,7 @@ impl Clock {
         time.checked_add(when.elapsed()).unwrap_or(time)
     }
 
-    /// Takes the headers of an answer, which was made at some moment since it was asked for.
+    /// Sets the clock from the headers of a response, which was created at some moment after `sent_at`.
     pub(crate) fn hear(&self, headers: &HeaderMap, asked: Instant) {
         let said = headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
         let took = SignedDuration::try_from(asked.elapsed()).unwrap_or_default();

@@ -1,8 +1,8 @@
-//! Which of the operator's processes acts: the one that holds a Lease.
+//! Leader election among the operator's processes, with a Lease.
 //!
-//! Every change of it is a PUT with the resource version that was read, so of two that reach for it one gets it. A holder
-//! measures with its own clock how long it may trust the Lease, and gives up before another one may take it. `leaseTransitions`
-//! grows with each new holder.
+//! Every change is a PUT with the resource version that was read, so only one of two competing processes succeeds. The
+//! holder measures with its own clock how long it may trust the Lease, and steps down before another process may take
+//! it. `leaseTransitions` increases with each new holder.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,21 +13,22 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, PostParams};
 use tokio::time::{Instant, sleep, timeout};
 
-/// So long after the last sign of its holder another process may take the Lease.
+/// Another process may take the Lease this long after its last renewal.
 const DURATION: Duration = Duration::from_secs(4);
 
-/// A holder that could not renew it for so long acts no more.
+/// A holder that has failed to renew the Lease for this long stops acting.
 const TRUSTED_FOR: Duration = Duration::from_secs(3);
 
 const RENEWED_EVERY: Duration = Duration::from_secs(1);
 
-/// By those who wait: one of them acts at most so much later than [`DURATION`] after the holder's death.
+/// How often waiting processes read the Lease. One of them takes over at most this long after [`DURATION`] has passed
+/// since the holder failed.
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(400);
 
-/// An API server that does not answer within this is asked again.
+/// A request that gets no response within this time is retried.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Reaches for one Lease, under a name that no other process has.
+/// Competes for one Lease, under an identity that no other process has.
 #[derive(Clone)]
 pub struct Candidate {
     api: Api<Lease>,
@@ -35,21 +36,22 @@ pub struct Candidate {
     identity: String,
 }
 
-/// What a holder knows of the Lease that it holds.
+/// A Lease that this process holds.
 #[derive(Debug)]
 pub struct Held {
     lease: Lease,
-    /// When the request that renewed it last was sent.
+    /// When the last successful renewal was sent.
     renewed: Arc<Mutex<Instant>>,
 }
 
 impl Held {
-    /// Above that of every earlier holder.
+    /// A number above that of every earlier holder.
     pub fn transitions(&self) -> i64 {
         transitions(&self.lease).into()
     }
 
-    /// Whether the Lease can be trusted at the moment of asking: also in a process that was stopped for a while.
+    /// Returns a check of whether the Lease is still valid. The check also works in a process that was suspended for a
+    /// while.
     pub fn trust(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         let renewed = self.renewed.clone();
         Arc::new(move || since(&renewed) < TRUSTED_FOR)
@@ -61,14 +63,14 @@ fn since(renewed: &Mutex<Instant>) -> Duration {
 }
 
 impl Candidate {
-    /// `identity` is random for each process: a process that starts again is another holder.
+    /// `identity` is random for each process, so a restarted process is a different holder.
     pub fn new(client: kube::Client, namespace: &str, name: &str, identity: String) -> Self {
         Self { api: Api::namespaced(client, namespace), name: name.to_owned(), identity }
     }
 
     /// Returns when this process holds the Lease.
     pub async fn acquire(&self) -> Held {
-        // The last state that was seen, and since when it is unchanged, by this clock.
+        // The last observed version, and since when it is unchanged by the local clock.
         let mut seen: Option<(Option<String>, Instant)> = None;
         loop {
             match self.try_to_acquire(&mut seen).await {
@@ -90,7 +92,7 @@ impl Candidate {
         };
         let version = lease.metadata.resource_version.clone();
         if seen.as_ref().is_none_or(|(before, _)| *before != version) {
-            // Not when it was asked: a slow answer may show a renewal that came after that.
+            // The time of the response counts, because a slow response may show a renewal from after the request.
             *seen = Some((version, Instant::now()));
         }
         let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default();
@@ -103,7 +105,7 @@ impl Candidate {
         self.taken(sent, within(self.api.replace(&self.name, &PostParams::default(), &next)).await)
     }
 
-    /// Another one was quicker: no error.
+    /// Losing the race to another process is not an error.
     fn taken(&self, sent: Instant, outcome: Result<Lease, Error>) -> Result<Option<Held>, Error> {
         match outcome {
             Ok(lease) => {
@@ -115,7 +117,7 @@ impl Candidate {
         }
     }
 
-    /// Renews the Lease; returns when this process may not act any more.
+    /// Renews the Lease, and returns when this process must stop acting.
     pub async fn keep(&self, held: &mut Held) {
         loop {
             sleep(RENEWED_EVERY).await;
@@ -127,7 +129,7 @@ impl Candidate {
                     *held.renewed.lock().expect("no panic happens under this lock") = sent;
                 }
                 Err(Error::Api(kube::Error::Api(status))) if status.is_conflict() => {
-                    // Its own renewal, whose answer was lost, or another holder.
+                    // The conflict is with this process's own renewal, whose response was lost, or with another holder.
                     match within(self.api.get(&self.name)).await {
                         Ok(lease) if self.is_holder(&lease) => held.lease = lease,
                         Ok(_) => return tracing::warn!("lost the leader lease to another process"),

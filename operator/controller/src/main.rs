@@ -1,4 +1,4 @@
-//! The binary `operator`: looks after every `ChatCluster` of one namespace, or of all.
+//! The `operator` binary, which manages every `ChatCluster` of one namespace, or of all.
 
 use clap::Parser;
 

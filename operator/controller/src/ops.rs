@@ -24,7 +24,7 @@ use tokio::net::TcpListener;
 
 use crate::cluster::Guarded;
 
-/// How a reconciliation ended, or one of its steps.
+/// The result of a reconciliation, or of one of its steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum Outcome {
     Done,
@@ -45,7 +45,7 @@ struct ByKind {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ByAnswer {
     method: String,
-    /// Of HTTP; `none` if there was no answer.
+    /// The HTTP status code, or `none` if there was no response.
     code: String,
 }
 
@@ -121,7 +121,7 @@ impl CapacityGauges {
 /// The conditions whose reasons the alerts need.
 const WITH_REASON: [&str; 2] = ["Available", "Degraded"];
 
-/// What is counted.
+/// The operator's metrics.
 pub struct Meters {
     registry: Registry,
     reconciliations: Family<ByOutcome, Counter>,
@@ -133,9 +133,9 @@ pub struct Meters {
     conditions: Family<OfCluster, Gauge<i64, AtomicI64>>,
     reasons: Family<ByReason, Gauge<i64, AtomicI64>>,
     capacity: CapacityGauges,
-    /// What the process that acts looks after.
+    /// The clusters that this process manages while it holds the lease.
     clusters: Mutex<Option<Store<Guarded>>>,
-    /// The API server was reached once.
+    /// The API server has been contacted.
     ready: AtomicBool,
 }
 
@@ -230,13 +230,13 @@ impl Meters {
         self.durations.observe(took.as_secs_f64());
     }
 
-    /// A cluster waits for its look until this is dropped.
+    /// A cluster counts as waiting for a worker until the guard is dropped.
     pub(crate) fn waits(&self) -> Waits {
         self.waiting.inc();
         Waits(self.waiting.clone())
     }
 
-    /// The API server was asked for something.
+    /// Counts a request to the API server.
     pub(crate) fn asked(&self, method: String, answer: Option<StatusCode>) {
         let code = answer.map_or_else(|| "none".to_owned(), |code| code.as_u16().to_string());
         self.api_calls.get_or_create(&ByAnswer { method, code }).inc();
@@ -251,14 +251,14 @@ impl Meters {
         }
     }
 
-    /// This process acts from now on, and looks after these; or it does not any more.
+    /// Records that this process leads and manages these clusters, or with None that it does not.
     pub fn leads(&self, clusters: Option<Store<Guarded>>) {
         self.leads.set(clusters.is_some().into());
         *self.clusters.lock().expect("no panic happens under this lock") = clusters;
     }
 
     fn text(&self) -> Result<String, std::fmt::Error> {
-        // Clusters come and go: what is gone is not to be told of for ever.
+        // The gauges are rebuilt, so that deleted clusters are not reported forever.
         let clusters = self.clusters.lock().expect("no panic happens under this lock");
         self.conditions.clear();
         self.reasons.clear();
@@ -271,7 +271,7 @@ impl Meters {
             }
             let said =
                 status.iter().flat_map(|status| &status.conditions).map(|one| (&*one.type_, one.status == "True"));
-            // With a spec that cannot be read the status is not at hand, and somebody must be told all the same.
+            // If the spec cannot be parsed, the status is unavailable too, but an alert must still fire.
             for (condition, holds) in said.chain(guarded.0.is_err().then_some(("Blocked", true))) {
                 let of = OfCluster {
                     cluster_namespace: guarded.namespace().unwrap_or_default(),
@@ -300,7 +300,7 @@ impl Meters {
     }
 }
 
-/// Also of a look that is given up.
+/// Decrements the gauge when dropped, even if the reconciliation is cancelled.
 pub(crate) struct Waits(Gauge<i64, AtomicI64>);
 
 impl Drop for Waits {
@@ -309,7 +309,7 @@ impl Drop for Waits {
     }
 }
 
-/// Serves the operators' port until the process ends.
+/// Serves the metrics port until the process exits.
 pub async fn serve(listener: TcpListener, meters: Arc<Meters>) -> std::io::Result<()> {
     let router = Router::new()
         .route("/livez", get(async || "ok\n"))

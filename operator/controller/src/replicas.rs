@@ -15,13 +15,13 @@ use operator_adapter::{Call, is_known};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// Where each replica's planner port is.
+/// The admin port of every replica.
 pub const ADMIN_PORT: u16 = 7001;
 
-/// A status comes from memory; a node that is lost must not hold up the look at the others.
+/// A status is served from memory, and a lost node must not delay the polling of the others.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Replicas of one cluster that are asked in one moment: each is a connection.
+/// The most replicas of one cluster that are called concurrently. Each call needs a connection.
 pub(crate) const ASKED_AT_ONCE: usize = 256;
 
 /// One replica, and what a call to it carries.
@@ -39,12 +39,12 @@ pub struct Address {
     pub pvc: Option<String>,
 }
 
-/// Asks replicas.
+/// Calls to replicas.
 pub trait Replicas: Send + Sync {
-    /// None if it does not answer in time, or is another one.
+    /// None if the replica does not respond in time, or a different one responds.
     fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>>;
 
-    /// Every call may be repeated.
+    /// Every call is idempotent.
     fn ask<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>>;
 
     /// What a restore from `source` would load. Changes nothing.
@@ -62,7 +62,7 @@ pub trait Replicas: Send + Sync {
     ) -> BoxFuture<'static, anyhow::Result<()>>;
 }
 
-/// Over the pods' network.
+/// Calls replicas over the pod network.
 #[derive(Debug)]
 pub struct OverNetwork;
 

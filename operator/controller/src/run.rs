@@ -1,4 +1,5 @@
-//! The operator's process: waits for its turn, acts while it holds the lease, and hands it over when it is asked to end.
+//! The operator's process. It waits for the lease, reconciles while it holds it, and releases it when it is asked to
+//! terminate.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -33,10 +34,10 @@ use crate::replicas::OverNetwork;
 use crate::traces;
 use crate::watches::Watches;
 
-/// Clusters that are looked at in one moment.
+/// The most clusters that are reconciled concurrently.
 const CONCURRENCY: usize = 32;
 
-/// After somebody was quicker.
+/// The requeue interval after a write conflict.
 const CONFLICT_PACE: Duration = Duration::from_millis(100);
 
 /// Command-line options of the operator.
@@ -65,7 +66,7 @@ pub struct Options {
     pub log: String,
 }
 
-/// Runs until it is asked to end.
+/// Runs until the process is asked to terminate.
 ///
 /// # Errors
 /// If it cannot start.
@@ -103,7 +104,7 @@ async fn serve(options: Options) -> anyhow::Result<()> {
     }
 }
 
-/// Acts whenever it is this process's turn.
+/// Reconciles whenever this process holds the lease.
 async fn take_turns(
     options: &Options,
     client: &Client,
@@ -111,7 +112,7 @@ async fn take_turns(
     clock: &Arc<Clock>,
     asked_to_end: impl Future<Output = ()>,
 ) {
-    // People see which pod acts; the rest tells its processes apart.
+    // The pod name shows administrators who leads, and the suffix distinguishes the pod's processes.
     let identity = format!("{}.{}", options.pod, &secret()[..8]);
     let candidate = Candidate::new(client.clone(), &options.namespace, &options.lease, identity);
     tokio::pin!(asked_to_end);
@@ -126,7 +127,7 @@ async fn take_turns(
         };
         let acting = act(options, client.clone(), meters.clone(), clock.clone(), &held);
         let is_over = tokio::select! {
-            // First: whoever may not act any more does not take another step.
+            // The lease is checked first, so that a deposed process takes no further step.
             biased;
             () = candidate.keep(&mut held) => false,
             () = &mut asked_to_end => true,
@@ -161,7 +162,7 @@ fn act(
         erasures: Default::default(),
     };
     let watches = Watches { client, namespace: options.watch_namespace.clone(), memory: context.memory.clone() };
-    // The places are given here, so that those who wait for one can be counted.
+    // Concurrency is limited by our own semaphore, so that the waiting clusters can be counted.
     let controller = watches.controller().with_config(Config::default().concurrency(0));
     meters.leads(Some(controller.store()));
     let acting =
@@ -169,7 +170,7 @@ fn act(
     controller.run(look, retry, Arc::new(acting)).for_each(async |_| {})
 }
 
-/// One leadership.
+/// The state of one period of leadership.
 struct Acting {
     context: Arc<Context>,
     backoff: Backoff,
@@ -191,8 +192,8 @@ async fn look(cluster: Arc<Guarded>, acting: Arc<Acting>) -> Result<Action, Erro
     looked
 }
 
-/// On a thread of its own: planning for thousands of cells takes a processor for seconds, and the lease is renewed meanwhile. What
-/// nobody waits for any more, because the lease is lost, takes no further step.
+/// Runs the work on its own thread, because planning for thousands of cells takes a processor for seconds, and the
+/// lease must be renewed meanwhile. If the future is dropped because the lease is lost, the work takes no further step.
 async fn on_its_own<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
     let (waits, given_up) = oneshot::channel::<()>();
     let runtime = Handle::current();
@@ -212,7 +213,7 @@ async fn on_its_own<T: Send + 'static>(work: impl Future<Output = T> + Send + 's
 
 fn retry(cluster: Arc<Guarded>, error: &Error, acting: Arc<Acting>) -> Action {
     match error {
-        // Somebody was quicker, often this very process: the next look sees it.
+        // Another write came first, often by this very process. The next reconciliation reads it.
         Error::Api(kube::Error::Api(status)) if status.is_conflict() || status.is_already_exists() => {
             tracing::debug!(cluster = %cluster.name_any(), "write conflict; reconciling again");
             Action::requeue(CONFLICT_PACE)

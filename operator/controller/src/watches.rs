@@ -1,6 +1,8 @@
-//! What has the operator look at a cluster: its own changes, and those of what belongs to it.
+//! The watches that trigger the reconciliation of a cluster: on the `ChatCluster` itself, and on the objects that
+//! belong to it.
 //!
-//! Each watch backs off by itself. kube's controller would pause all of them while one fails, and a kind may be missing for good.
+//! Each watch backs off by itself. kube's controller would pause all of them while one fails, and a kind may be missing
+//! permanently.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -22,10 +24,10 @@ use kube::{Api, Client, Resource, ResourceExt};
 use crate::api_calls::watching;
 use crate::cluster::{CLUSTER_LABEL, Guarded, HttpRoute, Listed, Memory, is_unavailable};
 
-/// Where things are watched.
+/// The scope of the watches.
 pub(crate) struct Watches {
     pub(crate) client: Client,
-    /// All of them if none.
+    /// None watches all namespaces.
     pub(crate) namespace: Option<String>,
     pub(crate) memory: Arc<Memory>,
 }
@@ -50,7 +52,8 @@ impl Watches {
         })
     }
 
-    /// Those of a list are looked at when it is whole. Only then the store has them, and a look at one that it lacks is dropped.
+    /// The clusters of a list are reconciled once the list is complete. Only then does the store have them, and a
+    /// request for a cluster that it lacks is dropped.
     fn clusters(&self) -> Controller<Guarded> {
         let (store, writer) = reflector::store::<Guarded>();
         let listed = store.clone();
@@ -65,7 +68,7 @@ impl Watches {
         Controller::for_stream(patiently(changed.try_flatten()), store)
     }
 
-    /// Looks at a cluster whenever something of this kind changes that belongs to it. Their metadata tell that.
+    /// Reconciles a cluster whenever one of its objects of this kind changes. The objects' metadata name the cluster.
     fn labelled<K: Listed + Send + 'static>(&self, controller: Controller<Guarded>) -> Controller<Guarded> {
         let (objects, memory) = (self.events(watching().labels(CLUSTER_LABEL)).touched_objects(), self.memory.clone());
         controller.watches_stream(patiently(objects), move |object: PartialObjectMeta<K>| {
@@ -85,14 +88,15 @@ impl Watches {
     }
 }
 
-/// Backs off after an error, and passes none on. Of objects and not of events: one that says a list begins would count as a success.
+/// Backs off after an error, and does not pass it on. It wraps objects and not events, because the event that starts a
+/// list would count as a success.
 fn patiently<K: Listed>(objects: impl Stream<Item = watcher::Result<K>>) -> impl Stream<Item = watcher::Result<K>> {
     objects.default_backoff().filter(|object| {
         match object {
-            // It is too far behind, and lists anew.
+            // The watch is too far behind, and lists again.
             Err(watcher::Error::WatchError(status)) if status.code == StatusCode::GONE => {}
-            // Most installations lack a kind of route, and an older chart does not allow Deployments. A cluster that needs
-            // one says so in its status.
+            // Most installations lack a kind of route, and an older chart does not allow Deployments. A cluster that
+            // needs one reports that in its status.
             Err(watcher::Error::InitialListFailed(kube::Error::Api(status)))
                 if is_unavailable(status)
                     && [Ingress::kind(&()), HttpRoute::kind(&()), Deployment::kind(&())].contains(&K::kind(&())) => {}
@@ -105,7 +109,7 @@ fn patiently<K: Listed>(objects: impl Stream<Item = watcher::Result<K>>) -> impl
     })
 }
 
-/// None if it is no news.
+/// The cluster to reconcile. None if the object's version is already cached.
 fn hear(memory: &Memory, object: &impl Resource, cluster: &str) -> Option<ObjectRef<Guarded>> {
     let namespace = object.meta().namespace.as_deref()?;
     memory.heard(namespace, cluster, object.meta()).then(|| ObjectRef::new(cluster).within(namespace))
@@ -137,8 +141,8 @@ mod tests {
         json!({ "metadata": { "resourceVersion": "1", "continue": next }, "items": items })
     }
 
-    /// After how many seconds clusters are looked at. Requests for them get these answers, at these seconds; other kinds are `missing`,
-    /// or say nothing.
+    /// The seconds at which clusters are reconciled. Requests for clusters get these responses at these seconds. The
+    /// kind `missing` does not exist, and all other kinds never respond.
     async fn looks(answers: Vec<(u64, Value)>, missing: &'static str) -> Vec<u64> {
         let (began, answers) = (Instant::now(), Arc::new(Mutex::new(answers.into_iter())));
         let in_vain = Arc::new(AtomicUsize::new(0));

@@ -52,14 +52,14 @@ pub(crate) struct Admission {
 
 /// A pod that the API server refuses.
 pub(crate) struct Refusal {
-    /// Otherwise the replica still runs in its old pod.
+    /// Whether the pod is missing. Otherwise the replica still runs in its old pod.
     is_missing: bool,
     message: String,
 }
 
 enum Verdict {
     Admitted,
-    /// With the API server's message.
+    /// Carries the API server's message.
     Refused(String),
     /// The operator lacks an RBAC permission, which the message names.
     NotPermitted(String),
@@ -132,7 +132,7 @@ impl Admission {
 }
 
 impl Refusal {
-    /// Replaces the findings that would promise a pod, or only say that it is down.
+    /// Replaces the findings that would announce a new pod, or only report that it is down.
     pub(crate) fn report(&self, plan: &Plan, findings: &mut [Finding]) {
         let finding = |kind, holds| Finding::new(kind, holds, Reason::PodRefused, self.message.as_str());
         flip(findings, finding("Blocked", true));

@@ -32,8 +32,8 @@ use super::survey::Addresses;
 use super::validate::{Paused, ValidatedSpec};
 use super::{erasures, events, journal, keys_secret};
 
-/// Objects that are written in one moment: a thousand new cells would take minutes one after the other, and the API server has
-/// others to serve.
+/// The number of concurrent writes. A thousand new cells would take minutes sequentially, and the API server has other
+/// clients to serve.
 pub(super) const WRITTEN_AT_ONCE: usize = 16;
 
 /// Whether there was anything to do on Kubernetes.
@@ -50,16 +50,16 @@ impl Applied {
     }
 }
 
-/// What came of the steps.
+/// The result of the apply step.
 #[derive(Default)]
 pub(crate) struct Outcome {
     pub(crate) applied: Applied,
-    /// What was refused first. Everything else was done all the same: a load balancer that nobody grants is no reason to leave
-    /// cells alone.
+    /// The first failed write. All other writes were still attempted, because a refused load balancer, for example, is
+    /// no reason to neglect the cells.
     pub(crate) refused: Option<kube::Error>,
-    /// The first pod that goes when its cell can spare it, which is not now.
+    /// The first pod whose eviction must wait until its cell can spare it.
     pub(crate) waits: Option<String>,
-    /// Volumes that cannot grow: why, and what clears it.
+    /// Why volumes cannot be expanded, and the remedy.
     pub(crate) stuck: Option<String>,
     /// A StatefulSet was changed, or the attempt failed. Its pods may be about to get another image.
     pub(crate) has_changed_sets: bool,
@@ -218,7 +218,7 @@ async fn apply_object(scope: Scope<'_>, change: &ObjectChange) -> kube::Result<A
         return Err(kube::Error::Api(Status::failure(&why, "Invalid").with_code(422).boxed()));
     }
     let after = api.patch(name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(desired)).await?;
-    // An item that another controller has added to a list stays, and looks like drift for ever.
+    // An item that another controller has added to a list stays, and always appears to be drift.
     let is_unchanged = live_version.is_some() && after.resource_version() == *live_version;
     if is_unchanged {
         return Ok(Applied::Nothing);
@@ -231,7 +231,7 @@ async fn apply_object(scope: Scope<'_>, change: &ObjectChange) -> kube::Result<A
     Ok(Applied::Something)
 }
 
-/// Refused if the StorageClass does not allow it.
+/// Expands a PVC. The API server refuses if the StorageClass does not allow it.
 async fn grow(scope: Scope<'_>, Growth { claim, uid, from, to, cause, .. }: &Growth) -> kube::Result<()> {
     let patch = json!({ "metadata": { "uid": uid }, "spec": { "resources": { "requests": { "storage": to } } } });
     patch_claim(scope, claim, patch).await?;
@@ -260,7 +260,7 @@ async fn patch_claim(scope: Scope<'_>, claim: &str, patch: Value) -> kube::Resul
     claims.patch(claim, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
 }
 
-/// What keeps a volume at its size.
+/// What prevents the expansion of a volume.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Obstacle {
     Class,
@@ -269,7 +269,7 @@ enum Obstacle {
 }
 
 impl Obstacle {
-    /// By the API server's words: a right that is missing has the same code.
+    /// Matches the API server's message, because a missing RBAC permission has the same status code.
     fn of(refusal: &Status) -> Option<Self> {
         let known = [
             ("must support resize", Self::Class),
@@ -315,7 +315,7 @@ async fn delete(scope: Scope<'_>, Delete { kind, name, uid }: &Delete) -> kube::
     }
 }
 
-/// Refused while another replica of the cell is away: somebody may be emptying its node.
+/// Refused while another replica of the cell is unavailable, for example during a node drain.
 async fn evict(scope: Scope<'_>, pod: &str, how: DeleteParams) -> kube::Result<()> {
     let how = EvictParams { delete_options: Some(how), ..EvictParams::default() };
     match scope.api::<Pod>().evict(pod, &how).await {
@@ -324,7 +324,7 @@ async fn evict(scope: Scope<'_>, pod: &str, how: DeleteParams) -> kube::Result<(
     }
 }
 
-/// An API server that has too much to do answers with the same code.
+/// Checks the cause, because an overloaded API server responds with the same status code.
 fn is_for_a_budget(error: &kube::Error) -> bool {
     let kube::Error::Api(status) = error else { return false };
     let mut causes = status.details.iter().flat_map(|details| &details.causes);

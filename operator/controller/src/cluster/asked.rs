@@ -1,4 +1,4 @@
-//! `RangeMove`s: what people ask for beside a cluster's wish, and telling them how far it is.
+//! Executes `RangeMove`s, which administrators request in addition to the cluster's spec, and reports their progress.
 
 use cell_types::{CellName, KeyRange};
 use crds::range_move::{Origin, Phase, RangeMoveObject, Spec, State, Status};
@@ -13,17 +13,17 @@ use serde_json::json;
 use super::context::Scope;
 use super::listing::list_known;
 
-/// How long after its end a move can be taken back: later the ranges may be anywhere.
+/// How long a finished move can be rolled back. Later the ranges may be anywhere.
 const BACK_WITHIN: SignedDuration = SignedDuration::from_hours(24);
 
-/// The status names each piece, and an object has room for so many.
+/// The status lists each part, and the size of an object is limited.
 const PARTS_MAX: usize = 1_000;
 
 const HELD: &str = "on hold: no further part starts moving until spec.state is Go";
 
 const WAITS: &str = "waiting for an older RangeMove that moves some of these keys to another cell";
 
-/// Those of a cluster that are not over, the oldest first.
+/// A cluster's unfinished `RangeMove`s, oldest first.
 pub(crate) async fn list(client: &Client, namespace: &str, cluster: &str) -> kube::Result<Vec<RangeMoveObject>> {
     let all = list_known::<RangeMoveObject>(client, namespace, &ListParams::default()).await?.unwrap_or_default();
     let is_over = |asked: &RangeMoveObject| match asked.status.as_ref().map(|status| status.phase) {
@@ -36,7 +36,7 @@ pub(crate) async fn list(client: &Client, namespace: &str, cluster: &str) -> kub
     Ok(ours)
 }
 
-/// The planner's actions with what is to be done next for them, and how each is.
+/// Merges the next steps of the `RangeMove`s into the planner's actions, and returns the status of each.
 pub(crate) fn join(
     desired: &Desired,
     observed: &Observed,
@@ -63,7 +63,7 @@ fn next(
     };
     let state = asked.spec.state.unwrap_or_default();
     let is_late = before.done_at.as_ref().is_some_and(|done| now.duration_since(done.0) > BACK_WITHIN);
-    // A way back that has begun is gone to its end.
+    // A rollback that has started runs to completion.
     if state == State::Back && before.phase == Phase::Done && is_late {
         return Status {
             message:
@@ -122,11 +122,11 @@ fn next(
     Status { progress, ..says(Phase::Moving, message) }
 }
 
-/// Notes what the way of each part took: only the leader that sent it knows, and not for ever.
+/// Records the bytes and the pause of each part. Only the source's leader knows them, and only for a while.
 fn measure(status: &mut Status, origins: &[WantedMove], to: &CellName, observed: &Observed) {
     let arrivals = wishes::arrivals(observed, to);
     for (origin, part) in status.origins.iter_mut().zip(origins).filter(|(_, part)| part.to != *to) {
-        // It may have been cut on its way, and an earlier piece be forgotten by now.
+        // The part may have been split during the move, and an earlier piece may be forgotten by now.
         let pieces = || arrivals.iter().filter(|arrived| part.range.covers(arrived.range));
         let bytes = pieces().map(|piece| piece.bytes).reduce(u64::saturating_add);
         let pause_ms = pieces().map(|piece| piece.pause_ms).max();
@@ -137,7 +137,7 @@ fn measure(status: &mut Status, origins: &[WantedMove], to: &CellName, observed:
     status.pause_ms = status.origins.iter().filter_map(|origin| origin.pause_ms).max();
 }
 
-/// Writes down who has what before anything moves: the way back.
+/// Records the original owners before anything moves, for a rollback.
 fn begin(observed: &Observed, range: KeyRange, state: State, before: Status) -> Status {
     let says = |phase, message: &str| Status { phase, message: message.into(), ..before };
     match (state, owners(observed, range)) {
@@ -157,7 +157,7 @@ fn begin(observed: &Observed, range: KeyRange, state: State, before: Status) -> 
     }
 }
 
-/// What is wished, and who had what before.
+/// The requested move, and the original owners.
 fn read(spec: &Spec, status: &Status) -> Result<(WantedMove, Vec<WantedMove>), String> {
     let wanted = |range: &str, to: &str| -> Result<WantedMove, String> {
         let range: KeyRange = range.parse().map_err(|error| format!("spec.range: {error}"))?;
@@ -168,7 +168,7 @@ fn read(spec: &Spec, status: &Status) -> Result<(WantedMove, Vec<WantedMove>), S
     Ok((wanted(&spec.range, &spec.to)?, origins?))
 }
 
-/// Only what changed.
+/// Writes only the statuses that have changed.
 pub(crate) async fn update_status(
     scope: Scope<'_>,
     asked: &[RangeMoveObject],
@@ -176,7 +176,8 @@ pub(crate) async fn update_status(
 ) -> kube::Result<()> {
     let api: Api<RangeMoveObject> = scope.api();
     for (asked, status) in asked.iter().zip(statuses).filter(|(asked, status)| asked.status.as_ref() != Some(status)) {
-        // A uid counts for nothing in a change of status: one that is made anew would get its predecessor's.
+        // A status patch ignores the UID, so without the version a re-created object would get its predecessor's
+        // status.
         let patch = json!({ "metadata": { "resourceVersion": asked.resource_version() }, "status": status });
         api.patch_status(&asked.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
     }

@@ -1,6 +1,6 @@
 //! The health of a cluster that the operator cannot manage, so that `Available` stays current while it is `Blocked`.
 //!
-//! The replicas are asked if the keys and the cluster state are usable. Otherwise the readiness of their pods counts,
+//! The replicas are polled if the keys and the cluster state are usable. Otherwise the readiness of their pods counts,
 //! which misses a cell whose replicas run but cannot reach each other.
 
 use std::collections::BTreeSet;
@@ -46,7 +46,7 @@ pub(crate) async fn survey(scope: Scope<'_>, found: &Found) -> Option<Plan> {
     (!statuses.is_empty()).then(|| build::build(scope, validated, found, statuses, &BTreeSet::new()))
 }
 
-/// By the readiness of the pods that were found.
+/// Derives the availability from the readiness of the pods that were read.
 pub(crate) fn of_found(scope: Scope<'_>, found: &Found, before: &Status) -> Availability {
     let record = found.record.as_ref().and_then(|map| Record::read(Some(map)).ok());
     let has_users = |cell: &CellName| {
@@ -55,7 +55,8 @@ pub(crate) fn of_found(scope: Scope<'_>, found: &Found, before: &Status) -> Avai
     judge(&Names(scope.name().to_owned()), &found.sets, &found.pods, has_users, before)
 }
 
-/// By the readiness of the pods, for which the operator needs no permission in the cluster's namespace.
+/// Reads the pods and derives the availability from their readiness, which needs no permission in the cluster's
+/// namespace.
 pub(crate) async fn read(scope: Scope<'_>, before: &Status) -> Availability {
     let (client, names) = (&scope.context.client, Names(scope.name().to_owned()));
     let ours = ListParams::default().labels(&names.selector());

@@ -91,7 +91,7 @@ pub(crate) fn volumes(spec: &ValidatedSpec) -> Vec<Volume> {
     [keys, tls, signing].into_iter().flatten().collect()
 }
 
-/// For replicas and gateways alike. A pod starts without the Secret, and loads it when it appears.
+/// Replicas and gateways both mount this volume. A pod starts without the Secret, and loads it when it appears.
 pub(crate) fn files_volume(spec: &ValidatedSpec) -> Option<Volume> {
     spec.backend.files_secret.as_ref().map(|secret| optional_secret_volume(CREDENTIALS_VOLUME, secret))
 }

@@ -28,13 +28,13 @@ use super::{asked, autoscaling, backup_settings, growth, mutual_tls, rebalance, 
 pub(crate) struct Plan {
     pub(crate) now: Timestamp,
     pub(crate) spec: ValidatedSpec,
-    /// As it was read.
+    /// The cluster state as it was read.
     pub(crate) record: Record,
     pub(crate) observed: Observed,
     pub(crate) actions: Vec<Action>,
     /// The writes to Kubernetes that the spec and the actions require.
     pub(crate) changes: Changes,
-    /// The status of each of [`Found::asked`].
+    /// The status of each of [`ClusterObjects::range_moves`].
     pub(crate) range_moves: Vec<range_move::Status>,
     /// None while reconciliation is suspended.
     pub(crate) task: Option<Task>,

@@ -24,7 +24,7 @@ use super::steps::Steps;
 use super::stores::Generated;
 use super::validate::ValidatedSpec;
 
-/// In the order in which they are applied.
+/// The writes, in the order in which they are applied.
 pub(crate) struct Changes {
     /// The cluster-state ConfigMap, with the resource version that was read, if it exists.
     pub(crate) record: Option<ConfigMap>,
@@ -46,7 +46,8 @@ pub(crate) struct KeysEdits {
 
 /// The keys Secret or the CA's Secret needs other owners or other entries.
 pub(crate) struct KeysChange {
-    /// With its new owners. Retained volumes are useless without their keys, so both share one fate.
+    /// The keys Secret with its new owners. Retained volumes are useless without their keys, so both are kept or
+    /// deleted together.
     pub(crate) secret: Secret,
     pub(crate) has_new_metadata: bool,
     pub(crate) missing: Vec<Generated>,
@@ -55,9 +56,9 @@ pub(crate) struct KeysChange {
     pub(crate) ca: CaSecret,
 }
 
-/// The Secret with the operator's CA, which shares the fate of the keys Secret.
+/// The Secret with the operator's CA, which is kept or deleted together with the keys Secret.
 pub(crate) struct CaSecret {
-    /// With its new owners. It has no resource version if it does not exist.
+    /// The Secret with its new owners. It has no resource version if it does not exist.
     pub(crate) secret: Secret,
     pub(crate) has_new_metadata: bool,
     /// Another Secret has its name, and must not be overwritten.

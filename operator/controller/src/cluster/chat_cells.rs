@@ -1,4 +1,5 @@
-//! `ChatCell`s: what people see of each cell, and where they take one offline without a change of its `ChatCluster`.
+//! `ChatCell`s, which report the status of each cell, and through which an administrator takes one offline without
+//! changing the `ChatCluster`.
 
 use cell_types::{CellName, MovePhase, ReplicaName};
 use crds::ChatCellObject;
@@ -16,16 +17,16 @@ use super::build::Plan;
 use super::context::Scope;
 use super::dereference::Found;
 
-/// A load changes all the time. It is told anew after so many seconds, if it has changed by a tenth.
+/// The load changes all the time. It is written again after this many seconds, if it has changed by a tenth.
 const TELL_AGAIN_AFTER_S: i64 = 30;
 
-/// Cells that somebody has taken offline.
+/// The cells that an administrator has taken offline.
 pub(crate) fn offline(found: &Found) -> impl Iterator<Item = CellName> {
     let cells = found.cells.iter().flatten().filter(|cell| cell.spec.offline == Some(true));
     cells.filter_map(|cell| cell.spec.cell.parse().ok())
 }
 
-/// Only what changed; `found` has it then.
+/// Writes only the statuses that have changed, and updates them in `existing`.
 pub(crate) async fn update_status(scope: Scope<'_>, plan: &Plan, found: &mut Found) -> kube::Result<()> {
     let Plan { spec, observed, record, now, .. } = plan;
     let api: Api<ChatCellObject> = scope.api();
@@ -55,7 +56,7 @@ pub(crate) async fn update_status(scope: Scope<'_>, plan: &Plan, found: &mut Fou
 async fn patch_status(api: &Api<ChatCellObject>, cell: &mut ChatCellObject, status: &Status) -> kube::Result<()> {
     let patch = json!({ "metadata": { "resourceVersion": cell.resource_version() }, "status": status });
     match api.patch_status(&cell.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await {
-        // Its cell has ended just now.
+        // The cell has just been decommissioned.
         Err(kube::Error::Api(status)) if status.is_not_found() => {}
         told => *cell = told?,
     }
@@ -64,12 +65,12 @@ async fn patch_status(api: &Api<ChatCellObject>, cell: &mut ChatCellObject, stat
 
 fn status(desired: &Desired, seen: &ObservedCell, before: Option<&Status>, now: Timestamp) -> Status {
     let serving = seen.answers().filter(|(_, status)| status.serving).count();
-    // Any other may not know of all its ranges, and `drain` would end on its word.
+    // Any other leader may not know all its ranges, and `drain` would finish too early on its report.
     let leader = seen.serving_leader();
-    // One that does not know of a recovery leads a cell that is no more.
+    // A leader that does not know of a recovery belongs to an earlier incarnation.
     let is_current = |replica: &&ReplicaName| seen.slots.get(*replica).is_some_and(|slot| !slot.of_earlier_incarnation);
     let ranges = leader.map_or(0, |(_, status)| count(status.ranges.len()));
-    // With other ranges the load is another one, and the status is written anyway.
+    // Different ranges mean a different load, and the status is written anyway.
     let before =
         before.filter(|before| leader.is_none() || before.ranges == ranges).and_then(|before| before.load.as_ref());
     let load = leader.map(|(_, status)| {
@@ -97,7 +98,7 @@ fn count(len: usize) -> i32 {
     i32::try_from(len).unwrap_or(i32::MAX)
 }
 
-/// The cell to which each range is on its way, as its source says: that knows it first.
+/// The target of each move in flight, as reported by the source, which knows it first.
 fn targets(observed: &Observed) -> Vec<&CellName> {
     let moves = observed.cells.values().filter_map(ObservedCell::serving_leader).flat_map(|(_, source)| &source.moves);
     moves.filter(|of| of.phase != MovePhase::CleaningUp).map(|of| &of.to).collect()
@@ -109,7 +110,7 @@ fn is_news(before: &Load, now: &Load) -> bool {
         && (differs(before.messages_per_s, now.messages_per_s)
             || differs(before.megabytes, now.megabytes)
             || differs(before.sessions, now.sessions)
-            // An older CRD prunes the capacity, so its absence is no news.
+            // An older CRD prunes the capacity, so its absence is not a change.
             || now.capacity.as_ref().zip(before.capacity.as_ref()).is_some_and(|(now, old)| now.has_other_limits(old)))
 }
 

@@ -24,17 +24,17 @@ use crate::replicas::{ASKED_AT_ONCE, Replicas};
 pub struct Context {
     pub client: Client,
     pub replicas: Arc<dyn Replicas>,
-    /// Grows with each process that takes over.
+    /// Increases with each process that takes over.
     pub leadership: i64,
     /// The leader election Lease, as `namespace/name`.
     pub lease: Option<String>,
-    /// Whether this process still may act.
+    /// Whether this process still holds the lease.
     pub may_act: Arc<dyn Fn() -> bool + Send + Sync>,
-    /// What time it is at the API server.
+    /// The time at the API server.
     pub now: Box<dyn Fn() -> Timestamp + Send + Sync>,
-    /// A new secret text.
+    /// Generates a random secret.
     pub secret: fn() -> String,
-    /// For clusters that name none.
+    /// The image for clusters whose spec names none.
     pub cell_image: String,
     pub meters: Arc<Meters>,
     /// The term in which this process acts on each cluster, by its uid.
@@ -105,8 +105,8 @@ impl<'a> Scope<'a> {
         Ok(())
     }
 
-    /// Many at the same time: the founders of a cell wait for each other. What fails is tried again if it is still to be done.
-    /// Returns those who did not do it.
+    /// Makes the calls concurrently, because a cell's initial members wait for each other. A failed call is planned
+    /// again if it is still needed. Returns the replicas whose call failed.
     pub(crate) async fn call(self, addresses: &Addresses, calls: &[(&ReplicaName, Call)]) -> BTreeSet<ReplicaName> {
         let asked = calls.iter().filter_map(|(replica, call)| Some((*replica, call, addresses.get(*replica)?)));
         let outcomes: Vec<_> = asked
@@ -119,7 +119,8 @@ impl<'a> Scope<'a> {
             failed.insert(replica.clone());
             tracing::warn!(%replica, %error, "admin call to a replica failed");
             if matches!(error, client::Error::Refused(cell_admin::Refusal::StaleTerm(_))) {
-                // It was silent when the term was chosen. This process holds the lease, so it takes a higher one.
+                // This replica did not respond when the term was chosen. This process holds the lease, so it takes a
+                // higher term.
                 self.terms().remove(self.uid());
             }
         }

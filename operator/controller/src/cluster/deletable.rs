@@ -1,4 +1,4 @@
-//! What there is to delete, by name: a plan may clear thousands of cells away.
+//! An index by name of the objects that can be deleted, because one plan may clean up thousands of cells.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::dereference::Found;
 use super::names::{CELL_LABEL, Names};
 
-/// An object to delete, and no other of its name.
+/// An object to delete. The UID protects another object of the same name.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Delete {
     pub(crate) kind: Kind,
@@ -20,9 +20,9 @@ pub(crate) struct Delete {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Pod,
-    /// It goes when the disruption budget of its cell lets it.
+    /// A pod that is evicted, so its cell's disruption budget applies.
     SparedPod,
-    /// Whose node does not answer: nobody waits for its end.
+    /// A pod whose node does not respond. It is deleted without a grace period.
     LostPod,
     Claim,
     Set,
@@ -41,7 +41,7 @@ pub(super) struct Deletable<'a> {
     pods: HashMap<&'a str, &'a ObjectMeta>,
     claims: HashMap<&'a str, &'a ObjectMeta>,
     sets: HashMap<&'a str, &'a ObjectMeta>,
-    /// Of several kinds.
+    /// Objects of several kinds.
     others: HashMap<&'a str, Vec<&'a Value>>,
 }
 
@@ -69,7 +69,7 @@ impl<'a> Deletable<'a> {
         delete(kind, self.names.pod(replica), &self.pods)
     }
 
-    /// All that bears the cell's name.
+    /// All objects with the cell's name.
     pub(super) fn of_cell(&self, cell: &CellName) -> Vec<Delete> {
         let name = self.names.cell(cell);
         let others = self.others.get(&*name).into_iter().flatten().filter_map(|object| {
@@ -84,7 +84,7 @@ impl<'a> Deletable<'a> {
         delete(Kind::Set, name.clone(), &self.sets).into_iter().chain(others).collect()
     }
 
-    /// What the late write of a deposed process has made again, for a cell that is forgotten.
+    /// The objects of forgotten cells that a late write of a deposed operator process has re-created.
     pub(super) fn strays(&self, is_known: impl Fn(&CellName) -> bool) -> Vec<Delete> {
         let others = self.others.values().flatten();
         let cells = others.filter_map(|object| object["metadata"]["labels"][CELL_LABEL].as_str()?.parse().ok());

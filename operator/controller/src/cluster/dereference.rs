@@ -1,4 +1,4 @@
-//! The first step: everything that Kubernetes has of one cluster.
+//! The first step: reads all Kubernetes objects of one cluster.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -21,18 +21,18 @@ use super::listing::{list, list_known, whole};
 use super::names::{Names, RETAINED_LABEL};
 use super::{asked, backend, backup_settings, key_secrets, mutual_tls, routes, stores};
 
-/// A `ChatCluster` of which one field may be unknown to this version.
+/// A `ChatCluster` that may fail to parse, for example because this version does not know a field.
 pub type Guarded = DeserializeGuard<ChatClusterObject>;
 
-/// Of an object: its uid, and what changes with every change.
+/// An object's UID and resource version.
 pub(crate) type Version = (String, String);
 
 pub(crate) fn version(object: &ObjectMeta) -> Version {
     (object.uid.clone().unwrap_or_default(), object.resource_version.clone().unwrap_or_default())
 }
 
-/// Everything beside the `ChatCluster` itself. Read one after the other, so it may never have been so at one moment: every change
-/// names what it is based on.
+/// A cluster's objects, except the `ChatCluster` itself. They are read separately and may not form a consistent
+/// snapshot, so every write names the version that it is based on.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Found {
     pub(crate) read_at: Time,
@@ -41,25 +41,26 @@ pub(crate) struct Found {
     /// The Secrets of `spec.backup` and `spec.restore` that replicas could not use, by name, each with the cause.
     pub(crate) secret_defects: BTreeMap<String, String>,
     pub(crate) backend_obstacle: Option<backend::Obstacle>,
-    /// Of the secrets that a backup does not contain.
+    /// Fingerprints of the secrets that a backup does not contain.
     pub(crate) fingerprints: BTreeMap<String, String>,
     pub(crate) key_secrets: key_secrets::KeySecrets,
     pub(crate) tls_secrets: mutual_tls::Secrets,
     pub(crate) sets: Vec<StatefulSet>,
     pub(crate) pods: Vec<Pod>,
     pub(crate) claims: Vec<PersistentVolumeClaim>,
-    /// The names of the claims of cells that have ended, which are not among those.
+    /// The names of the retained PVCs of decommissioned cells. They are not in `claims`.
     pub(crate) retained: Vec<String>,
-    /// None: an older installation does not know them.
+    /// None if the installation is too old to have this CRD.
     pub(crate) cells: Option<Vec<ChatCellObject>>,
-    /// These, the account, Services, budgets, policies, routes and the Deployment as they are, to detect drift.
+    /// The `ChatCell`s, the ServiceAccount, Services, budgets, policies, routes and the Deployment as they are, to
+    /// detect drift.
     pub(crate) others: Vec<Value>,
     pub(crate) unreadable_routes: routes::Unreadable,
     pub(crate) asked: Vec<RangeMoveObject>,
 }
 
 impl Found {
-    /// The versions of all of them that are watched.
+    /// The versions of all watched objects.
     pub(crate) fn versions(&self) -> HashSet<Version> {
         let typed = self.pods.iter().map(|pod| version(&pod.metadata));
         let typed = typed.chain(self.sets.iter().map(|set| version(&set.metadata)));
@@ -71,7 +72,7 @@ impl Found {
         typed.chain(others.map(|other| (text(&other["uid"]), text(&other["resourceVersion"])))).collect()
     }
 
-    /// Something here was owned by a `ChatCluster` that had this name before.
+    /// Whether an earlier `ChatCluster` of this name owns one of the objects.
     pub(crate) fn is_of_another(&self, uid: &str) -> bool {
         let sets = self.sets.iter().map(|set| &set.metadata);
         let kept = [self.record.as_ref().map(|map| &map.metadata), self.keys.as_ref().map(|secret| &secret.metadata)];
@@ -84,13 +85,15 @@ impl Found {
         self.record.is_some() || !self.sets.is_empty()
     }
 
-    /// A claim that an earlier `ChatCluster` of this name has retained. Cells are numbered anew, and one would mount it by its name.
+    /// A PVC that an earlier `ChatCluster` of this name has retained. Cell numbers start again, so a new cell would
+    /// mount it by its name.
     pub(crate) fn retained_by_another(&self) -> Option<&String> {
         self.retained.first().filter(|_| !self.has_begun() && self.claims.is_empty())
     }
 
-    /// A pod or claim that is about to go, where there is neither a record nor a set: it has outlived a `ChatCluster` of this name.
-    /// Taken for a cell, it would have the new ones numbered from there, and none would be the first.
+    /// A pod or PVC that is about to be deleted, while neither the cluster state nor a StatefulSet exists: it has
+    /// outlived a `ChatCluster` of this name. If it counted as a cell, new cells would be numbered after it, and none
+    /// would be the first.
     pub(crate) fn leftover(&self, names: &Names) -> Option<&ObjectMeta> {
         if self.has_begun() {
             return None;
@@ -104,7 +107,7 @@ impl Found {
     }
 }
 
-/// None if the `ChatCluster` is gone, or going: then the garbage collector does the rest.
+/// None if the `ChatCluster` is deleted or terminating. The garbage collector then removes its objects.
 pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarded, Found)>> {
     let (client, namespace, name, now) = (&scope.context.client, scope.namespace(), scope.name(), scope.now());
     let clusters: Api<Guarded> = scope.api();
@@ -190,7 +193,7 @@ async fn secret_defects(secrets: &Api<Secret>, cluster: &Guarded) -> kube::Resul
     Ok(defects)
 }
 
-/// What a pod consists of says its set.
+/// Keeps only the node name of a pod's spec. The StatefulSet has the rest.
 fn only_its_node(pod: &mut Pod) {
     pod.spec = pod.spec.take().map(|spec| PodSpec { node_name: spec.node_name, ..PodSpec::default() });
 }

@@ -1,4 +1,4 @@
-//! Whether an object is as it should be. What Kubernetes adds by itself does not count.
+//! Detects drift: whether an object differs from its desired state. Defaults that Kubernetes adds do not count.
 
 use crds::quantity::thousandths as quantity;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ pub(crate) fn is_satisfied(desired: &Value, live: &Value) -> bool {
         (Value::Array(desired), Value::Array(live)) => {
             desired.len() == live.len() && desired.iter().zip(live).all(|(desired, live)| is_satisfied(desired, live))
         }
-        // Kubernetes leaves out what is empty.
+        // Kubernetes omits empty values.
         (Value::Object(desired), Value::Null) => desired.is_empty(),
         (Value::Array(desired), Value::Null) => desired.is_empty(),
         (Value::String(desired), Value::Null) => desired.is_empty(),

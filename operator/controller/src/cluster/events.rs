@@ -16,7 +16,7 @@ use super::context::Scope;
 use super::disruptions::Disruption;
 use super::names::{MANAGER, Names};
 
-/// What Kubernetes takes as a note, in bytes.
+/// The longest note that Kubernetes accepts, in bytes.
 const NOTE_LEN_MAX: usize = 1_024;
 
 /// Status and reason of each condition, by type.

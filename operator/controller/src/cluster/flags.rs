@@ -20,7 +20,7 @@ pub(crate) fn replica_flags(spec: &ValidatedSpec, set: &CellSet) -> Vec<String> 
         format!("--cluster={}", names.0),
         format!("--cell={cell}"),
         format!("--replica={cell}-$(ORDINAL)"),
-        // A folder of its own: some file systems keep one for themselves at the root.
+        // A subdirectory, because some file systems reserve a directory at their root.
         "--data=/data/replica".to_owned(),
         format!("--client=0.0.0.0:{CLIENT_PORT}"),
         format!("--peer=0.0.0.0:{PEER_PORT}"),

@@ -1,4 +1,5 @@
-//! Whether a cell would lose its majority with one node or one zone. From pods alone: the operator may not read nodes.
+//! Whether a cell would lose its majority with one node or one zone. Only pods are used, because the operator may not
+//! read nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,16 +16,16 @@ use super::validate::ValidatedSpec;
 /// The replicas that each cell has on each node, or in each zone.
 type Places<'a> = BTreeMap<(CellName, &'a str), Vec<ReplicaName>>;
 
-/// None for cells of one, and before any pod has a node.
+/// None for cells of one replica, and before any pod has a node.
 pub(crate) fn judge(spec: &ValidatedSpec, pods: &[Pod], before: &Status) -> Option<Finding> {
     let (names, replicas) = (&spec.names, spec.desired.replicas);
     let nodes = places(names, replicas, pods, |pod| pod.spec.as_ref()?.node_name.as_deref());
-    // Kubernetes copies it from the node, since 1.35.
+    // Kubernetes copies this label from the node, since 1.35.
     let zones = places(names, replicas, pods, |pod| pod.labels().get(ZONE_LABEL).map(String::as_str));
     if replicas == ReplicaCount::One || nodes.is_empty() {
         return None;
     }
-    // A pod that is made anew has no node for a while, and mostly comes back to where its volume is.
+    // A re-created pod has no node for a while, and usually returns to the node of its volume.
     let cells = nodes.keys().map(|(cell, _)| cell).collect::<BTreeSet<_>>().len();
     let is_any_away = nodes.values().map(Vec::len).sum::<usize>() < cells * replicas.get() as usize;
     if is_any_away && let Some(still) = held(before) {
@@ -32,7 +33,7 @@ pub(crate) fn judge(spec: &ValidatedSpec, pods: &[Pod], before: &Status) -> Opti
     }
     let do_zones_count = match spec.pods.zones.len() {
         0 => zones.keys().map(|(_, zone)| zone).collect::<BTreeSet<_>>().len() > 1,
-        // Of two zones one always has the majority, and somebody wishes so.
+        // With two zones, one always has the majority, and the spec asks for that.
         wished => wished > 2 && !zones.is_empty(),
     };
     let (holds, reason, message) = match (majority(&nodes, replicas), majority(&zones, replicas)) {
@@ -52,14 +53,14 @@ pub(crate) fn judge(spec: &ValidatedSpec, pods: &[Pod], before: &Status) -> Opti
     Some(Finding::new("Fragile", holds, reason, message))
 }
 
-/// The condition as it was, if it held.
+/// The previous condition, if it was true.
 fn held(before: &Status) -> Option<Finding> {
     let was = before.conditions.iter().find(|condition| condition.type_ == "Fragile")?;
     let reason = Reason::parse(&was.reason).filter(|reason| matches!(reason, Reason::OneNode | Reason::OneZone))?;
     Some(Finding::new("Fragile", true, reason, was.message.clone()))
 }
 
-/// Of the replicas that are to stay.
+/// The nodes or zones of the replicas that stay.
 fn places<'a>(names: &Names, replicas: ReplicaCount, pods: &'a [Pod], place: fn(&Pod) -> Option<&str>) -> Places<'a> {
     let mut places = Places::new();
     for pod in pods {
@@ -71,7 +72,7 @@ fn places<'a>(names: &Names, replicas: ReplicaCount, pods: &'a [Pod], place: fn(
     places
 }
 
-/// Who shares the first place that its cell cannot lose, and how many cells have such a one.
+/// Describes the first node or zone that a cell cannot afford to lose, with the number of affected cells.
 fn majority(places: &Places<'_>, replicas: ReplicaCount) -> Option<String> {
     let mut needed = places.iter().filter(|(_, there)| there.len() > replicas.losses_survived() as usize);
     let ((_, place), there) = needed.next()?;

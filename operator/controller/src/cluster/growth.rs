@@ -1,6 +1,8 @@
-//! Which volumes are to grow: those that are smaller than wished, and all of a cell when one of them fills up. Pure.
+//! Chooses the volumes to expand: those that are smaller than the spec, and all of a cell's volumes when one fills up.
+//! Pure.
 //!
-//! A size follows from what is used, never from the size before: so a volume that takes its time to grow is not asked again and again.
+//! The new size follows from the used space, never from the previous size, so a slow expansion is not requested again
+//! and again.
 
 use std::collections::BTreeMap;
 
@@ -20,29 +22,30 @@ const GIB: u64 = 1 << 30;
 /// `sizeMax` as a multiple of `size`, unless it is given.
 const TIMES_MAX: u64 = 10;
 
-/// A volume grows when so much of it is used, to twice that: some providers let it grow only a few times a day.
+/// A volume that is this full grows to twice the used space, because some providers allow only a few expansions a day.
 const FULL_PERCENT: u64 = 75;
 
-/// A claim that is to ask for a larger volume.
+/// The expansion of one PVC.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Growth {
     pub(crate) claim: String,
     pub(crate) uid: String,
-    /// Empty: the cluster's default.
+    /// Empty for the cluster's default StorageClass.
     pub(crate) class: String,
     pub(crate) from: String,
     pub(crate) to: String,
     pub(crate) cause: Cause,
 }
 
-/// Why it is to grow.
+/// Why a volume is expanded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
     Wished,
     FillsUp,
 }
 
-/// A StatefulSet makes volumes of the first size for ever, also for a replica that has to hold as much as the others of its cell.
+/// A StatefulSet always creates volumes of the original size, even for a replica that must hold as much as the others
+/// of its cell.
 pub(crate) fn growths(
     names: &Names,
     pods: &Pods,
@@ -77,7 +80,8 @@ pub(crate) fn growths(
     growths
 }
 
-/// None if a volume of this size has room, or is a folder on a larger disk: then no claim changes how much there is.
+/// The size that a volume needs. None if it has room, or if it is a directory on a larger disk, whose space no PVC
+/// changes.
 fn needed(Space { used_bytes, size_bytes }: Space, size: u64) -> Option<u64> {
     let unit = if used_bytes < GIB { MIB } else { GIB };
     let fills_up = size_bytes <= size && used_bytes >= size / 100 * FULL_PERCENT;
@@ -86,7 +90,7 @@ fn needed(Space { used_bytes, size_bytes }: Space, size: u64) -> Option<u64> {
 
 fn growth(claim: &PersistentVolumeClaim, to: u64, cause: Cause) -> Option<Growth> {
     let is_going = claim.metadata.deletion_timestamp.is_some();
-    // Kubernetes refuses to change one that has no volume yet.
+    // Kubernetes refuses to change a PVC that has no volume yet.
     let is_pending = claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"));
     let from = asked(claim)?;
     if bytes(from)? >= to || is_going || is_pending {

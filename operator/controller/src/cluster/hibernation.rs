@@ -32,11 +32,11 @@ const WAKING_MAX: SignedDuration = SignedDuration::from_mins(5);
 
 const ASLEEP: &str = "the cluster is hibernated: set spec.hibernate to false first";
 
-/// How far a cluster is on its way into hibernation.
+/// A cluster's progress into hibernation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum State {
     Off,
-    /// The cluster is managed as usual until what the text names is over.
+    /// The cluster is managed as usual until the work that the text names has finished.
     Pending(String),
     Stopping,
     Stopped,
@@ -57,11 +57,11 @@ pub(crate) fn is_requested(scope: Scope<'_>) -> bool {
 #[derive(Clone, Copy)]
 pub(crate) struct Work<'a> {
     pub(crate) actions: &'a [Action],
-    /// The status of each of [`Found::asked`].
+    /// The status of each of [`ClusterObjects::range_moves`].
     pub(crate) range_moves: &'a [range_move::Status],
 }
 
-/// For a cluster whose hibernation is requested.
+/// The state of a cluster whose hibernation is requested.
 pub(crate) fn decide(
     spec: &ValidatedSpec,
     found: &Found,
@@ -139,7 +139,7 @@ pub(crate) fn hold_moves(asked: &[RangeMoveObject], statuses: &mut [range_move::
     }
 }
 
-/// A request for a restore is refused and not kept: while the cluster wakes up, a healthy cell looks like a lost one.
+/// A request for a restore is refused and not kept: while the cluster wakes up, a healthy cell seems to be lost.
 pub(crate) fn refuse_restores(task: Task) -> Option<Task> {
     match task {
         Task::Check { cell, .. } => Some(Task::Check { cell, order: Err(ASLEEP.to_owned()) }),

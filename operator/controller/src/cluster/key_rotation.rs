@@ -27,7 +27,7 @@ const TOKEN_KEY: &str = "token-key";
 /// Twice as long as a kubelet needs to deliver a Secret without being prompted.
 const DELIVERY_S_MAX: u64 = 180;
 
-/// Replicas that a message names.
+/// The most replicas that a message names.
 const NAMED_MAX: usize = 3;
 
 /// The next step of both rotations.

@@ -1,13 +1,14 @@
-//! All objects of one kind in a namespace, page by page.
+//! Lists all objects of one kind in a namespace, page by page.
 
 use kube::api::ListParams;
 use kube::{Api, Client};
 
-/// Objects of one answer. A cluster of thousands of cells has tens of thousands, and a whole pod takes a hundred times what is kept
-/// of it.
+/// The page size. A cluster of thousands of cells has tens of thousands of objects, and a whole pod takes a hundred
+/// times the memory of the part that is kept.
 const PAGE: u32 = 500;
 
-/// None if the API server has no such kind: Helm does not add new ones to an older installation, and chat goes on without.
+/// None if the API server does not have this kind. Helm adds no new CRDs to an older installation, and the cluster
+/// works without them.
 pub(super) async fn list_known<K: Listed>(
     client: &Client,
     namespace: &str,
@@ -36,7 +37,7 @@ impl<K> Listed for K where
 {
 }
 
-/// Page by page; of each object `cut` takes away what nobody asks for.
+/// Lists page by page. `trim` removes the unneeded parts of each object.
 pub(super) async fn list<K: Listed>(
     client: &Client,
     namespace: &str,
@@ -48,7 +49,7 @@ pub(super) async fn list<K: Listed>(
     loop {
         let page = api.list(&which).await?;
         all.extend(page.items.into_iter().map(|mut item| {
-            // Who set which field is long.
+            // The managed fields are large.
             item.meta_mut().managed_fields = None;
             cut(&mut item);
             item

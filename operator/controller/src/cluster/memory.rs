@@ -1,7 +1,8 @@
-//! What Kubernetes had of each cluster when it was read last, so that looking at a quiet one costs the API server nothing.
+//! Caches each cluster's objects as they were last read, so that reconciling an idle cluster costs the API server
+//! nothing.
 //!
-//! It is good for doing nothing, and for that only: a look that finds something to do begins anew with what there is now. So
-//! news that come late or get lost delay a step, and never make a wrong one.
+//! The cache is used only to decide that nothing needs doing. A reconciliation that finds work starts again with
+//! current objects. So a late or lost watch event delays a step, but never causes a wrong one.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard};
@@ -13,10 +14,11 @@ use kube::{Resource, ResourceExt};
 use super::dereference::{Found, Guarded, Version, version};
 use super::notes::Notebook;
 
-/// Then a quiet cluster is read anew: Secrets and ConfigMaps are not watched, and news of a deletion can get lost.
+/// After this time an idle cluster is read again, because Secrets and ConfigMaps are not watched, and a deletion event
+/// can get lost.
 pub const KNOWN_FOR: SignedDuration = SignedDuration::from_mins(10);
 
-/// Of all clusters, by namespace and name.
+/// The cached objects of all clusters, by namespace and name.
 #[derive(Default)]
 pub struct Memory {
     clusters: Mutex<HashMap<(String, String), Known>>,
@@ -24,13 +26,13 @@ pub struct Memory {
 }
 
 enum Known {
-    /// It is being read or looked at. Of these objects news came meanwhile.
+    /// The cluster is being read or reconciled. Watch events for these versions arrived in the meantime.
     Reading(Vec<Version>),
     Found {
-        /// Of the `ChatCluster`.
+        /// The version of the `ChatCluster`.
         cluster: Version,
         versions: HashSet<Version>,
-        /// As JSON, which takes a fifth of the memory.
+        /// The objects as JSON, which takes a fifth of the memory.
         text: Box<[u8]>,
     },
 }
@@ -40,7 +42,8 @@ impl Memory {
         self.clusters.lock().expect("no panic happens under this lock")
     }
 
-    /// Takes news of an object of a cluster. False if they are known: most are of what the operator did itself.
+    /// Handles a watch event for one of a cluster's objects. False if the version is cached, as it is for most of the
+    /// operator's own writes.
     pub fn heard(&self, namespace: &str, cluster: &str, object: &ObjectMeta) -> bool {
         let (mut clusters, key) = (self.clusters(), (namespace.to_owned(), cluster.to_owned()));
         match clusters.get_mut(&key) {
@@ -57,7 +60,7 @@ impl Memory {
         }
     }
 
-    /// What there was, if nothing is known to have changed since.
+    /// The cached objects, if no change is known since they were read.
     pub(super) fn recall(&self, cluster: &Guarded, now: Timestamp) -> Option<Found> {
         let before = self.clusters().insert(key(cluster), Known::Reading(Vec::new()))?;
         let Known::Found { cluster: seen, text, .. } = before else { return None };
@@ -65,12 +68,12 @@ impl Memory {
         (seen == version(cluster.meta()) && now.duration_since(found.read_at.0) < KNOWN_FOR).then_some(found)
     }
 
-    /// Everything is about to be read.
+    /// Call it before a cluster's objects are read.
     pub(super) fn begin(&self, cluster: &Guarded) {
         self.clusters().insert(key(cluster), Known::Reading(Vec::new()));
     }
 
-    /// Keeps what was found, unless there is news of it.
+    /// Caches the objects, unless a watch event has reported another version in the meantime.
     pub(super) fn keep(&self, cluster: &Guarded, found: &Found) {
         // No watch reports that a kind was installed or permitted.
         if found.unreadable_routes.message().is_some() {
@@ -85,7 +88,7 @@ impl Memory {
         }
     }
 
-    /// There is no such cluster any more.
+    /// Removes a cluster from the cache.
     pub(super) fn forget(&self, cluster: &Guarded) {
         self.clusters().remove(&key(cluster));
     }

@@ -1,10 +1,10 @@
 //! Reconciles a `ChatCluster` in five steps, each with a file of its name:
 //!
 //! 1. `dereference` reads the cluster's objects from the API server.
-//! 2. `validate` fills in the defaults and checks that the cluster can be managed. `survey` then asks its replicas.
+//! 2. `validate` fills in the defaults and checks that the cluster can be managed. `survey` then polls its replicas.
 //! 3. `build` runs the planner and computes the changes, without I/O.
-//! 4. `apply` writes the changes and calls the replicas. Before that, `orders` handles a request for a restore,
-//!    and `admission` drops each restart whose new pod would be refused. After it, `pod_metadata` labels the pods.
+//! 4. `apply` writes the changes and calls the replicas. Before that, `orders` handles a request for a restore, and
+//!    `admission` drops each restart whose new pod would be refused. After it, `pod_metadata` labels the pods.
 //! 5. `update_status` reports the result.
 //!
 //! Most reconciliations find nothing to do. `check_cached` establishes that from the cached objects, without reading
@@ -91,13 +91,14 @@ use validate::{Halt, Paused};
 
 use crate::traces::{compute, step};
 
-/// While something is to do.
+/// The requeue interval while there is work to do.
 const PACE_BUSY: Duration = Duration::from_millis(300);
 
-/// While there is only something to wait for: what Kubernetes does is noticed at once, what cells do by looking.
+/// The requeue interval while the plan only waits. Watches report changes in Kubernetes at once, but cells must be
+/// polled.
 const PACE_WAITING: Duration = Duration::from_secs(1);
 
-/// When nothing is. Changes of objects are noticed at once, those inside cells by looking.
+/// The requeue interval of a converged cluster, at which its cells are polled.
 const PACE_CALM: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]

@@ -1,5 +1,5 @@
-//! Names and labels of everything that belongs to a `ChatCluster`. They follow from its own name, so a repeated step finds what
-//! an earlier one has made.
+//! Names and labels of everything that belongs to a `ChatCluster`. They follow from its own name, so a repeated step
+//! finds the objects of an earlier one.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +8,27 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use operator_adapter::number_of;
 
-/// Who owns the fields that the operator sets.
+/// The field manager of the fields that the operator sets.
 pub(crate) const MANAGER: &str = "chatcells-operator";
 
 pub(crate) const NAME_LABEL: &str = "app.kubernetes.io/name";
-/// Names the `ChatCluster` of everything that belongs to one.
+/// Names the `ChatCluster` that an object belongs to.
 pub const CLUSTER_LABEL: &str = "chatcells.dev/cluster";
 pub(crate) const CELL_LABEL: &str = "chatcells.dev/cell";
-/// Of the gateways' pods and other objects, which have no cell.
+/// Marks the gateways' pods and other objects, which have no cell.
 pub(crate) const GATEWAY_LABEL: &str = "chatcells.dev/gateway";
-/// Of a replica's pod: `leader` or `follower`.
+/// The role of a replica's pod: `leader` or `follower`.
 pub(crate) const ROLE_LABEL: &str = "chatcells.dev/role";
-/// Of pods that were told which one their cell is; absent on those of a cell that was never recovered.
+/// The incarnation that a pod was started with. Absent in a cell that was never recovered.
 pub(crate) const INCARNATION_LABEL: &str = "chatcells.dev/incarnation";
-/// Of claims that are kept after their cell has ended: they are people's business now.
+/// Marks PVCs that are kept after their cell was decommissioned. The operator does not manage them.
 pub(crate) const RETAINED_LABEL: &str = "chatcells.dev/retained";
 
-/// No cell has so many pods, even if somebody has scaled its StatefulSet. Each would take the operator's memory.
+/// Caps the pods that count for one cell, even if its StatefulSet was scaled manually. Each would take memory in the
+/// operator.
 pub(crate) const PODS_MAX: u32 = 100;
 
-/// Of one `ChatCluster`.
+/// The object names of one `ChatCluster`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Names(pub(crate) String);
 
@@ -46,12 +47,12 @@ impl Names {
         format!("{}.{}.{namespace}.svc", self.pod(replica), self.cell(cell))
     }
 
-    /// The claim of a replica's volume.
+    /// The PVC of a replica.
     pub(crate) fn claim(&self, replica: &ReplicaName) -> String {
         format!("data-{}", self.pod(replica))
     }
 
-    /// The ServiceAccount of all pods, which has no rights.
+    /// The ServiceAccount of all pods, which has no RBAC permissions.
     pub(crate) fn account(&self) -> String {
         format!("{}-replicas", self.0)
     }
@@ -66,17 +67,18 @@ impl Names {
         format!("{}-gateway", self.0)
     }
 
-    /// What the operator remembers; lives as long as the volumes.
+    /// The cluster-state ConfigMap, which is kept as long as the volumes.
     pub(crate) fn record(&self) -> String {
         format!("{}-cells", self.0)
     }
 
-    /// The Secret with the token between processes and the key of users' tokens; lives as long as the volumes.
+    /// The Secret with the peer token and the key of user tokens, which is kept as long as the volumes.
     pub(crate) fn keys(&self) -> String {
         format!("{}-keys", self.0)
     }
 
-    /// None for what is not called like a replica: copies that people make of pods and claims keep the labels.
+    /// None unless the name is that of a replica's pod. Manual copies of pods and PVCs keep the labels, so those are
+    /// not enough.
     pub(crate) fn replica(&self, pod: &str) -> Option<ReplicaName> {
         let replica: ReplicaName = pod.strip_prefix(&self.0)?.strip_prefix('-')?.parse().ok()?;
         number_of(&replica.cell()?)?;

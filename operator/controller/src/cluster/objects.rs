@@ -30,7 +30,7 @@ pub(crate) const CLIENT_PORT: u16 = 8080;
 pub(crate) const PEER_PORT: u16 = 7000;
 pub(crate) const METRICS_PORT: u16 = 9090;
 
-/// A cell's StatefulSet in figures.
+/// The parameters of a cell's StatefulSet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CellSet {
     pub(crate) cell: CellName,
@@ -40,7 +40,7 @@ pub(crate) struct CellSet {
     pub(crate) recovery: Option<Recovery>,
 }
 
-/// Where the others find a replica. Short: the pods' own search path makes it whole.
+/// A replica's address for its peers. The pods' DNS search path completes the short name.
 pub(crate) fn peer_address(names: &Names, cell: &CellName, ordinal: u32) -> String {
     let replica = ReplicaName::in_cell(cell, ordinal);
     format!("{replica}={}.{}:{PEER_PORT}", names.pod(&replica), names.cell(cell))
@@ -135,8 +135,8 @@ fn claim_template(spec: &ValidatedSpec, cell: &CellName) -> PersistentVolumeClai
     }
 }
 
-/// For the cluster-state ConfigMap and the keys Secret. They have no owner, unless the volumes are deleted with the
-/// `ChatCluster`.
+/// The metadata of the cluster-state ConfigMap and the keys Secret. They have no owner, unless the volumes are deleted
+/// with the `ChatCluster`.
 pub(crate) fn state_metadata(spec: &ValidatedSpec, name: String) -> ObjectMeta {
     let owners = if spec.when_deleted == WhenDeleted::Delete { vec![spec.owner.clone()] } else { Vec::new() };
     ObjectMeta { owner_references: Some(owners), ..cluster_metadata(spec, name) }

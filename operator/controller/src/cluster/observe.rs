@@ -1,4 +1,4 @@
-//! One look at a cluster in the planner's terms: from Kubernetes what there is, from the replicas what they say.
+//! Builds the planner's observed state from the Kubernetes objects and the replicas' statuses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,13 +18,13 @@ use super::pod::CONTAINER;
 use super::record::Record;
 use super::sidecars;
 
-/// Kubernetes writes here by which template a pod was made.
+/// Kubernetes labels each pod with the revision of its template.
 const REVISION_LABEL: &str = "controller-revision-hash";
 
 /// An administrator who deletes a PVC and then its pod has done both by now. Only a pod that stays is the planner's concern.
 const DELETION_GRACE: Duration = Duration::from_secs(5);
 
-/// What time it is, and how long a volume may be out of reach.
+/// The current time, and how long a volume may be unreachable.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Patience {
     pub(crate) now: Timestamp,
@@ -53,7 +53,7 @@ pub(crate) fn observe(
     let pods: BTreeSet<&str> = found.pods.iter().filter_map(|pod| pod.metadata.name.as_deref()).collect();
     look.volumes_unreadable.extend(found.claims.iter().filter_map(|claim| {
         let replica = names.replica_of_claim(claim.metadata.name.as_deref()?)?;
-        // No new pod starts on a claim that is deleted.
+        // No new pod starts on a PVC that is being deleted.
         let is_given_up = claim.metadata.deletion_timestamp.is_some() && !pods.contains(&*names.pod(&replica));
         (is_unmade(claim) || is_given_up).then_some(replica)
     }));
@@ -61,18 +61,18 @@ pub(crate) fn observe(
     let staying: BTreeSet<&str> = staying.filter_map(|claim| claim.metadata.name.as_deref()).collect();
     let overdue = found.claims.iter().filter(|claim| is_deleted_for(&claim.metadata, DELETION_GRACE, patience.now));
     let overdue: BTreeSet<&str> = overdue.filter_map(|claim| claim.metadata.name.as_deref()).collect();
-    // A cell is known until nothing is left of it, also while it has no pods.
+    // A cell stays known until nothing is left of it, even while it has no pods.
     let known = record.known.iter().cloned().chain(found.sets.iter().filter_map(cell_of));
     look.processes.extend(known.map(|cell| (ReplicaName::in_cell(&cell, 0), Process::Absent)));
     let sets: BTreeMap<CellName, &StatefulSet> =
         found.sets.iter().filter_map(|set| Some((cell_of(set)?, set))).collect();
     for (cell, set) in &sets {
         for ordinal in 0..pods_of(set) {
-            // Kubernetes makes the pod by itself.
+            // Kubernetes creates the pod by itself.
             look.processes.insert(ReplicaName::in_cell(cell, ordinal), Process::BackingOff);
         }
     }
-    // Kubernetes sees new templates one by one. Meanwhile the other cells would pass for canaries that have lived.
+    // Kubernetes observes new templates one by one. In the meantime, the other cells would count as healthy canaries.
     let are_all_seen = found.sets.iter().all(is_up_to_date);
     for pod in &found.pods {
         let Some(replica) = pod.metadata.name.as_deref().and_then(|name| names.replica(name)) else { continue };
@@ -82,7 +82,7 @@ pub(crate) fn observe(
         if is_outdated && are_all_seen {
             look.outdated.insert(replica.clone());
         }
-        // A pod that is made before Kubernetes has seen the newest template would not know either.
+        // A pod that is created before Kubernetes has observed the newest template would have the old incarnation too.
         if set.is_some_and(|set| is_up_to_date(set)) {
             look.started_as.insert(replica.clone(), started_as(pod));
         }
@@ -101,7 +101,7 @@ pub(crate) fn observe(
         if pod.metadata.deletion_timestamp.is_some() {
             look.ending.insert(replica.clone());
         }
-        // It counts when a newer wish may be what mends it.
+        // A hanging pod counts as not running if a newer spec may fix it.
         let may_hang = is_outdated && has_not_started(pod) && !look.statuses.contains_key(&replica);
         let runs = !may_hang && !does_not_run(pod, is_outdated);
         look.processes.insert(replica, if runs { Process::Running } else { Process::BackingOff });
@@ -113,7 +113,7 @@ pub(crate) fn observe(
     observed
 }
 
-/// No volume is bound to the claim yet, and it asks for an empty one.
+/// Whether the PVC has no volume yet, and requests an empty one.
 fn is_unmade(claim: &PersistentVolumeClaim) -> bool {
     let has_source = (claim.spec.as_ref())
         .is_some_and(|spec| spec.volume_name.is_some() || spec.data_source.is_some() || spec.data_source_ref.is_some());
@@ -124,7 +124,7 @@ pub(crate) fn cell_of(set: &StatefulSet) -> Option<CellName> {
     set.metadata.labels.as_ref()?.get(CELL_LABEL)?.parse().ok()
 }
 
-/// Its pods are told of a recovery.
+/// Whether the StatefulSet starts its pods with the flags of a recovery.
 pub(crate) fn is_recovered(set: &StatefulSet) -> bool {
     let labels = set.spec.as_ref().and_then(|spec| spec.template.metadata.as_ref()?.labels.as_ref());
     labels.is_some_and(|labels| labels.contains_key(INCARNATION_LABEL))
@@ -135,7 +135,7 @@ pub(crate) fn pods_of(set: &StatefulSet) -> u32 {
     u32::try_from(replicas).unwrap_or_default().min(PODS_MAX)
 }
 
-/// Kubernetes has seen the newest template.
+/// Whether Kubernetes has observed the newest template.
 pub(crate) fn is_up_to_date(set: &StatefulSet) -> bool {
     set.status.as_ref().is_some_and(|status| status.observed_generation == set.metadata.generation)
 }
@@ -146,47 +146,50 @@ fn is_outdated(pod: &Pod, set: &StatefulSet) -> bool {
     is_up_to_date(set) && pod.metadata.deletion_timestamp.is_none() && revision != status.update_revision.as_ref()
 }
 
-/// The incarnation that a pod's process was told.
+/// The incarnation that a pod's process was started with.
 fn started_as(pod: &Pod) -> Incarnation {
     let told = pod.metadata.labels.as_ref().and_then(|labels| labels.get(INCARNATION_LABEL)?.parse().ok());
     told.map_or(Incarnation::FIRST, Incarnation::new)
 }
 
-/// Why no node takes a pod, in the scheduler's words: none has room, or each has another replica already and they must not share one.
+/// The scheduler's message for an unschedulable pod: no node has room, or each already has another replica and sharing
+/// is not allowed.
 fn unplaced(pod: &Pod) -> Option<&str> {
     let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
     let refused = conditions.find(|condition| condition.type_ == "PodScheduled" && condition.status == "False")?;
     Some(refused.message.as_deref().unwrap_or("the scheduler gave no reason"))
 }
 
-/// As Kubernetes says: no node takes it, there is no such image, or it ends again and again. A silent one may be well. One that is
-/// being made may wait for ever, for a Secret that does not exist: that counts when a newer wish may be what mends it.
+/// Whether Kubernetes reports that the pod is unschedulable, has no image, or keeps exiting. A pod that is merely
+/// unresponsive may be healthy. One that is being created may wait forever for a missing Secret, which counts only if a
+/// newer spec may fix it.
 fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
     let Some(status) = &pod.status else { return false };
-    // What else is in the pod may fail while the replica votes.
+    // Other containers may fail while the replica votes.
     let containers = status.container_statuses.iter().flatten().filter(|container| container.name == CONTAINER);
     let mut waits = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     let is_being_made = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
     unplaced(pod).is_some() || waits.any(|reason| is_outdated || !is_being_made(reason))
 }
 
-/// It has answered no probe, as far as its kubelet has told: that may be a second or two behind.
+/// Whether the replica has answered no probe yet. The kubelet's report may be a second or two behind.
 fn has_not_started(pod: &Pod) -> bool {
     let mut containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
     containers.any(|container| container.name == CONTAINER && container.started == Some(false))
 }
 
-/// Why a process that was started anew has given up too, out of the end of its log. One that was killed has said nothing.
+/// The error at the end of the log of a process that has exited again after a restart. A killed process leaves none.
 pub(crate) fn last_words(pod: &Pod) -> Option<&str> {
     let container = pod.status.as_ref()?.container_statuses.iter().flatten().find(|one| one.name == CONTAINER)?;
     let state = container.state.as_ref().filter(|state| state.running.is_none() && container.restart_count > 0)?;
     let ended = state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
-    // With a small letter where it does not understand its flags.
+    // The prefix is lower-case for an error in the flags.
     let mut lines = ended.message.as_deref()?.lines().rev();
     lines.find_map(|line| line.strip_prefix("Error: ").or_else(|| line.strip_prefix("error: ")))
 }
 
-/// It was to end long ago: nobody on its node says that it has. A pod that only finds no node keeps its volume.
+/// Whether the pod has been terminating for too long without confirmation from its node. A pod that is merely
+/// unschedulable keeps its volume.
 fn is_lost(pod: &Pod, patience: Patience) -> bool {
     is_deleted_for(&pod.metadata, patience.replace_after, patience.now)
 }

@@ -1,8 +1,8 @@
 //! Turns requests for a restore into the stored order that the planner carries out.
 //!
 //! An administrator sets `spec.restore` or `spec.recovery` of a `ChatCell`. The operator checks the request once,
-//! responds in the status, and removes it: whoever accepted a loss meant the cell as it was then, not at its next
-//! outage. The order for a whole cluster follows from the `ChatCluster`'s `spec.restore`.
+//! responds in the status, and removes it, because the administrator accepted a loss for the cell as it was then, not
+//! for its next outage. The order for a whole cluster follows from the `ChatCluster`'s `spec.restore`.
 //!
 //! [`next_task`] is pure and part of the build step. [`perform`] comes before the apply step.
 
@@ -30,7 +30,7 @@ use super::dereference::Found;
 use super::record::{Record, RequestId};
 use super::survey::Addresses;
 
-/// At most one for each reconciliation. `cell` is a position in [`Found::cells`].
+/// A reconciliation has at most one task. `cell` is a position in [`ClusterObjects::cells`].
 pub(crate) enum Task {
     /// A new request, or the reason why it is invalid.
     Check {
@@ -69,7 +69,7 @@ pub(crate) fn next_task(
 ) -> Option<Task> {
     let cells = found.cells.iter().flatten().enumerate();
     let tasks = cells.filter_map(|(position, cell)| task_of_cell(position, cell, observed, record));
-    // A request gets its response before another one can replace it in the record, or it would look new again.
+    // A request gets its response before another one can replace it in the cluster state, or it would seem new again.
     if let Some(task) = tasks.min_by_key(|task| matches!(task, Task::Check { .. })) {
         return Some(task);
     }
@@ -131,7 +131,7 @@ fn order_of_recovery(
     Some(restore::order_of_recover(observed, cell, &recovery::Order { from, empty, without }))
 }
 
-/// `found` then has the `ChatCell`s as they were written.
+/// Performs the plan's task. `existing` then has the `ChatCell`s as they were written.
 pub(crate) async fn perform(
     scope: Scope<'_>,
     plan: &Plan,

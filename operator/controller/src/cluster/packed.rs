@@ -1,5 +1,5 @@
-//! The founders of thousands of cells in few bytes. All that a record says changes together, so it stays one ConfigMap, and
-//! Kubernetes takes 1 MiB in one.
+//! A compact encoding of the bootstrap records of thousands of cells. The cluster state must change atomically, so it
+//! stays in one ConfigMap, which Kubernetes limits to 1 MiB.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,22 @@ use serde::{Deserialize, Serialize};
 
 use super::record::Record;
 
-/// The records of so many cells are written in words, for people who look.
+/// Up to this many cells, the records are stored as readable text.
 pub(crate) const IN_WORDS_MAX: usize = 1_000;
 
-/// What is written of a cell that is like most: founded with nothing, by replicas that are called as always.
+/// The packed form of a typical cell: one that was bootstrapped without ranges, by replicas with the usual names.
 #[derive(Serialize, Deserialize)]
 struct Packed {
     number: u32,
     known: bool,
     founded: bool,
     ended: bool,
-    /// Of the founders, in their order.
+    /// The volumes of the initial members, in order.
     volumes: Vec<[u8; 16]>,
 }
 
-/// Takes out of a record what can be packed: of which cluster, and the bytes. None if there are few cells.
+/// Removes the packable cells from the cluster state, and returns the cluster ID and the bytes. None if there are few
+/// cells.
 pub(crate) fn pack(record: &mut Record) -> Option<(ClusterId, Vec<u8>)> {
     let cluster = record.founders.values().next()?.cluster.clone();
     if record.founders.len() <= IN_WORDS_MAX {
@@ -34,7 +35,7 @@ pub(crate) fn pack(record: &mut Record) -> Option<(ClusterId, Vec<u8>)> {
     let mut all = Vec::with_capacity(founders.len());
     for (cell, founding) in founders {
         let volumes: Vec<VolumeId> = founding.founders.values().copied().collect();
-        // Only what comes back exactly as it was.
+        // Only a record that unpacks to exactly the same value is packed.
         match number_of(&cell).filter(|number| founded_by(&cluster, *number, &volumes).as_ref() == Some(&founding)) {
             None => drop(record.founders.insert(cell, founding)),
             Some(number) => all.push(Packed {
@@ -49,7 +50,7 @@ pub(crate) fn pack(record: &mut Record) -> Option<(ClusterId, Vec<u8>)> {
     Some((cluster, postcard::to_stdvec(&all).expect("numbers and bytes can be written")))
 }
 
-/// Puts back what [`pack`] has taken out. The error says in words what is wrong.
+/// Restores the cells that [`pack`] has removed. The error is a readable message.
 pub(crate) fn unpack(record: &mut Record, cluster: &ClusterId, bytes: &[u8]) -> Result<(), String> {
     let (all, rest): (Vec<Packed>, _) = postcard::take_from_bytes(bytes).map_err(|error| error.to_string())?;
     if !rest.is_empty() {
@@ -70,7 +71,7 @@ pub(crate) fn unpack(record: &mut Record, cluster: &ClusterId, bytes: &[u8]) -> 
     Ok(())
 }
 
-/// None if no cell has so many replicas.
+/// The bootstrap record of a typical cell. None if no cell can have this many replicas.
 fn founded_by(cluster: &ClusterId, number: u32, volumes: &[VolumeId]) -> Option<FoundingRecord> {
     let cell: CellName = format!("c{number}").parse().expect("a letter and digits are a valid name");
     let voters = ReplicaCount::try_from(u32::try_from(volumes.len()).ok()?).ok()?;

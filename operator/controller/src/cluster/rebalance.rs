@@ -1,14 +1,15 @@
-//! Evening out the load once, for a person who asks for it by an annotation: `balance: manual` never does it by itself.
+//! Runs one rebalance when an administrator requests it with an annotation. With `balance: manual`, nothing else starts
+//! one.
 
 use std::collections::BTreeMap;
 
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use operator_plan::{Desired, Observed, rebalance};
 
-/// An object has room for so many.
+/// The size of an object is limited.
 const STEPS_MAX: usize = 100;
 
-/// How far it is; none if nobody asks. Each new value of the annotation asks anew.
+/// The status of the requested rebalance. None without a request. Each new value of the annotation is a new request.
 pub(crate) fn follow(
     annotations: &BTreeMap<String, String>,
     before: Option<&Rebalance>,
@@ -21,7 +22,8 @@ pub(crate) fn follow(
         return Some(over.clone());
     }
     let next = rebalance(desired, observed);
-    // The steps change with the load all the time: people are told the first ones, and the conditions say what happens now.
+    // The steps change with the load all the time, so the status keeps the first ones, and the conditions report the
+    // current activity.
     let steps = match earlier {
         Some(earlier) => earlier.steps.clone(),
         None => next.iter().take(STEPS_MAX).map(ToString::to_string).collect(),

@@ -1,7 +1,8 @@
-//! What the operator must not forget of a cluster: who founded each cell, which have ended, and the next cell's number.
+//! The cluster state that the operator must not lose: each cell's initial members, the decommissioned cells, and the
+//! next cell number.
 //!
-//! One ConfigMap, written with the version that was read. It has no owner, so it lives as long as the volumes do, also when a
-//! `ChatCluster` is deleted and applied again.
+//! It is one ConfigMap, written with the resource version that was read. It has no owner, so it is kept as long as the
+//! volumes, even if a `ChatCluster` is deleted and applied again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,7 @@ use super::observe::{cell_of, is_recovered};
 use super::packed;
 
 const NEXT_CELL: &str = "nextCell";
-/// Where a process that starts finds other cells; also read by the pods.
+/// The addresses at which a starting process finds other cells. The pods read this key too.
 pub(crate) const SEEDS: &str = "seeds";
 const KNOWN: &str = ".known";
 const FOUNDED: &str = ".founded";
@@ -28,24 +29,26 @@ const RECOVERY: &str = ".recovery";
 /// These two exist only once a restore was ordered, because release 0.1.0 rejects them.
 const RESTORE: &str = "restore";
 const REQUEST: &str = "restoreRequest";
-/// Of many cells, as bytes.
+/// The binary key that holds the packed cells of a large cluster.
 const PACKED: &str = "cells";
-/// Whose cells the packed ones are. An operator that does not know them stumbles here, and touches nothing.
+/// The cluster ID of the packed cells. An operator that does not know packing fails on this key, and changes nothing.
 const CLUSTER: &str = "cluster";
 
-/// After a loss of the record: more than cells can have ended after the newest that is there. Their names are not to be used again.
+/// The cell numbers that are skipped after the ConfigMap was lost. No more cells than this can have been decommissioned
+/// above the newest existing one, and their names must not be reused.
 const NAMES_SKIPPED: u32 = 1_000;
 
-/// In the planner's terms.
+/// The content of the cluster-state ConfigMap, in the planner's types.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(crate) next_cell: u32,
-    /// Cells that were begun and are not forgotten, also if there is nothing of them yet: a crash may come in between.
+    /// Cells that were started and are not forgotten, even if they have no objects yet, because the operator may crash
+    /// in between.
     pub(crate) known: BTreeSet<CellName>,
     pub(crate) founders: BTreeMap<CellName, FoundingRecord>,
     pub(crate) founded: BTreeSet<CellName>,
     pub(crate) ended: BTreeSet<CellName>,
-    /// Cells that went on without most of their volumes.
+    /// Cells that continued without most of their volumes.
     pub(crate) recoveries: BTreeMap<CellName, Recovery>,
     /// The newest restore.
     pub(crate) restore: Option<Restore>,
@@ -74,11 +77,11 @@ pub struct Damaged {
     why: String,
 }
 
-/// In a ConfigMap's terms: texts and bytes.
+/// The `data` and `binaryData` of a ConfigMap.
 pub(crate) type Written = (BTreeMap<String, String>, BTreeMap<String, ByteString>);
 
 impl Record {
-    /// No ConfigMap: nothing was ever begun.
+    /// Without a ConfigMap, the cluster is new.
     pub(crate) fn read(map: Option<&ConfigMap>) -> Result<Self, Damaged> {
         let mut record = Self::default();
         let bytes = map.and_then(|map| map.binary_data.as_ref());
@@ -116,8 +119,9 @@ impl Record {
         Ok(record)
     }
 
-    /// For a ConfigMap of this name that was deleted while there are cells: no pod starts without one. All count as founded,
-    /// so that none is founded twice. Nobody can say from which volume one was recovered.
+    /// Rebuilds the state after the ConfigMap `name` was deleted while cells exist, because no pod starts without it.
+    /// All cells count as bootstrapped, so that none is bootstrapped twice. The volume that a cell was recovered from
+    /// cannot be reconstructed.
     pub(crate) fn after_loss(name: &str, sets: &[StatefulSet]) -> Result<Self, Damaged> {
         if sets.iter().any(is_recovered) {
             return Err(Damaged {
@@ -129,13 +133,14 @@ impl Record {
         Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, founded: known.clone(), known, ..Self::default() })
     }
 
-    /// Its name was given out, and nothing is on record of it. Older operators noted a founding of cells that were not known.
+    /// Whether the name was used before, but the cell has no record. Older operators recorded the bootstrap of cells
+    /// without listing them in `known`.
     pub(crate) fn has_forgotten(&self, cell: &CellName) -> bool {
         let is_on_record = self.known.contains(cell) || self.founded.contains(cell) || self.founders.contains_key(cell);
         !is_on_record && number_of(cell).is_some_and(|number| number < self.next_cell)
     }
 
-    /// The cells of an order live, also one that was forgotten or never ran here.
+    /// Stores a restore. Its cells become known, even one that was forgotten or never ran here.
     pub(crate) fn note_restore(&mut self, restore: &Restore) {
         if self.restore.as_ref().is_some_and(|stored| stored.era > restore.era) {
             return;
@@ -247,7 +252,7 @@ mod tests {
         ConfigMap { data: Some(data), binary_data: Some(bytes), ..ConfigMap::default() }
     }
 
-    /// The first cell has all keys, the last one is just begun.
+    /// The first cell owns all keys, and the last one has only just been started.
     fn of_many(cells: u32, voters: ReplicaCount) -> Record {
         let name = |number: u32| format!("c{number}").parse::<CellName>().unwrap();
         let founding = |number: u32| {
@@ -327,7 +332,7 @@ mod tests {
             damage(&mut map.binary_data.as_mut().unwrap().get_mut(PACKED).unwrap().0);
             assert!(Record::read(Some(&map)).unwrap_err().to_string().contains(CLUSTER));
         }
-        // Whoever does not know them must not take the rest for all.
+        // An operator that does not know packing must not take the unpacked cells for all of them.
         let text = &whole.data.as_ref().unwrap()[CLUSTER];
         assert!(serde_json::from_str::<WrittenFounding>(text).is_err());
     }

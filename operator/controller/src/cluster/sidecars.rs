@@ -1,7 +1,8 @@
 //! Reads the status of a pod's other containers: sidecars and init containers. Pure.
 //!
-//! They say nothing about the replica, which may vote while they fail. But an init container keeps the replica from
-//! starting, and a sidecar that is not ready takes the pod out of the Service and uses up the cell's disruption budget.
+//! Their status is independent of the replica, which may vote while they fail. But an init container keeps the replica
+//! from starting, and a sidecar that is not ready takes the pod out of the Service and uses up the cell's disruption
+//! budget.
 
 use crds::status::Reason;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};

@@ -16,7 +16,7 @@ use super::dereference::Found;
 use super::validate::Paused;
 use super::{availability, backup_status, fragile, hibernation, mutual_tls, observe, sidecars};
 
-/// An object has room for ten times as many, but all of it is written whenever one of them changes.
+/// An object could hold ten times as many members, but all of it is written whenever one of them changes.
 const MEMBERS_MAX: usize = 1_000;
 
 /// A condition without its transition time and generation.
@@ -213,7 +213,8 @@ pub(super) fn flip(findings: &mut [Finding], new: Finding) {
     }
 }
 
-/// Whoever waits for `Ready` after an upgrade waits for its end, unless that takes a person or a window.
+/// Whether restarts are pending. `Ready` waits for the end of a rolling update, unless that needs an administrator or a
+/// maintenance window.
 fn restarts(desired: &Desired, observed: &Observed) -> bool {
     let mut slots = observed.cells.values().filter(|seen| !seen.end_confirmed).flat_map(|seen| &seen.slots);
     slots.any(|(replica, slot)| {
@@ -222,7 +223,7 @@ fn restarts(desired: &Desired, observed: &Observed) -> bool {
     })
 }
 
-/// By a quota, a right, a webhook or a rule. Other errors pass by themselves.
+/// Whether a quota, an RBAC rule, a webhook or a validation rule refused the request. Other errors are transient.
 pub(super) fn is_forbidden(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(refusal) if matches!(refusal.code, 400 | 403 | 422))
 }
@@ -231,7 +232,7 @@ pub(super) fn failing(error: &kube::Error) -> String {
     format!("failed to apply a change, retrying: {}", words(error))
 }
 
-/// To the API server's own words the library would add every field of its answer.
+/// The API server's own message, to which kube would add every field of the response.
 pub(super) fn words(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(refusal) => refusal.message.clone(),

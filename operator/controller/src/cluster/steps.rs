@@ -18,17 +18,17 @@ use super::observe::{cell_of, pods_of};
 use super::record::Record;
 use super::validate::ValidatedSpec;
 
-/// So many cells are named to every process that starts; from them it hears of the others.
+/// The number of cells that every starting process gets as seeds. It learns of the others from them.
 const SEED_CELLS_MAX: usize = 50;
 
-/// In the order in which they are taken; each may be taken again.
+/// The steps, in the order in which they are taken. Each is idempotent.
 #[derive(Debug, Default)]
 pub(crate) struct Steps {
-    /// Written first: what is begun must be known after a crash.
+    /// Written first, because anything that is started must be known after a crash.
     pub(crate) record: Record,
     pub(crate) objects: Vec<Value>,
     pub(crate) deletes: Vec<Delete>,
-    /// Claims that would be deleted, and are labelled instead.
+    /// PVCs that would be deleted, and are labelled instead.
     pub(crate) retained: Vec<Delete>,
 }
 
@@ -45,7 +45,8 @@ pub(crate) fn translate(
     let is_lost =
         |replica: &ReplicaName| seen(replica).and_then(|seen| seen.slots.get(replica)).is_some_and(|slot| slot.lost);
     let mut steps = Steps { record: record.clone(), ..Steps::default() };
-    // Also those that an older record lacks: else they would pass for forgotten once the counter is beyond them.
+    // Also adds cells that an older cluster state lacks. Otherwise they would count as forgotten once the counter is
+    // beyond them.
     steps.record.known.extend(observed.cells.iter().filter(|(_, seen)| !seen.forgotten).map(|(cell, _)| cell.clone()));
     let there = Deletable::of(names, found);
     let mut pods = orphans(names, found, record);
@@ -55,7 +56,7 @@ pub(crate) fn translate(
             Verb::StartReplica { replica } => {
                 let (Some(cell), Some(ordinal)) = (replica.cell(), replica.ordinal()) else { continue };
                 steps.record.next_cell = steps.record.next_cell.max(number_after([&cell]));
-                // A forgotten one is only asked what it holds.
+                // A forgotten cell is started only to inspect its volumes.
                 steps.record.known.extend(Some(cell.clone()).filter(|cell| !record.has_forgotten(cell)));
                 let count = pods.entry(cell).or_default();
                 *count = (*count).max(ordinal + 1);
@@ -67,7 +68,7 @@ pub(crate) fn translate(
             Verb::SetVolumeAside { replica } => {
                 stop(&mut pods, replica);
                 steps.deletes.extend(there.pod(replica, Kind::LostPod).filter(|_| is_lost(replica)));
-                // In a cell that goes on, the claim's name may be needed again.
+                // In a cell that keeps running, the PVC's name may be needed again.
                 let has_ended = seen(replica).is_some_and(ObservedCell::has_ended);
                 let stays = has_ended && spec.when_scaled == WhenScaled::Retain;
                 let list = if stays { &mut steps.retained } else { &mut steps.deletes };
@@ -78,7 +79,8 @@ pub(crate) fn translate(
                 steps.deletes.extend(there.pod(replica, kind));
             }
             Verb::ReplaceReplica { replica } => {
-                // The pod only once the claim is going: a new pod on the old claim would wait for the lost node for ever.
+                // The pod is deleted only once the PVC is terminating, because a new pod on the old PVC would wait for
+                // the lost node forever.
                 let next = there.claim(replica).or_else(|| there.pod(replica, Kind::LostPod));
                 steps.deletes.extend(next);
             }
@@ -97,7 +99,8 @@ pub(crate) fn translate(
             Verb::ForgetCell { cell } => {
                 pods.remove(cell);
                 let left = there.of_cell(cell);
-                // The record goes last: with it the cell would be unknown, and its objects stay for ever.
+                // The cell's record is removed last. Without it the cell would be unknown, and its objects would stay
+                // forever.
                 if left.is_empty() {
                     steps.record.known.remove(cell);
                     steps.record.founders.remove(cell);
@@ -112,13 +115,14 @@ pub(crate) fn translate(
         }
     }
     if hibernation.is_stopped() {
-        // Also of a `ChatCluster` that was just applied again: its volumes may need a StatefulSet as their owner.
+        // This includes the cells of a `ChatCluster` that was just applied again, whose volumes may need a StatefulSet
+        // as their owner.
         let living = observed.cells.iter().filter(|(_, seen)| seen.is_living()).map(|(cell, _)| cell.clone());
         pods = pods.into_keys().chain(living).map(|cell| (cell, 0)).collect();
     }
     steps.deletes.extend(there.strays(|cell| record.known.contains(cell) || pods.contains_key(cell)));
     let wanted = spec.desired.replicas.get();
-    // Not one less with each replica that leaves: every change means a restart of all.
+    // The peer count does not drop with each leaving replica, because every change restarts all of them.
     let peers = |pods: u32| [1, 3, 5].into_iter().find(|size| *size >= pods.max(wanted)).unwrap_or(pods);
     let recovery = |cell: &CellName| steps.record.recoveries.get(cell).cloned();
     let sets: Vec<CellSet> = pods
@@ -128,7 +132,7 @@ pub(crate) fn translate(
     if !hibernation.is_stopped() {
         steps.record.seeds = seeds(names, &sets);
     }
-    // First: no pod is made without its ServiceAccount.
+    // These come first, because no pod is created without its ServiceAccount.
     steps.objects = objects::of_cluster(spec);
     steps.deletes.extend(network::complete(spec, found, &mut steps.objects));
     for set in &sets {
@@ -151,7 +155,8 @@ fn forbid_evictions(objects: &mut [Value]) {
     }
 }
 
-/// How many pods each cell's set must have if it was deleted without them: a smaller one would end the others.
+/// The pod count for each cell whose StatefulSet was deleted without its pods. A smaller StatefulSet would terminate
+/// the others.
 fn orphans(names: &Names, found: &Found, record: &Record) -> BTreeMap<CellName, u32> {
     let mut pods = BTreeMap::<CellName, u32>::new();
     let staying = found.pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none());
@@ -165,8 +170,8 @@ fn orphans(names: &Names, found: &Found, record: &Record) -> BTreeMap<CellName, 
     pods
 }
 
-/// A StatefulSet ends its last pods first. The planner lets go of the last replica first, and of those of an ended cell in any
-/// order.
+/// A StatefulSet terminates its highest pods first. The planner also stops the highest replica first, but those of a
+/// decommissioned cell in any order.
 fn stop(pods: &mut BTreeMap<CellName, u32>, replica: &ReplicaName) {
     if let Some((count, ordinal)) = replica.cell().and_then(|cell| pods.get_mut(&cell)).zip(replica.ordinal()) {
         *count = (*count).min(ordinal);

@@ -1,4 +1,4 @@
-//! Asks every replica and gateway for its status. This completes the first step, but needs the validated peer token.
+//! Polls every replica and gateway for its status. This completes the first step, but needs the validated peer token.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use super::dereference::Found;
 use super::validate::Validated;
 use crate::replicas::{ASKED_AT_ONCE, Address};
 
-/// Of every replica whose pod has an IP address.
+/// The address of every replica whose pod has an IP address.
 pub(crate) type Addresses = BTreeMap<ReplicaName, Address>;
 
-/// Of every replica and gateway that answered, by [`Names::process`](super::names::Names::process).
+/// The status of every replica and gateway that responded, by [`Names::process`](super::names::Names::process).
 pub(crate) type Statuses = BTreeMap<ReplicaName, Status>;
 
 /// Calls to these addresses carry `term`.

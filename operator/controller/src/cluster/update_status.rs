@@ -29,7 +29,7 @@ pub(crate) async fn of_cluster(scope: Scope<'_>, plan: &Plan, found: &Found, out
     Ok(())
 }
 
-/// Writes the status of the `RangeMove`s and `ChatCell`s. `found` then has the `ChatCell`s as they were written.
+/// Writes the status of the `RangeMove`s and `ChatCell`s. `existing` then has the `ChatCell`s as they were written.
 pub(crate) async fn of_children(scope: Scope<'_>, plan: &Plan, found: &mut Found) -> kube::Result<()> {
     asked::update_status(scope, &found.asked, &plan.range_moves).await?;
     chat_cells::update_status(scope, plan, found).await
@@ -98,7 +98,7 @@ pub(crate) async fn renew_heartbeat(scope: Scope<'_>) -> kube::Result<Option<Gua
     patch(scope, json!({}), scope.status().operator_term).await.map(Some)
 }
 
-/// By this process's notes, because an older CRD drops the heartbeat from the status.
+/// Uses this process's notes, because an older CRD drops the heartbeat from the status.
 pub(crate) fn is_heartbeat_due(scope: Scope<'_>) -> bool {
     let last = scope.notes(|notes| notes.heartbeat_at);
     last.is_none_or(|last| scope.now().duration_since(last).as_secs().abs() >= HEARTBEAT_PERIOD_S)

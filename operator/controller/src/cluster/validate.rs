@@ -24,10 +24,10 @@ use super::network::Network;
 use super::record::Record;
 use super::{chat_cells, stores};
 
-/// Clients a second: a quarter of what one core resumes.
+/// Clients per second: a quarter of what one core can resume.
 const DRAIN_RATE: u32 = 2_000;
 
-/// Within this a lost node is usually back, with its volume.
+/// A lost node is usually back within this time, with its volume.
 const REPLACE_AFTER: Duration = Duration::from_secs(600);
 
 /// An object that is still terminating after this time needs an administrator. A PVC waits for its pod, which has a
@@ -53,7 +53,7 @@ pub(crate) struct ValidatedSpec {
     pub(crate) pods: Pods,
     pub(crate) network: Network,
     pub(crate) backend: Backend,
-    /// Of the pods' ServiceAccount. Never empty.
+    /// The annotations of the pods' ServiceAccount. Never empty.
     pub(crate) account_annotations: Option<BTreeMap<String, String>>,
     pub(crate) when_deleted: WhenDeleted,
     pub(crate) when_scaled: WhenScaled,
@@ -66,7 +66,7 @@ pub(crate) struct ValidatedSpec {
 pub(crate) struct Pods {
     pub(crate) image: String,
     pub(crate) pull_secrets: Vec<String>,
-    /// Clients that are sent away in a second; at least 1.
+    /// Clients that are redirected per second. At least 1.
     pub(crate) drain_rate: u32,
     pub(crate) storage_class: Option<String>,
     pub(crate) storage_size: String,
@@ -77,18 +77,18 @@ pub(crate) struct Pods {
     pub(crate) user_ids: UserIds,
     /// `spec.podTemplate`.
     pub(crate) template: Overlay,
-    /// Any if there is none.
+    /// An empty list allows any zone.
     pub(crate) zones: Vec<String>,
     pub(crate) node_selector: BTreeMap<String, String>,
     pub(crate) tolerations: Option<Vec<Toleration>>,
     pub(crate) spread: Spread,
-    /// Of the clients' port.
+    /// The certificate of the client port.
     pub(crate) tls_secret: Option<String>,
-    /// With the keys of users' tokens.
+    /// The keys that verify user tokens.
     pub(crate) jwks_config_map: Option<String>,
-    /// With certificate authorities that are trusted beside the public ones.
+    /// A CA bundle that is trusted in addition to the public CAs.
     pub(crate) authorities_config_map: Option<String>,
-    /// With the settings of push providers.
+    /// The settings of push providers.
     pub(crate) push_secret: Option<String>,
 }
 

@@ -39,7 +39,7 @@ use super::validate::ValidatedSpec;
 /// The first feature level at which replicas admit gateways, and whose programs have the role.
 const LEVEL: Level = Level::FIFTH;
 
-/// What exists of a cluster's gateways.
+/// The existing objects of a cluster's gateways.
 pub(crate) struct Gateways<'a> {
     names: &'a Names,
     found: &'a Found,
@@ -50,7 +50,7 @@ pub(crate) struct Gateways<'a> {
     lowest_supported: Option<Level>,
 }
 
-/// What the status says about the gateways.
+/// The gateways' part of the status.
 #[derive(Default)]
 pub(crate) struct Report {
     pub(crate) members: Option<Vec<GatewayStatus>>,

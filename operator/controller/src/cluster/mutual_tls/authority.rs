@@ -19,7 +19,7 @@ use super::files::{Entries, certificates, text};
 const CA_LIFETIME_S: u64 = 730 * DAY_S;
 const CERTIFICATE_LIFETIME_S: u64 = 90 * DAY_S;
 
-/// For nodes whose clock is behind.
+/// Certificates are backdated for nodes whose clock is behind.
 const BACKDATED_S: u64 = 3_600;
 
 const CERTIFICATE: &str = "ca.crt";
@@ -27,7 +27,7 @@ const KEY: &str = "ca.key";
 const REQUEST: &str = "request";
 
 impl Authority {
-    /// With a new random key.
+    /// Creates a CA with a new random key.
     pub(super) fn create(now_s: u64, request: Option<String>) -> Result<Self, rcgen::Error> {
         let (key, expires_s) = (KeyPair::generate()?, now_s + CA_LIFETIME_S);
         let pem = valid(ca_params(&key), now_s, expires_s).self_signed(&key)?.pem();

@@ -11,7 +11,7 @@ use super::files::{self, Entries, State};
 #[derive(Clone)]
 pub(crate) struct Change {
     pub(super) step: Step,
-    /// Without the effects of `step`.
+    /// The state without the effects of `step`.
     pub(super) state: State,
     pub(super) mode: Mode,
     pub(super) installed: Option<Credentials>,

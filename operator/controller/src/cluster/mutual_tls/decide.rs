@@ -66,13 +66,13 @@ pub(super) enum Source {
 /// Numbers of replicas, by what they report.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
-    /// They have loaded the current files.
+    /// Replicas that have loaded the current files.
     pub(super) current: usize,
-    /// They answer, and have other files.
+    /// Replicas that respond, and have other files.
     pub(super) late: usize,
-    /// They have a pod on a node, and do not answer.
+    /// Replicas that have a pod on a node, and do not respond.
     pub(super) silent: usize,
-    /// Their image has no mutual TLS.
+    /// Replicas whose image has no mutual TLS.
     pub(super) unsupported: usize,
 }
 
@@ -85,7 +85,7 @@ pub(super) struct Situation {
     pub(super) is_new: bool,
     /// The mode in the keys Secret.
     pub(super) mode: Mode,
-    /// Those in the keys Secret. None if they are missing, damaged or expired.
+    /// The credentials in the keys Secret. None if they are missing, damaged or expired.
     pub(super) installed: Option<Credentials>,
     /// When the files last changed.
     pub(super) changed_s: u64,
@@ -100,9 +100,9 @@ pub(super) struct Situation {
 
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Nothing is to be done, or nothing can be.
+    /// Nothing needs to be done, or nothing can be.
     Rest,
-    /// For replicas to load the files, or for a new certificate to become valid everywhere.
+    /// Waits for replicas to load the files, or for a new certificate to become valid everywhere.
     Wait,
     SetMode(Mode),
     /// Replaces the operator's CA. The files of the replicas follow in later steps.
@@ -115,7 +115,7 @@ pub(super) enum Step {
     Renew(Origin),
 }
 
-/// Who provides a new certificate.
+/// The source of a new certificate.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Origin {
     Secret(Credentials),
@@ -146,7 +146,7 @@ fn next_mode(now: &Situation) -> Option<Mode> {
     if !now.is_enabled {
         return now.is_loaded().then_some(Mode::Off);
     }
-    // A silent replica may run an image without support, and would be cut off.
+    // An unresponsive replica may run an image without support, and would be cut off.
     let is_supported = current > 0 && unsupported == 0 && (silent == 0 || now.is_image_verified);
     (is_supported && now.is_loaded()).then_some(Mode::Require)
 }

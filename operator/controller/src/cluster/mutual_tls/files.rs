@@ -17,7 +17,8 @@ const STATE: &str = "peer-tls-state";
 /// Replicas take 16 CAs, and a rotation adds one.
 const CAS_MAX: usize = 15;
 
-/// Of each entry of a cert-manager Secret. The keys Secret holds a copy, and Kubernetes limits it to 1 MiB.
+/// The size limit for each entry of a cert-manager Secret. The keys Secret holds a copy, and Kubernetes limits it to 1
+/// MiB.
 const ENTRY_BYTES_MAX: usize = 48 << 10;
 
 /// A certificate that becomes valid within this time comes from an issuer whose clock is ahead.
@@ -29,7 +30,7 @@ pub(super) type Entries = BTreeMap<String, ByteString>;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct State {
-    /// Applies while the spec does not say.
+    /// Applies while the spec does not set it.
     pub(super) enabled: bool,
     /// Counts the changes of the files.
     pub(super) revision: u64,

@@ -37,7 +37,7 @@ use decide::{Authority, Situation, Source, Step};
 use files::State;
 use replicas::Replicas;
 
-/// Of an annotation's value, which is copied to the Secrets and the status.
+/// The length limit for an annotation's value, which is copied to the Secrets and the status.
 const REQUEST_CHARS_MAX: usize = 128;
 
 /// The Secrets beside the keys Secret.

@@ -19,7 +19,7 @@ pub(super) struct Replicas {
     pub(super) census: Census,
     /// The pods whose image has no mutual TLS.
     pub(super) unsupported: Vec<String>,
-    /// A pod that is late or else silent, with the cause.
+    /// A pod that is late or else unresponsive, with the cause.
     pub(super) awaited: Option<String>,
     /// Every replica that reports its files has the current mode.
     pub(super) have_mode: bool,
