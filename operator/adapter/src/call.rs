@@ -1,11 +1,11 @@
-//! The planner's verbs that a replica is asked for: whom, and by which call.
+//! Translates the planner's verbs into admin calls to replicas.
 
 use cell_admin::{Admin, Client, Found, HandOver, MoveRange, OwnedRange, Refusal, SetVoters, client};
 use cell_types::restore::{LoadSource, RestoreStep};
 use cell_types::{Era, KeyRange, Level, PlacementKey, ReplicaName};
 use operator_plan::{FoundingRecord, Verb};
 
-/// What a replica is asked for. Success means that it is done or goes on by itself, and each may be asked for again.
+/// An idempotent call to a replica. Success means that the operation is done, or continues by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Call {
     Found(Found),
@@ -22,7 +22,7 @@ pub enum Call {
 }
 
 impl Call {
-    /// The replica to ask, and for what; none for what an executor does itself.
+    /// The replica to call, and the call. None for a verb that the executor performs itself.
     pub fn of(verb: &Verb) -> Option<(&ReplicaName, Self)> {
         Some(match verb {
             Verb::Found { replica, record, level } => (replica, Self::Found(found(record, *level))),
@@ -54,10 +54,10 @@ impl Call {
         })
     }
 
-    /// Asks a replica over the network.
+    /// Calls a replica over the network.
     ///
     /// # Errors
-    /// When it refuses, or does not answer in time.
+    /// When it refuses, or does not respond in time.
     pub async fn ask(&self, client: &Client) -> Result<(), client::Error> {
         match self {
             Self::Found(found) => client.found(found).await,
@@ -74,7 +74,7 @@ impl Call {
         }
     }
 
-    /// Asks a replica that runs in this very process, as a simulated one does.
+    /// Calls a replica that runs in this process, as a simulated one does.
     ///
     /// # Errors
     /// When it refuses.

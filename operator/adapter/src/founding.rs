@@ -1,4 +1,4 @@
-//! The record of a cell's founders as executors write it down, in a file or in an object of Kubernetes.
+//! The stored form of a cell's bootstrap record, in a file or in a Kubernetes object.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use cell_types::{
 use operator_plan::FoundingRecord;
 use serde::{Deserialize, Serialize};
 
-/// The record as it is written, in JSON. Release 0.1.0 refuses unknown keys here, so it never gains one.
+/// The record as it is stored, in JSON. Release 0.1.0 refuses unknown keys here, so it never gains one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WrittenFounding {
@@ -20,7 +20,7 @@ pub struct WrittenFounding {
     ranges: Vec<WrittenRange>,
 }
 
-/// Ends in hexadecimal, the last one `10000000000000000`: numbers in JSON do not reach that far.
+/// The bounds are hexadecimal text, because JSON numbers cannot represent the last one, `10000000000000000`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenRange {
@@ -47,7 +47,7 @@ impl From<&FoundingRecord> for WrittenFounding {
     }
 }
 
-/// The error says in words what is wrong.
+/// The error is a readable message.
 impl TryFrom<WrittenFounding> for FoundingRecord {
     type Error = String;
 

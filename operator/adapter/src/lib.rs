@@ -1,7 +1,8 @@
-//! Between the planner and the cells: what replicas say in its terms, and its verbs as calls to them.
+//! The adapter between the planner and the cells. It translates replica statuses into the planner's types, and the
+//! planner's verbs into admin calls.
 //!
-//! The part of an executor that is the same wherever the processes run. Starting and stopping them, their volumes and the
-//! records of founders are each executor's own business.
+//! This part of an executor is the same wherever the processes run. Each executor starts and stops processes, manages
+//! volumes and stores bootstrap records in its own way.
 
 mod call;
 mod founding;

@@ -1,4 +1,4 @@
-//! One look at a cluster, sorted by cells and in the planner's terms.
+//! One observation of a cluster, and its conversion into the planner's observed state, grouped by cell.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,59 +10,60 @@ use operator_plan::{Durability, FoundingRecord, Observed, ObservedCell, Process,
 
 use crate::number_after;
 
-/// A volume that is not opened yet.
+/// The ID that a replica reports until it has opened its volume.
 const NO_VOLUME: VolumeId = VolumeId::new(0);
 
-/// A follower that lacks more entries of its leader's last checkpoint is far behind. Not 0: the two do not answer at the same time.
+/// A follower that lacks more entries of its leader's last checkpoint is far behind. It is not 0, because the two
+/// respond at different times.
 const BEHIND_ENTRIES_MAX: u64 = 1_000;
 
-/// What an executor found. What it could not ask is absent.
+/// The raw facts that an executor has observed. Anything that could not be queried is absent.
 #[derive(Debug, Clone, Default)]
 pub struct Look {
-    /// The slots that have a volume, whatever is on it.
+    /// The slots that have a volume, whatever it contains.
     pub volumes: BTreeSet<ReplicaName>,
-    /// Slots whose volume is deleted, and goes when their process ends.
+    /// Slots whose volume is being deleted, and disappears when their process exits.
     pub volumes_ending: BTreeSet<ReplicaName>,
     /// Slots whose volume has been in deletion for a while, and whose process nothing has stopped.
     pub need_new_volumes: BTreeSet<ReplicaName>,
-    /// Slots whose volume is only asked for so far, or is deleted and has no process any more.
+    /// Slots whose volume is not provisioned yet, or is being deleted and has no process.
     pub volumes_unreadable: BTreeSet<ReplicaName>,
-    /// Every slot that has a process, or a place for one.
+    /// Every slot that has a process or can have one.
     pub processes: BTreeMap<ReplicaName, Process>,
-    /// Slots whose process no machine takes: why.
+    /// Slots whose process cannot be scheduled, with the reason.
     pub unplaced: BTreeMap<ReplicaName, String>,
-    /// Slots whose process ends again and again: what it said last.
+    /// Slots whose process keeps exiting, with its last error.
     pub failures: BTreeMap<ReplicaName, String>,
     /// Slots with another container that is not ready, and its name.
     pub unready_sidecars: BTreeMap<ReplicaName, String>,
-    /// Slots whose process was asked to end, and may still answer.
+    /// Slots whose process was asked to terminate, and may still respond.
     pub ending: BTreeSet<ReplicaName>,
-    /// Slots whose process was started by older settings, or from an older image.
+    /// Slots whose process was started with outdated settings or an outdated image.
     pub outdated: BTreeSet<ReplicaName>,
-    /// Which incarnation of its cell each process was told, where a restart would tell it the one that is recorded.
+    /// The incarnation that each process was started with, for slots in which a restart would apply the recorded one.
     pub started_as: BTreeMap<ReplicaName, Incarnation>,
-    /// Slots whose volume has been out of reach for so long that it may be given up.
+    /// Slots whose volume has been unreachable for so long that it may be abandoned.
     pub lost: BTreeSet<ReplicaName>,
-    /// What those said that answered.
+    /// The statuses of the replicas that responded.
     pub statuses: BTreeMap<ReplicaName, Status>,
-    /// The founders of each cell, as they were recorded.
+    /// The stored bootstrap record of each cell.
     pub founders: BTreeMap<CellName, FoundingRecord>,
-    /// Cells whose founding is known to be committed.
+    /// Cells whose bootstrap is known to be committed.
     pub founded: BTreeSet<CellName>,
-    /// Cells that are known to have ended.
+    /// Cells that are known to be decommissioned.
     pub ended: BTreeSet<CellName>,
     /// The last recovery of each cell that had one.
     pub recoveries: BTreeMap<CellName, Recovery>,
     /// The record of the latest restore.
     pub restore: Option<Restore>,
-    /// A number that no cell has had, as far as the executor remembers.
+    /// A number that no cell has had, according to the executor's stored state.
     pub next_cell: u32,
 }
 
 impl From<Look> for Observed {
     fn from(mut look: Look) -> Self {
         note_who_is_far_behind(&mut look.statuses);
-        // Whatever is left of a cell makes it known: places for processes, volumes, or the record of its founders.
+        // Any trace of a cell makes it known: a process slot, a volume, or its bootstrap record.
         let slots: BTreeSet<&ReplicaName> = look.volumes.iter().chain(look.processes.keys()).collect();
         let mut cells: BTreeMap<CellName, ObservedCell> = BTreeMap::new();
         for replica in slots {
@@ -102,12 +103,13 @@ impl From<Look> for Observed {
     }
 }
 
-/// Whether a replica has opened its volume. Before that it cannot say anything of itself.
+/// Whether a replica has opened its volume. Until then its status is meaningless.
 pub fn is_known(status: &Status) -> bool {
     status.volume != NO_VOLUME
 }
 
-/// A follower that was cut off for long and waits for a snapshot does not know that itself, and its vote commits nothing.
+/// A follower that was cut off for long and waits for a snapshot does not know that it is behind, and its vote commits
+/// nothing.
 fn note_who_is_far_behind(statuses: &mut BTreeMap<ReplicaName, Status>) {
     let leaders = statuses.values().filter(|status| status.role == Role::Leader);
     let durable: BTreeMap<_, _> = leaders.map(|leader| (leader.replica.clone(), leader.durable_index)).collect();
@@ -174,7 +176,7 @@ mod tests {
             volumes: ["c1-0".parse().unwrap()].into(),
             processes: BTreeMap::from([("c0-0".parse().unwrap(), Process::Absent)]),
             founders: BTreeMap::from([(cell.clone(), record)]),
-            // A mark alone is left of a cell that was being forgotten.
+            // Only this flag is left of a cell that was being forgotten.
             founded: [cell, "c7".parse().unwrap()].into(),
             ..Look::default()
         };
