@@ -118,7 +118,7 @@ pub struct Restore {
     pub at: Option<String>,
 }
 
-/// Checks the backup and restore settings of a spec in which nothing is left to an earlier one.
+/// Checks the backup and restore settings of a complete spec, which inherits nothing from an earlier one.
 ///
 /// # Errors
 /// For the first setting that cannot work.
@@ -139,7 +139,7 @@ impl Backup {
         Access { group: "backup", store, endpoint, region, secret, key_file }.check(platform)
     }
 
-    /// These settings laid over earlier ones. An earlier endpoint applies only to a bucket.
+    /// Merges these settings over earlier ones. An earlier endpoint applies only to a bucket.
     pub(crate) fn over(self, earlier: Option<&operator_plan::Backup>) -> Option<operator_plan::Backup> {
         let earlier = earlier.map(Self::from).unwrap_or_default();
         let store = self.store.or(earlier.store).filter(|store| store != "none")?;
@@ -180,7 +180,7 @@ impl Restore {
         }
     }
 
-    /// These settings laid over earlier ones. Another store starts without them.
+    /// Merges these settings over earlier ones. A different store inherits none of them.
     pub(crate) fn over(self, earlier: Option<&RestoreFrom>) -> Option<RestoreFrom> {
         let earlier = earlier.filter(|earlier| self.store.as_ref().is_none_or(|store| *store == earlier.store));
         let earlier = earlier.map(Self::from).unwrap_or_default();
@@ -190,7 +190,7 @@ impl Restore {
             region: self.region.or(earlier.region),
             secret: self.secret.or(earlier.secret),
             key_file: self.key_file.or(earlier.key_file),
-            // Reading a spec has refused an invalid time.
+            // An invalid time was refused when the spec was parsed.
             at: self.at.or(earlier.at).and_then(|at| parse_time(&at).ok()),
         })
     }

@@ -37,10 +37,10 @@ const TOKEN_KEY: &str = "the token key";
 /// Something that a cluster needs, and that its backup does not contain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Dependency {
-    /// It names the dependency in messages and in [`ClusterSettings::secrets`].
+    /// The dependency's name in messages and in [`ClusterSettings::secrets`].
     pub name: String,
     pub place: Place,
-    /// What follows if it is not the original. `None` if any valid value will do.
+    /// The consequence if it differs from the original. `None` if any valid value will do.
     pub if_changed: Option<&'static str>,
 }
 
@@ -175,7 +175,7 @@ pub fn warnings(stored: &ClusterSettings, present: &BTreeMap<String, String>) ->
     Ok(dependencies(&spec).into_iter().filter_map(warning).collect())
 }
 
-/// Without unset fields, which an older version may not know.
+/// The spec's fields, without the unset ones, which an older version may not know.
 fn fields(spec: &Spec) -> Map<String, Value> {
     fn prune(value: &mut Value) {
         match value {

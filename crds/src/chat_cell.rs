@@ -1,4 +1,5 @@
-//! `ChatCell`: one cell of a `ChatCluster`, as people see it. The operator makes it; a person may take the cell offline here.
+//! `ChatCell`: the status of one cell of a `ChatCluster`. The operator creates it, and an administrator may take the
+//! cell offline through it.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 pub mod restore;

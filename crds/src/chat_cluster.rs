@@ -1,4 +1,4 @@
-//! `ChatCluster`: what a person wants of a whole cluster. Only fields that mean something in this version exist.
+//! `ChatCluster`: the desired state of a whole cluster. It has only the fields that this version implements.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 use std::collections::BTreeSet;
@@ -23,13 +23,13 @@ use crate::status::Status;
 pub use crate::tokens::Tokens;
 use crate::tracing::Tracing;
 
-/// The one version there is.
+/// The only API version.
 pub const API_VERSION: &str = "chatcells.dev/v1alpha1";
 
 pub const KIND: &str = "ChatCluster";
 
 /// Desired state of the cluster. Every field is optional.
-// A local cluster takes the default at its first start; later a field that is left out stays as it was.
+// A local cluster takes the defaults at its first start. Later, an omitted field keeps its value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[cfg_attr(feature = "kube", derive(kube::CustomResource, kube::KubeSchema))]
@@ -68,7 +68,7 @@ pub const KIND: &str = "ChatCluster";
             .message("the name may not contain a dot, because it is used in host names"),
         validation = Rule::new("!self.metadata.name.matches('-c[0-9]+$')")
             .message("the name may not end with a cell suffix, as in `chat-c1`"),
-        // Not at the field: leaving it out is a wish for the default.
+        // These rules are not on the fields, because omitting a field selects its default.
         validation = Rule::new(crate::pods::size_may_change())
             .message("volumes cannot shrink; the size can be lowered only after an expansion was rejected (VolumesFixed)")
             .field_path(".spec.storage.size"),
@@ -245,7 +245,7 @@ pub struct Retention {
 }
 
 impl Spec {
-    /// The fields that are set and mean something on Kubernetes only.
+    /// The fields that are set and have an effect only on Kubernetes.
     pub fn only_on_kubernetes(&self) -> Vec<&'static str> {
         let Self {
             tokens, push, image, storage, resources, placement, gateway, replace_after_s, paused, windows, ..
@@ -280,7 +280,7 @@ impl Spec {
         fields.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name).collect()
     }
 
-    /// This spec laid over an earlier wish: what is left out stays as it was.
+    /// Merges this spec over an earlier desired state. Omitted fields keep their values.
     pub fn over(&self, earlier: &Desired) -> Result<Desired, Error> {
         let cells = self.cells.unwrap_or_else(|| earlier.spec_cells());
         let replicas = self.replicas.unwrap_or(earlier.replicas);
@@ -300,7 +300,7 @@ impl Spec {
         desired.gateways = self.gateway.as_ref().and_then(|gateway| gateway.replicas).unwrap_or(earlier.gateways);
         desired.offline = self.offline.clone().unwrap_or_else(|| earlier.offline.clone());
         desired.origins = self.origins.clone().unwrap_or_else(|| earlier.origins.clone());
-        // A Secret is for Kubernetes, and says nothing of the file.
+        // A Secret applies only to Kubernetes, and leaves the file unchanged.
         let push = self.push.clone().filter(|push| push.file.is_some() || push.secret.is_none());
         desired.push_file = push.map_or_else(|| earlier.push_file.clone(), |push| push.file);
         desired.balance = self.balance.map_or(earlier.balance, Into::into);
@@ -320,7 +320,7 @@ impl Spec {
     }
 }
 
-/// For executors that keep what was wanted last.
+/// For executors that store the last desired state.
 impl From<&Desired> for Spec {
     fn from(desired: &Desired) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! The CustomResourceDefinitions as YAML, made from the types.
+//! The CustomResourceDefinitions as YAML, generated from the types.
 
 use kube::CustomResourceExt;
 
@@ -8,7 +8,7 @@ use crate::{ChatCellObject, ChatClusterObject};
 /// One document for each kind.
 ///
 /// # Errors
-/// If a schema has a form that YAML has not.
+/// If a schema cannot be represented in YAML.
 pub fn definitions() -> Result<String, serde_saphyr::SerializeError> {
     let kinds = [ChatClusterObject::crd(), ChatCellObject::crd(), RangeMoveObject::crd()];
     let documents = kinds.iter().map(|kind| Ok(format!("---\n{}", serde_saphyr::to_string(kind)?)));

@@ -1,6 +1,6 @@
-//! The custom resources of Chatcells as types, one file per kind, the same for Kubernetes and for the local cluster.
+//! The custom resources of Chatcells as types, one file per kind, shared by Kubernetes and the local cluster.
 //!
-//! What an unknown field means cannot be guessed, so none is ignored: reading names it, with its path and line.
+//! No unknown field is ignored, because its meaning cannot be guessed. Parsing reports it with its path and line.
 
 pub mod autoscaling;
 pub mod backend;

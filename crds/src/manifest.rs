@@ -78,7 +78,7 @@ impl ChatCluster {
     }
 }
 
-/// With the default of every field that is left out.
+/// Every omitted field gets its default.
 impl TryFrom<&ChatCluster> for Desired {
     type Error = Error;
 

@@ -68,7 +68,7 @@ impl Gateway {
         Self { replicas, ..Self::default() }
     }
 
-    /// The name of what is set and has no local effect: the whole group, unless it also has `replicas`.
+    /// The name of the settings that have no local effect: the whole group, unless it also has `replicas`.
     pub(crate) fn only_on_kubernetes(&self) -> Option<&'static str> {
         match self.replicas {
             None => Some("gateway"),

@@ -1,4 +1,4 @@
-//! What a `ChatCluster` says of pods, volumes and Services: only Kubernetes has them.
+//! The settings of a `ChatCluster` for pods, volumes and Services, which exist only on Kubernetes.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 use std::collections::BTreeMap;
@@ -10,10 +10,10 @@ pub use crate::resources::Resources;
 
 pub use crate::network::{Gateway, ServiceType};
 
-/// The size of each volume if a `ChatCluster` says none.
+/// The default size of each volume.
 pub const STORAGE_SIZE: &str = "10Gi";
 
-/// In CEL: volumes grow, or the operator has said that they cannot.
+/// A CEL rule: the size does not shrink, unless the operator has reported that the volumes cannot be expanded.
 #[cfg(feature = "kube")]
 pub(crate) fn size_may_change() -> String {
     let size = |of: &str| {
@@ -26,7 +26,7 @@ pub(crate) fn size_may_change() -> String {
     format!("{}.compareTo({}) >= 0 || ({is_fixed})", size("self"), size("oldSelf"))
 }
 
-/// In CEL: the class is not changed, named or left out.
+/// A CEL rule: the storage class is not changed, added or removed.
 #[cfg(feature = "kube")]
 pub(crate) fn class_stays() -> String {
     let class =

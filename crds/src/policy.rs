@@ -1,4 +1,4 @@
-//! Who sees to what need not be done at once, and when.
+//! Policies and maintenance windows: who starts work that is not urgent, and when.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 use std::collections::BTreeSet;
@@ -100,7 +100,7 @@ impl From<operator_plan::Policy> for Policy {
 mod tests {
     use super::*;
 
-    /// Of Thursday, 2026-01-01.
+    /// The start of Thursday, 2026-01-01.
     const MIDNIGHT: i64 = 1_767_225_600;
 
     fn open_hours(days: Option<&[Day]>, from_hour: u8, hours: u8) -> Vec<i64> {

@@ -1,4 +1,5 @@
-//! `RangeMove`: a person wants the users of a range in another cell. It is done once, and may be held up and taken back.
+//! `RangeMove`: an administrator's request to move a range to another cell. It runs once, and can be held and rolled
+//! back.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -39,7 +40,7 @@ pub struct Spec {
     /// Name of the target cell, for example `c1`. Immutable.
     #[schemars(regex(pattern = "^c[0-9]{1,9}$"))]
     pub to: String,
-    // The API server takes no null for an enum, whatever the schema says.
+    // The API server rejects null for an enum, regardless of the schema.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<State>,
 }

@@ -1,4 +1,4 @@
-//! What an operator says of a `ChatCluster`.
+//! The status of a `ChatCluster`, which the operator writes.
 
 mod backup;
 mod capacity;
@@ -13,10 +13,10 @@ pub use backup::{BackupStatus, CellBackup, RestoreStatus};
 pub use capacity::{Amount, CapacityStatus, CellCapacity};
 pub use capacity_updates::next_capacity;
 
-/// The annotation of a `ChatCluster` that asks for an even load, once for each new value, whatever `spec.balance` says.
+/// The annotation of a `ChatCluster` that requests one rebalance for each new value, regardless of `spec.balance`.
 pub const REBALANCE: &str = "chatcells.dev/rebalance";
 
-/// A value that begins so only asks what would be done.
+/// A value with this prefix only reports the steps.
 pub const REBALANCE_DRY_RUN: &str = "dry-run";
 
 macro_rules! reasons {

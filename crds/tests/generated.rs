@@ -1,4 +1,4 @@
-//! What is installed on Kubernetes is what the types say.
+//! The generated CRDs match the types.
 #![cfg(feature = "kube")]
 
 #[test]

@@ -12,7 +12,7 @@ use super::PodTemplate;
 const ROOT: &str = "spec.podTemplate";
 const DIRECTIVE: &str = "$patch";
 
-/// Of the JSON form. The operator keeps a copy in every cell's StatefulSet.
+/// The size limit of the JSON form. The operator keeps a copy in every cell's StatefulSet.
 const LEN_MAX: usize = 64 << 10;
 
 /// Why a value is not a partial pod template.

@@ -35,7 +35,7 @@ pub fn next_capacity(
     current.filter(|current| before.is_none_or(|before| is_news(before, current))).or_else(|| before.cloned())
 }
 
-/// Which of several equally full cells is named is no news.
+/// Whether the change is worth a write. A different one of several equally full cells is not.
 fn is_news(before: &CapacityStatus, now: &CapacityStatus) -> bool {
     let is_due = now.updated_at.0.as_second().abs_diff(before.updated_at.0.as_second()) >= UPDATE_AFTER_S;
     let days_differ = match (before.full_in_days, now.full_in_days) {

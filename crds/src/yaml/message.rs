@@ -1,4 +1,4 @@
-//! Words the parser's errors in terms of YAML, where its own messages name Rust types or parser events.
+//! Rephrases the parser's errors in terms of YAML, where its own messages name Rust types or parser events.
 
 use serde_saphyr::{Error, MessageFormatter, UserMessageFormatter};
 
