@@ -1,4 +1,4 @@
-//! Looks for planted bugs: how many worlds it takes until a checker finds each.
+//! Measures how many runs it takes until a checker detects each planted bug.
 
 use std::ops::Range;
 use std::sync::Mutex;
@@ -11,19 +11,19 @@ use crate::plan::{BUGS_OF_MOVES, Plan};
 use crate::restore::{self, BUGS_OF_RESTORES, Scenario};
 use crate::world::{self, Telling};
 
-/// What became of one bug.
+/// The result for one bug.
 #[derive(Debug, Clone)]
 pub struct Hunt {
     pub bug: Planted,
-    /// Worlds that were lived, the last one included.
+    /// The number of runs, including the last one.
     pub worlds: u64,
-    /// How long they lasted, in their time.
+    /// Their total simulated time.
     pub simulated: Duration,
-    /// What gave it away, and the seed of that world.
+    /// The seed of the run that detected the bug, and its finding.
     pub found: Option<(u64, Finding)>,
 }
 
-/// Plants each bug in the worlds of its seeds, one after the other, until it is found; `jobs` bugs at a time.
+/// Plants each bug in the runs of its seeds, in order, until it is detected. Works on `jobs` bugs in parallel.
 pub fn hunt(bugs: &[(Planted, Range<u64>)], jobs: usize, told: impl Fn(&Hunt) + Sync) -> Vec<Hunt> {
     let waiting = Mutex::new(bugs.iter());
     let hunts = Mutex::new(Vec::new());
@@ -62,7 +62,8 @@ fn look_for(bug: Planted, seeds: Range<u64>) -> Hunt {
     hunt
 }
 
-/// A bug of moves that only stops a replica, or has a copy refused, says nothing of whether its harm to people would be seen.
+/// Whether a finding counts as a detection. If a bug in moves only stops a replica or gets a copy rejected, that does
+/// not prove that its harm to users would be detected.
 fn shows_harm(bug: Planted, finding: &Finding) -> bool {
     match &*finding.check {
         "copies are equal" => bug == Planted::CopyLacksRows,

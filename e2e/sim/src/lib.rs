@@ -1,4 +1,5 @@
-//! The simulated world: the real server and client on machines, disks, networks and clocks that follow from a seed.
+//! The deterministic simulator. It runs the real server and client on machines, disks, networks and clocks that derive
+//! from a seed.
 #![cfg(simulation)]
 
 pub mod backend;

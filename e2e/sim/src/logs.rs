@@ -1,4 +1,4 @@
-//! What the simulated processes log, as lines of the story.
+//! Writes the logs of the simulated processes to the trace.
 
 use std::io;
 use std::sync::LazyLock;
@@ -11,11 +11,11 @@ use tracing_subscriber::fmt::MakeWriter;
 use crate::machine::Process;
 use crate::story;
 
-/// While there is one subscriber only, tracing lets the first thread that comes to a line say for all whether it is wanted: a silent
-/// world beside this one would switch it off (`Rebuilder::JustOne` of tracing-core).
+/// With a single subscriber, `tracing` lets the first thread that reaches a callsite decide for all threads whether it
+/// is enabled. A concurrent silent run would thus disable it (`Rebuilder::JustOne` in tracing-core).
 static SECOND_SUBSCRIBER: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::new()));
 
-/// Logs go to this thread's story until the guard is dropped. The filter is one of tracing's, such as
+/// Sends logs to this thread's trace until the guard is dropped. The filter uses the syntax of `tracing`, such as
 /// `info,cell_raft=debug`.
 pub(crate) fn tell(filter: &str) -> DefaultGuard {
     LazyLock::force(&SECOND_SUBSCRIBER);

@@ -1,4 +1,4 @@
-//! The binary `sim`; `cargo sim --help` says what it does.
+//! The `sim` binary. See `cargo sim --help`.
 
 #[cfg(simulation)]
 mod cli;

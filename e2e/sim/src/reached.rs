@@ -1,4 +1,4 @@
-//! Which faults and states this thread's world has met: what was never reached was never tested.
+//! Counts the states that this thread's run has reached. A state that was never reached was never tested.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -9,22 +9,22 @@ thread_local! {
     static COUNTS: RefCell<Counts> = RefCell::default();
 }
 
-/// How often each was met.
+/// How often each state was reached.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Counts(BTreeMap<Reached, u64>);
 
 impl Counts {
-    /// How often this was met.
+    /// How often this state was reached.
     pub fn of(&self, what: Reached) -> u64 {
         self.0.get(&what).copied().unwrap_or_default()
     }
 
-    /// Of all kinds together.
+    /// The sum over all states.
     pub fn total(&self) -> u64 {
         self.0.values().sum()
     }
 
-    /// Adds those of another world.
+    /// Adds the counts of another run.
     pub fn merge(&mut self, other: Self) {
         other.0.into_iter().for_each(|(what, count)| self.add(what, count));
     }
@@ -36,7 +36,7 @@ impl Counts {
 
 macro_rules! reached {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {
-        /// A state of the system that is worth reaching, in a few words.
+        /// A state of the system that runs should cover.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Reached { $($(#[$doc])* $name,)* }
 
@@ -67,7 +67,7 @@ reached! {
     StartedNew = "session started new",
     StartedOver = "session started over",
     SessionMoved = "session moved to a new home",
-    /// Of a big group; its messages are asked for.
+    /// A member of a large group received a `head`, after which it fetches the messages.
     HeadTold = "told how far a big group has got",
     WindowFilled = "window filled",
     Replaced = "session replaced",
@@ -124,7 +124,7 @@ impl Reached {
     }
 }
 
-/// Counts one more.
+/// Counts one occurrence of a state.
 pub fn reach(what: Reached) {
     reach_by(what, 1);
 }
@@ -133,7 +133,7 @@ pub fn reach_by(what: Reached, count: u64) {
     COUNTS.with_borrow_mut(|counts| counts.add(what, count));
 }
 
-/// What this thread's world has reached; it begins anew.
+/// Returns and resets the counts of this thread's run.
 pub fn take() -> Counts {
     COUNTS.take()
 }

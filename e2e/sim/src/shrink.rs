@@ -1,10 +1,9 @@
-//! Cuts a plan down to a smallest one that still breaks the same promise.
+//! Shrinks a plan to a minimal one that still violates the same guarantee.
 
 use crate::plan::{Plan, Sizes};
 use crate::world::{self, Telling};
 
-/// Tries the smaller plans that follow from one until none breaks the promise that `check` watches. `told` hears of each
-/// step.
+/// Replaces the plan with a smaller one until no candidate fails `check`. Calls `on_progress` after each step.
 pub fn shrink(mut plan: Plan, check: &str, mut told: impl FnMut(&Plan)) -> Plan {
     let breaks = |plan: &Plan| {
         let findings = world::run(plan, &Telling::Silent).findings;
@@ -17,10 +16,10 @@ pub fn shrink(mut plan: Plan, check: &str, mut told: impl FnMut(&Plan)) -> Plan 
     plan
 }
 
-/// Candidates, those that save most first.
+/// Returns the smaller candidates, with the largest reductions first.
 fn smaller(plan: &Plan) -> Vec<Plan> {
     let mut candidates = Vec::new();
-    // Halves, quarters, … of the faults, then each alone.
+    // Removes halves of the faults, then quarters, and so on down to single faults.
     let mut len = plan.faults.len();
     while len > 0 {
         for start in (0..plan.faults.len()).step_by(len) {

@@ -1,4 +1,4 @@
-//! What happened in this thread's world: a hash of all of it, and on request a story that a person can follow.
+//! The trace of this thread's run: a hash of all events and, on request, readable lines.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -17,24 +17,24 @@ struct Story {
     lines: Vec<String>,
 }
 
-/// Begins a world's story now. `is_told` keeps its lines; the hash is the same either way.
+/// Starts a run's trace. `keeps_lines` does not affect the hash.
 pub fn begin(is_told: bool) {
     let story = Story { began: Instant::now(), hash: 0, is_told, lines: Vec::new() };
     STORY.with(|slot| *slot.borrow_mut() = Some(story));
 }
 
-/// Ends the story: the hash of everything marked, and the lines.
+/// Ends the trace. Returns the hash of all recorded events, and the lines.
 pub fn end() -> (u64, Vec<String>) {
     let story = STORY.with(|slot| slot.borrow_mut().take());
     story.map_or((0, Vec::new()), |story| (story.hash, story.lines))
 }
 
-/// Since the world began.
+/// The simulated time since the run began.
 pub fn now() -> Duration {
     with(|story| story.began.elapsed()).unwrap_or_default()
 }
 
-/// Takes something that happened into the hash, with its time.
+/// Adds an event and its time to the hash.
 pub fn mark(what: &str, bytes: &[u8]) {
     with(|story| {
         let at = u64::try_from(story.began.elapsed().as_nanos()).unwrap_or(u64::MAX);
@@ -42,7 +42,7 @@ pub fn mark(what: &str, bytes: &[u8]) {
     });
 }
 
-/// A line for people; made only if somebody wants to read it.
+/// Adds a readable line. The closure is only called if lines are kept.
 pub fn tell(line: impl FnOnce() -> String) {
     if with(|story| story.is_told).unwrap_or(false) {
         let line = line();

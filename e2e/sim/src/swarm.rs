@@ -1,4 +1,4 @@
-//! Many worlds side by side, and what they add up to.
+//! Executes many runs in parallel and aggregates their results.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,20 +12,20 @@ use crate::plan::{Plan, What};
 use crate::reached::{Counts, Reached};
 use crate::world::{self, Outcome, Telling};
 
-/// Everything that some worlds met.
+/// The aggregated results of several runs.
 #[derive(Debug, Default)]
 pub struct Totals {
     pub worlds: u64,
     pub simulated: Duration,
     pub messages: u64,
-    /// The longest way from a healed cell to its first answer.
+    /// The longest time from healing to the first served read.
     pub served_after: Duration,
     pub faults: BTreeMap<&'static str, u64>,
     pub reached: Counts,
     pub broken: Vec<Broken>,
 }
 
-/// A promise that did not hold, and how to see that again.
+/// A violated guarantee, and the data to replay it.
 #[derive(Debug)]
 pub struct Broken {
     seed: u64,
@@ -55,8 +55,8 @@ impl Variant {
     }
 }
 
-/// Lives the worlds of these seeds on so many threads. `is_enough` is asked after
-/// each; worlds that have begun are lived to their end.
+/// Executes the runs of these seeds on `jobs` threads. `is_enough` is called after each run, and runs that have started
+/// always finish.
 pub fn run(seeds: Range<u64>, variant: Variant, jobs: usize, mut is_enough: impl FnMut(&Totals) -> bool) -> Totals {
     let plan = |seed| variant.of(Plan::of(seed));
     let (next, is_over) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
@@ -105,7 +105,7 @@ impl Totals {
         self.simulated.as_secs_f64() / 3_600.0
     }
 
-    /// Progress in a line.
+    /// Formats a progress line.
     pub fn line(&self) -> String {
         format!(
             "{} worlds, {:.2} simulated hours, {} messages, {} faults, {} new leaders, {} snapshots, {} joins, {} \
@@ -124,7 +124,7 @@ impl Totals {
         )
     }
 
-    /// Faults and states that no world met.
+    /// The faults and states that no run has covered.
     pub fn holes(&self) -> Vec<&'static str> {
         let faults = What::KINDS.into_iter().filter(|kind| !self.faults.contains_key(kind));
         let states = Reached::ALL.iter().filter(|state| self.reached.of(**state) == 0).map(|state| state.text());

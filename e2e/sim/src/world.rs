@@ -1,4 +1,5 @@
-//! One world from its beginning to its end: people chat while things go wrong, then everything heals, then it is quiet.
+//! One simulation run: users chat while faults occur, then all faults are healed, and finally the idle cluster is
+//! checked.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,58 +25,58 @@ use crate::plan::Plan;
 use crate::reached::{self, Counts};
 use crate::{logs, story};
 
-/// From the machines' start to a cell that serves; a late replica included.
+/// The timeout from the start of the machines until every cell serves, allowing for a late replica.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(30);
 
-/// People chat for so long before a lull, if there is one.
+/// How long users chat before the idle period, if there is one.
 const BEFORE_LULL: Duration = Duration::from_secs(10);
 
-/// A healed cell serves again within this (docs/concepts/guarantees.md).
+/// A healed cell must serve again within this time (docs/concepts/guarantees.md).
 const SERVES_WITHIN: Duration = Duration::from_secs(2);
 
-/// Processes that had crashed in a row start again within this; the promise counts from when they run.
+/// Crash-looping processes restart within this time. The guarantee counts from when they are running.
 const RUNS_WITHIN: Duration = Duration::from_secs(8);
 
-/// After that every replica is a voter again: the longest way is a new volume, which waits until its predecessor was
-/// silent for 10 s.
+/// The further timeout until every replica is a voter. The slowest case is a new volume, which waits until its
+/// predecessor has been silent for 10 s.
 const WHOLE_WITHIN: Duration = Duration::from_secs(60);
 
-/// Nothing is on its way between cells any more. A copy that nobody goes on with is dropped after 90 s.
+/// The timeout until nothing is in transit between cells. An abandoned copy is dropped after 90 s.
 const RESTS_WITHIN: Duration = Duration::from_secs(150);
 
-/// Every process has heard who owns what: some rounds of gossip.
+/// The timeout until every process knows the owner of every range, which takes a few rounds of gossip.
 const KNOWN_WITHIN: Duration = Duration::from_secs(30);
 
-/// Every client is live and every message answered: clients wait up to 30 s between two attempts.
+/// The timeout until every client is live and every send is acknowledged. Clients wait up to 30 s between two attempts.
 const SETTLED_WITHIN: Duration = Duration::from_secs(90);
 
-/// The last receipt of the last message: acks and marks are written a few times a second.
+/// The wait for the last receipt of the last message. Acks and watermarks are written a few times per second.
 const RECEIPTS_WITHIN: Duration = Duration::from_secs(2);
 
-/// Replicas of a quiet cell write the same to their state files within this.
+/// The replicas of an idle cell checkpoint the same entry within this time.
 const QUIET_WITHIN: Duration = Duration::from_secs(10);
 
-/// Everybody who wants to know hears that somebody went: homes wait 30 to 40 s for them to come back.
+/// Every watcher learns within this time that a user has left. A home cell waits 30 to 40 s for the user to reconnect.
 const MISSED_WITHIN: Duration = Duration::from_secs(42);
 
-/// Everything above together; something hangs in a world that takes longer.
+/// The sum of all timeouts above. A run that takes longer is stuck.
 const ENDS_WITHIN: Duration = Duration::from_secs(720);
 
 const LOOK: Duration = Duration::from_millis(50);
 
-/// What came of a world.
+/// The result of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Outcome {
-    /// The same for the same plan, always.
+    /// The hash of the trace, which is always the same for the same plan.
     pub hash: u64,
     pub findings: Vec<Finding>,
-    /// How long the world lasted, in its own time.
+    /// The simulated duration of the run.
     pub simulated: Duration,
-    /// From healing to the first answer.
+    /// The time from healing to the first served read.
     pub served_after: Duration,
-    /// Faults that happened, by kind.
+    /// The kinds of the faults that were injected.
     pub faults: Vec<&'static str>,
-    /// For each of the plan's: when it began, counted as its `at_ms`, if it happened.
+    /// When each of the plan's faults began, on the same scale as `at_ms`. `None` if it was skipped.
     pub faults_began: Vec<Option<Duration>>,
     pub reached: Counts,
     pub messages: u64,
@@ -83,15 +84,15 @@ pub struct Outcome {
     pub gateway_sessions: u64,
     /// The feature level of each running replica at the end.
     pub levels: Vec<Level>,
-    /// If it was asked for.
+    /// The lines of the trace, if they were requested.
     pub story: Vec<String>,
 }
 
-/// Whether to keep the story for people.
+/// Whether a run keeps a readable trace.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Telling {
     Silent,
-    /// With what the processes log, by a filter such as `warn,cell_raft=debug`.
+    /// Keeps the trace, including the process logs that match a filter such as `warn,cell_raft=debug`.
     Told {
         logs: String,
     },
@@ -124,7 +125,7 @@ async fn live(plan: &Plan, telling: &Telling) -> Outcome {
     let longest = Duration::from_millis(plan.sizes.chaos_ms + plan.sizes.lull_ms.unwrap_or(0)) + ENDS_WITHIN;
     let network = world.cluster.network.clone();
     tokio::select! {
-        // Not at random, or every world would be another one.
+        // A random polling order would change the run of every seed.
         biased;
         ended = timeout(longest, world.live(&mut outcome)) => if ended.is_err() {
             checks.found("live after healing", format!("the world did not end within {longest:?}"));
@@ -240,7 +241,7 @@ impl<'a> World<'a> {
         tokio::spawn(Device::new(setup, state).run(self.mood.subscribe()));
     }
 
-    /// Lets all faults happen; notes which did.
+    /// Injects all faults, and records which of them happened.
     async fn suffer(&self, outcome: &mut Outcome) {
         let began = Instant::now();
         let devices = u32::try_from(self.devices.len()).expect("a world has few devices");
@@ -268,7 +269,7 @@ impl<'a> World<'a> {
         story::tell(|| format!("{} faults in {:?}", outcome.faults.len(), began.elapsed()));
     }
 
-    /// Every cell serves again, and every replica comes back.
+    /// Waits until every cell serves again and every replica has recovered.
     async fn converge(&self, outcome: &mut Outcome) {
         let run = || self.cluster.lasting().iter().all(Cell::has_majority);
         if timeout(RUNS_WITHIN, until(run)).await.is_err() {
@@ -293,7 +294,7 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Everybody gets everything; then what clients saw is held against what the replicas have.
+    /// Waits until every device is up to date, and then compares the clients' views with the replicas' state.
     async fn settle(&self, outcome: &mut Outcome) {
         self.mood.send_replace(Mood::Calm);
         if let Some(backend) = &self.backend {
@@ -302,7 +303,7 @@ impl<'a> World<'a> {
         if timeout(RESTS_WITHIN, until(|| self.cluster.is_at_rest())).await.is_err() {
             return self.checks.found("live after healing", format!("ranges still move after {RESTS_WITHIN:?}"));
         }
-        // Who was slow to take things took all just now: the receipts are still to come.
+        // Slow devices have only just consumed their events, so their receipts are still to come.
         let calm = Instant::now();
         let settled = || {
             calm.elapsed() > RECEIPTS_WITHIN
@@ -347,8 +348,7 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Has every replica of a cell write everything to its state file, until all have the same entries there; a hash of
-    /// all rows of each.
+    /// Checkpoints every replica of a cell until all are at the same entry. Returns a hash of each replica's rows.
     async fn copies(&self, cell: &Cell) -> Option<Vec<u64>> {
         let began = Instant::now();
         while began.elapsed() < QUIET_WITHIN {
@@ -369,7 +369,7 @@ impl<'a> World<'a> {
     }
 }
 
-/// The last entry, if everything up to it is in the state file, and a hash of all rows there.
+/// Returns the last applied index and a hash of all rows, or `None` if that index is not checkpointed yet.
 fn written(state: &State) -> Result<Option<(u64, u64)>, Error> {
     let Some(applied) = state.applied().0.filter(|at| state.durable().0 == Some(*at)) else { return Ok(None) };
     let reader = state.snapshot()?;
@@ -392,7 +392,7 @@ pub(crate) async fn until(is_so: impl Fn() -> bool) {
     }
 }
 
-/// A JWT that outlives the world.
+/// A JWT that stays valid for the whole run.
 pub(crate) fn token(user: &UserId) -> String {
     let claims = serde_json::json!({ "sub": user.as_str(), "exp": EPOCH_MS / 1_000 + 1_000_000 });
     jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(TOKEN_KEY)).expect("claims are JSON")

@@ -1,8 +1,9 @@
-//! Failpoints: each step that a range goes through, and the end of a cell, meets a crash, two partitions and a power loss, in each cell,
-//! just before and just after. Each step is hit when it comes first, and those that a move repeats also later.
+//! Failpoints. Each step of a range operation, and the decommissioning of a cell, is hit by a crash, two kinds of
+//! partition and a power loss, in each cell, just before and just after the step. Every step is hit at its first
+//! occurrence, and steps that a move repeats also at later ones.
 //!
-//! The server has no hooks. A rehearsal notes when each step is applied; worlds repeat, so a fault can come within the
-//! millisecond before that, while the step's entry is on its way.
+//! The server has no hooks. A rehearsal records when each step is applied. Runs are deterministic, so a fault can then
+//! be placed within the millisecond before that time, while the step's entry is in flight.
 #![cfg(simulation)]
 
 use std::time::Duration;
@@ -11,22 +12,23 @@ use e2e_sim::network::Direction::Both;
 use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
 use e2e_sim::world::{self, Telling};
 
-/// Longer than an election, and than a hand-over may take.
+/// Longer than an election, and than the timeout of a cutover.
 const FAULT_MS: u64 = 2_000;
 
-/// People chat by then.
+/// Users are chatting by this time.
 const FROM_MS: u64 = 1_000;
 
-/// An undisturbed move has ended by then; the next one is broken off, so that a range is refused and taken back.
+/// One undisturbed move has completed by this time. The next one is interrupted, so that a range is refused and its
+/// move is aborted.
 const BROKEN_OFF_FROM_MS: u64 = 5_000;
 
-/// The second cell has its share by then.
+/// The second cell has its share of the keys by this time.
 const SHRINKS_FROM_MS: u64 = 5_000;
 
-/// A step, and which time that it comes.
+/// A step, and which occurrence of it.
 type Point = (Step, u32);
 
-/// Besides the first time of each.
+/// The later occurrences that are tested in addition to the first of each step.
 const LATER: [Point; 3] = [(Step::RowsStaged, 2), (Step::RowsStaged, 3), (Step::RowsForgotten, 2)];
 
 fn upon((step, nth): Point, cell: u32, what: What) -> Fault {
@@ -37,7 +39,7 @@ fn two_cells(chaos_ms: u64) -> Sizes {
     Sizes { cells: 2, users: 8, sends_ms: 300, groups: true, chaos_ms, ..Sizes::usual() }
 }
 
-/// Somebody splits, merges and moves ranges.
+/// A plan in which ranges are split, merged and moved at random.
 fn moving(chaos_ms: u64) -> Plan {
     let moves = Some(Moves { wishes_ms: 300, rate_kib: Some(20_000) });
     let mut plan = Plan::calm(1, Sizes { moves, ..two_cells(chaos_ms) });
@@ -45,19 +47,19 @@ fn moving(chaos_ms: u64) -> Plan {
     plan
 }
 
-/// A planner empties the second cell and ends it.
+/// A plan in which the planner drains and decommissions the second cell.
 fn shrinking(chaos_ms: u64) -> Plan {
     let scales = vec![Scale { at_ms: 0, cells: 2 }, Scale { at_ms: SHRINKS_FROM_MS, cells: 1 }];
     Plan::calm(1, Sizes { scales, ..two_cells(chaos_ms) })
 }
 
-/// The first faults do nothing, and tell when each step came.
+/// Prepends faults without any effect, whose start times record when each step occurred.
 fn probed(mut plan: Plan, steps: &[Point]) -> Plan {
     plan.faults.splice(..0, steps.iter().map(|step| upon(*step, 0, What::ClockJumps(Aim::Replica(0), 0))));
     plan
 }
 
-/// When each of its faults began.
+/// Runs a plan, and returns when each of its faults began.
 fn live(plan: &Plan, name: &str) -> Vec<Option<Duration>> {
     let outcome = world::run(plan, &Telling::Silent);
     assert_eq!(outcome.findings, [], "{name}: {plan:?}");
@@ -86,7 +88,8 @@ fn meets(what: &What, steps: &[Point], world: fn(u64) -> Plan) {
             };
             assert_eq!(until_then(&all), until_then(&rehearsed), "{name}: not as rehearsed");
 
-            // In its probe's place: one more that waits for a step would make it another world, in which the step need not come.
+            // The fault replaces its probe. An additional waiting fault would change the run, and the step might not
+            // occur.
             plan.faults.pop();
             plan.faults[place] = fault;
             let name = format!("{what:?} in c{cell} after {step:?}");

@@ -1,4 +1,4 @@
-//! Plans that broke a promise once: each is lived again, and breaks none any more. One with a planted bug still does.
+//! Replays the saved plans. Each once violated a guarantee, and must pass unless it has a planted bug.
 #![cfg(simulation)]
 
 use std::fs;

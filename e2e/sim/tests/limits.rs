@@ -1,4 +1,4 @@
-//! What moves and couriers do at their limits, which most worlds never reach. The logs show that these worlds do.
+//! Tests moves and cross-cell delivery at their limits, which most runs never reach. The logs prove that these runs do.
 #![cfg(simulation)]
 
 use e2e_sim::network::Weather;
@@ -8,7 +8,7 @@ use e2e_sim::world::{self, Outcome, Telling};
 
 const FAR: Weather = Weather { latency_us: (20_000, 40_000), loss: 0.0 };
 
-/// Two cells between which ranges move while people chat a lot.
+/// Two cells with heavy chat traffic, between which ranges move.
 fn busy() -> Sizes {
     let moves = Some(Moves { wishes_ms: 1_000, rate_kib: None });
     Sizes { cells: 2, replicas: 1, moves, users: 12, sends_ms: 100, chaos_ms: 20_000, ..Sizes::usual() }
@@ -25,7 +25,7 @@ fn said(outcome: &Outcome, words: &str) -> u64 {
     outcome.story.iter().filter(|line| line.contains(words)).count() as u64
 }
 
-/// In some of these worlds moves were given up for this reason, and each of their ranges was served again.
+/// Asserts that some of these runs aborted moves for this reason, and that the source served each such range again.
 fn assert_taken_back(worlds: impl Iterator<Item = Plan>, why: &str) {
     let given_up = |plan| {
         let outcome = run_clean(&plan);
@@ -39,7 +39,7 @@ fn assert_taken_back(worlds: impl Iterator<Item = Plan>, why: &str) {
 
 #[test]
 fn a_range_stays_when_its_digest_is_full() {
-    // No round is quick enough for the freeze to follow, so they go on for seconds.
+    // No copy round is fast enough for the freeze to follow, so the rounds continue for seconds.
     let sizes = Sizes { changed_rows_max: Some(400), sends_ms: 300, weather: FAR, ..busy() };
     assert_taken_back((1..7).map(|seed| Plan::calm(seed, sizes.clone())), "since the digest was computed");
 }
@@ -76,12 +76,12 @@ fn mailboxes_that_waited_for_a_crowded_link_go_on() {
     run_clean(&Plan::calm(1, Sizes { crowded_bytes: Some(1), sends_ms: 100, chaos_ms: 10_000, ..Sizes::usual() }));
 }
 
-/// Links to other cells and couriers end after an idle minute.
+/// Links to other cells and delivery workers stop after an idle minute.
 #[test]
 fn everything_goes_on_after_minutes_in_which_nobody_wrote() {
     for seed in 1..5 {
         let mut plan = Plan::of(seed).over_cells(2);
-        // A planner leaves the ranges alone once they are spread.
+        // The planner leaves the ranges alone once they are balanced.
         plan.sizes.scales = vec![Scale { at_ms: 0, cells: 2 }];
         plan.sizes.lull_ms = Some(150_000);
         run_clean(&plan);

@@ -1,4 +1,4 @@
-//! Rolling upgrades from feature level 1, while people chat and pin, ranges move and faults happen.
+//! Rolling upgrades from feature level 1, while users chat and pin, ranges move and faults occur.
 #![cfg(simulation)]
 
 use cell_types::Level;

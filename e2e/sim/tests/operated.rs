@@ -1,4 +1,4 @@
-//! The real operator on a Kubernetes in memory, whose pods are simulated machines, while people chat.
+//! Runs the real operator against an in-memory Kubernetes whose pods are simulated machines, while users chat.
 #![cfg(simulation)]
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use e2e_sim::plan::{Errand, Plan, Scale, Sizes, Task};
 use e2e_sim::world::{self, Telling};
 
-/// What people, machines and time do to a cluster of two cells.
+/// An operation on a cluster of two cells, or a failure in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Operation {
     ScaleOut,
     ScaleIn,
-    /// Out, and back before the new cells are done.
+    /// Scales out, and back in before the new cells are ready.
     Reverse,
     Other(Task),
 }
@@ -28,10 +28,10 @@ const OPERATIONS: [Operation; 9] = [
     Operation::Other(Task::Move),
 ];
 
-/// The second begins within this after the first.
+/// The second operation begins within this time after the first.
 const BETWEEN_MS: u64 = 12_000;
 
-/// A world in which the two follow each other, at an instant that follows from the seed.
+/// A plan with both operations, separated by a delay that derives from the seed.
 fn pair(one: Operation, other: Operation, seed: u64) -> Plan {
     let (mut scales, mut errands) = (vec![Scale { at_ms: 0, cells: 2 }], Vec::new());
     let later = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % BETWEEN_MS;

@@ -1,13 +1,14 @@
-//! The checkers can fail: every planted bug is found, by whatever world meets it first.
+//! Proves that the checkers can fail: some run must detect every planted bug.
 #![cfg(simulation)]
 
 use cell_types::planted::Planted;
 use e2e_sim::hunt::hunt;
 
-/// More worlds than this are a hole in the checkers or in the faults.
+/// Needing more runs than this indicates a gap in the checkers or the faults.
 const WORLDS_MAX: u64 = 200;
 
-/// Where the hunt for a bug that shows rarely begins: at the world that found it last, so that this test takes minutes.
+/// The first seed for each bug that is rarely triggered. It is the seed that last detected the bug, so that this test
+/// takes only minutes.
 const FIRST_SEEDS: [(Planted, u64); 20] = [
     (Planted::DeposedLeaderReads, 52),
     (Planted::WipedReplicaKeepsId, 15),

@@ -1,4 +1,4 @@
-//! Lost cells are restored, and the promises about backups hold.
+//! Lost cells are restored, and the guarantees about backups hold.
 #![cfg(simulation)]
 
 use e2e_sim::restore::{Loss, Scenario, run, run_all};
@@ -17,7 +17,7 @@ fn lost_cells_are_restored_in_many_ways() {
 
 #[test]
 fn a_cell_stops_when_a_stale_volume_has_lost_committed_entries() {
-    // These once went unnoticed. In the last, a term is won twice.
+    // These seeds are regression cases. In the last one, a term is won twice.
     let scenarios = [207, 439, 1536, 321].map(Scenario::of);
     assert!(scenarios.iter().all(|scenario| scenario.loss == Loss::StaleVolume));
     assert_clean(scenarios.into_iter());

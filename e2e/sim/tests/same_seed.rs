@@ -1,18 +1,18 @@
-//! The same plan makes the same run, whatever else the machine does.
+//! The same plan produces the same run, whatever else the machine is doing.
 #![cfg(simulation)]
 
 use e2e_sim::plan::Plan;
 use e2e_sim::world::{self, Telling};
 
-/// Worlds of many kinds.
+/// These seeds produce many kinds of runs.
 const SEEDS: std::ops::Range<u64> = 1..7;
 
 fn hashes() -> Vec<u64> {
     SEEDS.map(|seed| world::run(&Plan::of(seed), &Telling::Silent).hash).collect()
 }
 
-/// One test, since `tracing` asks whichever thread comes to a log line first whether anybody wants it: worlds beside a told one
-/// would take lines out of its story.
+/// This is a single test, because `tracing` lets the first thread that reaches a callsite decide whether it is enabled.
+/// Concurrent runs would remove lines from the verbose run's trace.
 #[test]
 fn a_seed_has_one_trace_told_or_silent_alone_or_side_by_side() {
     let told = world::run(&Plan::of(SEEDS.start), &Telling::Told { logs: "debug,openraft=error".into() });

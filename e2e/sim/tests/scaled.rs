@@ -1,4 +1,5 @@
-//! Somebody changes the number of cells while people chat, and the real planner founds, fills, empties and ends them.
+//! The desired number of cells changes while users chat, and the real planner bootstraps, fills, drains and
+//! decommissions cells.
 #![cfg(simulation)]
 
 use e2e_sim::network::Direction;
@@ -53,7 +54,8 @@ fn copies_that_are_outrun_among_faults_lose_nothing() {
     assert!(outrun > usual, "{outrun} moves were given up, and {usual} without the limit");
 }
 
-/// Nobody but the planner moves anything: half of the keys, to a second cell, at so many KiB a second. Returns the story.
+/// Lets the planner move half of the keys to a second cell at `rate_kib` KiB per second, with no other moves. Returns
+/// the trace.
 fn one_move(rate_kib: u64, fault: Option<(Step, What)>) -> Vec<String> {
     let moves = Some(Moves { wishes_ms: u32::MAX.into(), rate_kib: Some(rate_kib) });
     let scales = scales(&[(0, 1), (20_000, 2)]);
@@ -83,7 +85,7 @@ fn a_copy_is_as_slow_as_its_rate_says() {
         let at = |words| seconds_of(lines_with(&story, words)[0]);
         at("range move completed") - at("range move started")
     };
-    // Some 200 messages of 1 KB have been written by then.
+    // About 200 messages of 1 KB have been written by then.
     let [slow, quick] = [20, 20_000].map(seconds);
     assert!(slow > quick + 2.0, "{slow} s against {quick} s");
 }

@@ -1,4 +1,4 @@
-//! Several cells in one world: clients come in through any of them, and faults hit each at its own moments.
+//! Runs with several cells. Clients connect through any of them, and each cell has its own faults.
 #![cfg(simulation)]
 
 use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
@@ -42,12 +42,12 @@ fn a_fault_comes_at_the_moment_of_its_step() {
     let outcome = world::run(&plan, &Telling::Silent);
     assert_eq!(outcome.faults, ["kill", "power loss", "lost volume"], "all that was waited for came");
     assert_eq!(outcome.findings, []);
-    // Nobody loses a volume: what is waited for does not come.
+    // No volume is lost, so the triggers never fire.
     plan.faults.pop();
     assert_eq!(world::run(&plan, &Telling::Silent).faults, [""; 0]);
 }
 
-/// They have been asking around since the old one died, with pauses that grow.
+/// The gateways have been retrying with a growing backoff since the old leader was killed.
 #[test]
 fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
     let later_by = |seed| {
@@ -66,7 +66,7 @@ fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
     assert!(seconds.iter().all(|later_by| *later_by < 0.05), "{seconds:?}");
 }
 
-/// Nothing that waits for it is given up, however long that takes.
+/// The backlog for a cell is never dropped, however long the cell is down.
 #[test]
 fn a_cell_that_was_down_for_an_hour_gets_all_that_was_said_meanwhile() {
     const HOUR_MS: u64 = 3_600_000;

@@ -1,6 +1,8 @@
-//! The application's backend in a simulation run: it uses the server API, receives events and answers the before-send hook.
+//! The application's backend in a simulation run: it uses the server API, receives events and answers the before-send
+//! hook.
 //!
-//! `workload` makes the calls, `receiver` is the other end of the webhook and the hook, and `promises` has the checks at the end.
+//! `workload` makes the calls, `receiver` is the other end of the webhook and the hook, and `guarantees` has the final
+//! checks.
 
 mod promises;
 mod receiver;
@@ -29,7 +31,7 @@ pub use promises::History;
 pub(crate) use receiver::is_rejected;
 use receiver::{Accepted, HookEndpoint, Webhook};
 
-/// Mistakes that show only in a run with a backend.
+/// Planted bugs that can only be detected in a run with a backend.
 pub const BUGS_OF_BACKENDS: [Planted; 4] = [
     Planted::EventAckedWhenSent,
     Planted::SubscriptionsLeftBehind,
@@ -55,7 +57,7 @@ struct Inner {
     random: SmallRng,
     /// Until the end of the run, the backend's endpoints fail now and then.
     is_healthy: bool,
-    /// By subscription, in the order in which the backend accepted them.
+    /// The accepted events of each subscription, in the order in which the backend accepted them.
     accepted: BTreeMap<&'static str, Vec<Accepted>>,
     /// The conversations that the backend has created.
     created: Vec<ConversationId>,

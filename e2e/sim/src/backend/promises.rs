@@ -1,4 +1,4 @@
-//! The server API's guarantees, checked once the cluster is at rest.
+//! The server API's guarantees, checked once the cluster is idle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -41,7 +41,7 @@ struct Shown {
 }
 
 impl Backend {
-    /// Ends the backend's failures and waits for its last writes. Users must have stopped chatting.
+    /// Stops the backend's failures and waits for its last writes. Users must have stopped chatting.
     pub async fn calm_down(&self) {
         self.lock().is_healthy = true;
         let writers = std::mem::take(&mut self.lock().writers);

@@ -1,4 +1,4 @@
-//! What the backend does through the server API. Its users have no devices, so the checkers of clients do not see them.
+//! The backend's calls to the server API. Its users have no devices, so the client checkers do not see them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl Backend {
                     *head = end.max(*head);
                     batches.push(batch);
                 }
-                // A restore has lost batches. An importer starts over.
+                // A restore has lost batches, so the importer starts over.
                 Err(failure)
                     if self.history == History::Restored && failure.head.is_some_and(|head| head < batch.after) =>
                 {

@@ -1,4 +1,4 @@
-//! An `ok` to a send means that the message is never lost.
+//! Checks that a message is never lost once its send was acknowledged with `ok`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use cell_types::{Body, ConversationId, Cseq, MessageId, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
 
-/// Every `ok`, until the end shows what is there.
+/// Records every acknowledged send, to compare it with the final state.
 #[derive(Default)]
 pub(super) struct AckedIsDurable {
     acked: BTreeMap<(ConversationId, Cseq), (UserId, MessageId, Body)>,

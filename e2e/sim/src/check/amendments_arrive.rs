@@ -1,4 +1,5 @@
-//! What becomes of a message after it was sent is never lost, and reaches every device that shows it. No replay shows a deleted body.
+//! Checks that edits, deletions and reactions are never lost, and reach every device that shows the message. No replay
+//! contains a deleted body.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use super::{Check, Seen, Truth, Violation, Who, name};
 
 type Place = (ConversationId, Cseq);
 
-/// Two that claim to be one device each have their own cursor, and show what they were told.
+/// Identifies an app instance. Two instances with the same device ID each have their own cursor and their own view.
 type App = (UserId, DeviceId, u32);
 
 /// A message as a device shows it.
@@ -18,17 +19,17 @@ type App = (UserId, DeviceId, u32);
 struct Shown {
     rev: u32,
     is_deleted: bool,
-    /// For this user alone: then nothing else is known of it.
+    /// Whether this user has hidden the message. If so, the other fields are unknown.
     is_hidden: bool,
     reactions: BTreeSet<(UserId, Reaction)>,
 }
 
 #[derive(Default)]
 pub(super) struct AmendmentsArrive {
-    /// What each device shows of direct conversations; those with a connection are up to date at the end.
+    /// The direct messages that each device shows. Connected devices must be up to date at the end.
     devices: BTreeMap<App, BTreeMap<Place, Shown>>,
     connected: BTreeMap<u64, App>,
-    /// The highest revision that was answered, and whether a deletion was.
+    /// The highest acknowledged revision of each message, and whether a deletion was acknowledged.
     answered: BTreeMap<Place, (u32, bool)>,
 }
 
@@ -117,14 +118,14 @@ impl Check for AmendmentsArrive {
             }
         }
         for (user, conversation, cseq) in &truth.bodies {
-            // Each cell goes by its own clock in what ends by itself.
+            // Each cell expires messages by its own clock.
             if held(&(*conversation, *cseq)).is_some_and(|held| held.body.is_none() && held.exp.is_none()) {
                 return Err(format!("a replay shows {} the deleted message {cseq} of {conversation}", name(user)));
             }
         }
         let connected: BTreeSet<_> = self.connected.values().collect();
         for (device, shown) in self.devices.iter().filter(|(device, _)| connected.contains(device)) {
-            // Big groups tell only that something changed, and who has left one is told nothing.
+            // Large groups only announce that something changed, and former members receive nothing.
             for (place, shown) in shown.iter().filter(|(place, _)| place.0.kind() == ConversationKind::Direct) {
                 let is_hidden = truth.hidden.contains(&(device.0.clone(), place.0, place.1));
                 let now = held(place).map(|held| Shown {
@@ -133,7 +134,7 @@ impl Check for AmendmentsArrive {
                     is_hidden,
                     reactions: held.reactions.iter().cloned().collect(),
                 });
-                // No event says that a message has ended by itself.
+                // No event announces that a message has expired.
                 let ends = held(place).is_some_and(|held| held.exp.is_some());
                 let is_so = now.as_ref().is_some_and(|now| match (now.is_hidden || shown.is_hidden, ends) {
                     (true, _) => now.is_hidden && shown.is_hidden,

@@ -1,4 +1,4 @@
-//! One connection's sends to one conversation are applied in the order sent, whether they say `after` or not.
+//! Checks that one connection's sends to one conversation are applied in the order sent, with or without `after`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,13 +13,14 @@ pub(super) struct AppliedAsSent {
     connections: BTreeMap<u64, Connection>,
 }
 
-/// A send's place is the count of those that the connection had carried before it.
+/// The sends of one connection. A send's position is the number of sends before it.
 #[derive(Default)]
 struct Connection {
     sends: u64,
-    /// Where each went out last: one that was refused has a new place when it is sent again.
+    /// The position of each message's latest send. A rejected message gets a new position when it is sent again.
     places: BTreeMap<MessageId, u64>,
-    /// By place. Without repeats: they tell of what an earlier send has done.
+    /// The applied sends by position. Deduplicated retries are excluded, because they report the result of an earlier
+    /// send.
     applied: BTreeMap<ConversationId, BTreeMap<u64, Cseq>>,
 }
 

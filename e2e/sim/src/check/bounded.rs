@@ -1,4 +1,4 @@
-//! A server sends no more than a window of unacked events, and keeps no more log than it says.
+//! Checks that a server sends at most one window of unacknowledged events, and that its log stays bounded.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -12,12 +12,12 @@ use super::{Check, Seen, Violation, Who, name};
 use crate::network::Slot;
 use crate::reached::{Reached, reach};
 
-/// More than any world's checkpoint, the tail behind it and what comes in meanwhile.
+/// Exceeds any run's checkpoint interval, plus the retained log tail and the entries that arrive meanwhile.
 pub(super) const LOG_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Default)]
 pub(super) struct Bounded {
-    /// Unacked events of each connection, with about their bytes.
+    /// The unacknowledged events of each connection, with their approximate sizes.
     windows: BTreeMap<u64, VecDeque<(Useq, usize)>>,
 }
 

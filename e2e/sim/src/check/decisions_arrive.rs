@@ -1,4 +1,4 @@
-//! What a user has decided for themselves alone, and how long messages stay, is the same on each of their devices and at their home.
+//! Checks that user settings and message timers are the same on each of a user's devices and in the home cell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +14,7 @@ type Device = (UserId, DeviceId);
 
 #[derive(Default)]
 pub(super) struct DecisionsArrive {
-    /// What each device shows of each conversation; those with a connection are up to date at the end.
+    /// The settings that each device shows for each conversation. Connected devices must be up to date at the end.
     devices: BTreeMap<Device, BTreeMap<ConversationId, Own>>,
     connected: BTreeMap<u64, Device>,
 }
@@ -72,7 +72,7 @@ impl Check for DecisionsArrive {
             let Some(held) = truth.own.get(user) else { continue };
             for (conversation, shown) in self.devices.get(device).into_iter().flatten() {
                 let Some(held) = held.get(conversation) else { continue };
-                // No event tells of a timer in a big group.
+                // A large group sends no event for a timer change.
                 let shown = if big.contains(conversation) { &Own { ttl: held.ttl, ..*shown } } else { shown };
                 if shown != held {
                     let user = name(user);
@@ -84,7 +84,7 @@ impl Check for DecisionsArrive {
     }
 }
 
-/// Groups whose members do not hear of everything.
+/// The large groups, whose members receive `head` entries instead of every event.
 fn told_by_heads(truth: &Truth) -> BTreeSet<ConversationId> {
     let entries = truth.mailboxes.values().flat_map(|mailbox| &mailbox.entries);
     let head =

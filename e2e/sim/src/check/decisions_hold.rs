@@ -1,5 +1,5 @@
-//! What somebody decides is so from its answer on, until they decide otherwise: whom they block cannot write to them, what they mute
-//! or archive stays so, and messages stay as long as was said last.
+//! Checks that a setting applies from its acknowledgement until it is changed: a blocked user cannot write to the
+//! blocker, a conversation stays muted or archived, and the latest message timer is in effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::story;
 
 #[derive(Default)]
 pub(super) struct DecisionsHold {
-    /// Whether the first one blocks the second one.
+    /// Whether the first user blocks the second.
     blocks: BTreeMap<(UserId, UserId), Register<bool>>,
     muted: BTreeMap<(UserId, ConversationId), Register<Timestamp>>,
     archived: BTreeMap<(UserId, ConversationId), Register<bool>>,
@@ -21,7 +21,7 @@ pub(super) struct DecisionsHold {
 }
 
 impl DecisionsHold {
-    /// Notes whatever a command sets.
+    /// Records the settings that a command writes.
     fn decides(&mut self, who: &Who, command: &Command, answered: Answered<'_>, now: Duration) {
         match command {
             Command::Block { user, on } => {
@@ -79,7 +79,8 @@ impl Check for DecisionsHold {
     fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
         let now = (story::now(), story::now());
         for (user, own) in &truth.own {
-            // Whoever was out of a group for a while may have been refused there.
+            // Groups are skipped, because the commands of a user who was temporarily not a member may have been
+            // rejected.
             for (id, own) in own.iter().filter(|(id, _)| id.kind() == ConversationKind::Direct) {
                 let place = (user.clone(), *id);
                 let with = truth.conversations.get(id).into_iter().flat_map(|known| &known.members);

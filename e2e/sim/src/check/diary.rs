@@ -1,4 +1,4 @@
-//! Everything that ever was in each user's mailbox, read along while it came: in the end only what was not trimmed is left.
+//! Records every entry of each user's mailbox during the run, because the final state lacks the trimmed entries.
 
 use std::collections::BTreeMap;
 
@@ -13,15 +13,16 @@ use super::truth::{Mailbox, PAGE_BYTES, PAGE_LEN};
 pub(super) struct Diary(BTreeMap<UserId, Mailbox>);
 
 impl Diary {
-    /// Reads on where the last replica that was read ended. One that does not own the mailbox shows nothing of it.
+    /// Reads the entries after the last recorded one. A replica that does not own the mailbox returns none.
     pub(super) fn read_on(&mut self, state: &State, user: &UserId) {
         let known = self.0.entry(user.clone()).or_default();
-        // A replica whose disk has just failed cannot be read, and stops by itself.
+        // A replica whose disk has just failed cannot be read, and exits by itself.
         while let Ok(page) = state.mailbox(user, known.head(), PAGE_LEN, PAGE_BYTES) {
             match page {
                 MailboxPage::Entries(entries) if entries.is_empty() => return,
                 MailboxPage::Entries(entries) => known.entries.extend(entries),
-                // All that ran were behind for so long: what was trimmed meanwhile was never seen.
+                // All running replicas were lagging for so long that entries were trimmed before they could be
+                // recorded.
                 MailboxPage::Trimmed => {
                     let Ok(bounds) = state.mailbox_bounds(user) else { return };
                     *known = Mailbox { floor: bounds.floor, entries: Vec::new() };
@@ -30,10 +31,10 @@ impl Diary {
         }
     }
 
-    /// The mailbox as it is, and before that what it was.
+    /// Returns the current mailbox, preceded by the entries that were trimmed from it.
     ///
     /// # Errors
-    /// In words, when an entry is not what it was.
+    /// If an entry differs from the recorded one.
     pub(super) fn complete(&self, user: &UserId, now: Mailbox) -> Result<Mailbox, String> {
         let Some(known) = self.0.get(user).filter(|known| known.head() >= now.floor) else { return Ok(now) };
         for (useq, entry) in &now.entries {
@@ -50,17 +51,17 @@ impl Diary {
     }
 }
 
-/// A message that was edited or deleted since is so in the mailbox, too.
+/// Compares two entries, allowing for a later edit or deletion, which also changes the message in the mailbox.
 fn is_same(one: &MailboxEntry, other: &MailboxEntry) -> bool {
     let identity = |entry: &MailboxEntry| match &entry.kind {
         MailboxKind::Message { conversation, message } => Some((*conversation, message.cseq, Some(message.ts))),
-        // An edit of a message that its reader has hidden since says only that it is hidden.
+        // Once the reader has hidden a message, an edit of it reads as a `Hidden` entry.
         MailboxKind::Amended { conversation, cseq, .. } | MailboxKind::Hidden { conversation, cseq } => {
             Some((*conversation, *cseq, None))
         }
         _ => None,
     };
-    // What a group said before it grew big is a head for as long as the user is in it.
+    // Entries from before a group became large read as a `Head` for as long as the user is a member.
     let stands_for = |head: &MailboxEntry, entry: &MailboxEntry| match head.kind {
         MailboxKind::Head { conversation, cseq, .. } => {
             identity(entry).is_some_and(|(of, number, _)| of == conversation && number <= cseq)

@@ -1,4 +1,4 @@
-//! A message id appears once in its conversation, and every answer to it names the same number.
+//! Checks that a message ID appears once in its conversation, and that every response to it has the same `cseq`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use cell_types::{ConversationId, Cseq, MessageId, Timestamp, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
 
-/// The first answer to each message.
+/// Records the first response to each message.
 #[derive(Default)]
 pub(super) struct ExactlyOnce {
     answers: BTreeMap<(ConversationId, UserId, MessageId), (Cseq, Timestamp)>,

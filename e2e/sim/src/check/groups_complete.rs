@@ -1,7 +1,7 @@
-//! Each member of a group gets every event of it from coming to going, in the group's order, exactly once.
+//! Checks that each member of a group receives every event between joining and leaving, in order and exactly once.
 //!
-//! Its maker never leaves it here, so the maker's mailbox says what has happened. Members of big groups do not get every event:
-//! see [`super::heads_arrive`].
+//! The creator of a group never leaves it in a simulation, so the creator's mailbox is the reference. Members of large
+//! groups do not receive every event: see [`super::heads_arrive`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use cell_types::{ConversationId, Cseq, MemberChange, Timestamp, UserId};
 use super::truth::{Group, Mailbox};
 use super::{Check, Seen, Truth, Violation, Who, name};
 
-/// An event of a group, as a mailbox has it.
+/// A group's event as it appears in a mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum What<'a> {
-    /// The group is there for its new member.
+    /// The entry that announces the group to a new member.
     Introduced,
     Message(Cseq),
     Member(&'a UserId, MemberChange, Timestamp),
@@ -24,9 +24,10 @@ enum What<'a> {
 
 #[derive(Default)]
 pub(super) struct GroupsComplete {
-    /// Who was told not to be in a group.
+    /// The users whose send to a group was rejected because they were not members.
     refused: BTreeSet<(ConversationId, UserId)>,
-    /// Who has ever asked to block whom. A group that the blocked user makes may leave the blocker out.
+    /// Every block that was ever requested, as (blocker, blocked). A group that the blocked user creates may omit the
+    /// blocker.
     blocks: BTreeSet<(UserId, UserId)>,
 }
 
@@ -100,7 +101,7 @@ impl What<'_> {
     }
 }
 
-/// What a mailbox has of each group, in its order.
+/// A mailbox's events for each group, in order.
 fn by_group(mailbox: &Mailbox) -> BTreeMap<ConversationId, Vec<What<'_>>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (_, entry) in &mailbox.entries {
@@ -117,7 +118,7 @@ fn by_group(mailbox: &Mailbox) -> BTreeMap<ConversationId, Vec<What<'_>>> {
     groups
 }
 
-/// Which of a group's events are for this user.
+/// The events of a group that this user must receive.
 fn of_member<'a>(user: &UserId, group: &Group, events: &[What<'a>]) -> Vec<What<'a>> {
     let mut is_in = group.maker == *user || group.users.contains(user);
     let mut theirs = Vec::new();

@@ -1,5 +1,6 @@
-//! Everybody in a group knows how far it has got, and so does every device: by its messages, or in a big group by a `head`, after
-//! which the client asks for them. Who has gone knows how far it had got by then.
+//! Checks that every member of a group, and each of their devices, learns the group's latest `cseq`: from the messages,
+//! or in a large group from a `head`, after which the client fetches them. A former member learns the latest `cseq` at
+//! the time of leaving.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +14,14 @@ use crate::reached::{Reached, reach};
 #[derive(Default)]
 pub(super) struct HeadsArrive;
 
-/// What a mailbox says last of a group.
+/// A group's latest state according to one mailbox.
 #[derive(Default)]
 struct Told {
-    /// The newest message, or how far the group has got.
+    /// The `cseq` of the newest message or head.
     upto: Cseq,
-    /// Whether the user is in it, and since when: nothing if that was trimmed.
+    /// Whether the user is a member, and since when. `None` if that entry was trimmed.
     is_in: Option<(bool, Timestamp)>,
-    /// When the stay began that has ended last.
+    /// The start of the membership period that ended last.
     came: Option<Timestamp>,
 }
 
@@ -79,7 +80,7 @@ impl Check for HeadsArrive {
     }
 }
 
-/// The newest message that came after this moment.
+/// The `cseq` of the newest message after `since`, or zero.
 fn newest_since(known: &Conversation, since: Timestamp) -> Cseq {
     known.messages.last().filter(|message| message.ts > since).map_or(Cseq::ZERO, |message| message.cseq)
 }

@@ -1,5 +1,5 @@
-//! Whoever hides a message never sees its body again: not in pages from the answer on, and not from their mailbox once that has said
-//! that the message is hidden.
+//! Checks that a user never sees the body of a message again after hiding it: neither in history pages after the
+//! acknowledgement, nor from the mailbox after its `Hidden` entry.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,9 +13,9 @@ type Place = (UserId, ConversationId, Cseq);
 
 #[derive(Default)]
 pub(super) struct HiddenStaysHidden {
-    /// When the first answer came that it is so.
+    /// When each `hide` was first acknowledged.
     answered: BTreeMap<Place, Duration>,
-    /// The entry by which the user's mailbox said so first, and when a device got it.
+    /// The first `Hidden` entry for each message in the user's mailbox, and when a device received it.
     told: BTreeMap<Place, (Useq, Duration)>,
     /// When each connection began.
     began: BTreeMap<u64, Duration>,
@@ -53,7 +53,8 @@ impl Check for HiddenStaysHidden {
             }
             Seen::Event(event) => {
                 let began = self.began.get(&who.connection).copied().unwrap_or_default();
-                // An entry after that one was written later, and what is replayed now was read later.
+                // The body must be absent if this entry was written after the `Hidden` entry, or if the connection
+                // began after it.
                 let is_told =
                     |place: &Place| self.told.get(place).is_some_and(|(useq, at)| *useq < event.useq || *at < began);
                 match &event.kind {

@@ -1,8 +1,10 @@
-//! Sends and reads of a conversation are linearizable: each takes effect at one moment between question and answer.
+//! Checks that sends and reads of a conversation are linearizable: each takes effect at one moment between request and
+//! response.
 //!
-//! A conversation is a list that only grows, and every answer names its place in it: a send its own number, a read of
-//! the newest page the head. So a history is linearizable exactly if no operation that began after another's end stands
-//! before it, and nothing is read before its send began (Wing and Gong's search has nothing to choose here).
+//! A conversation is an append-only list, and every response names a position in it: a send its own `cseq`, a read of
+//! the newest page the head. A history is therefore linearizable exactly if no operation is ordered before one that
+//! completed before it began, and nothing is read before its send began. Wing and Gong's search has no choices to make
+//! here.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,12 +16,12 @@ use super::{Check, Seen, Violation, Who, name};
 
 #[derive(Default)]
 struct History {
-    /// The highest place that was known at a time, ascending in both.
+    /// The highest known `cseq` over time, ascending in both.
     known: Vec<(Duration, Cseq)>,
 }
 
 impl History {
-    /// The highest place that an answer had named before `asked`.
+    /// The highest `cseq` that a response had named before `sent_at`.
     fn floor(&self, asked: Duration) -> Cseq {
         let ended = self.known.partition_point(|(at, _)| *at < asked);
         ended.checked_sub(1).map_or(Cseq::ZERO, |last| self.known[last].1)
@@ -35,7 +37,7 @@ impl History {
 #[derive(Default)]
 pub(super) struct Linearizable {
     histories: BTreeMap<ConversationId, History>,
-    /// When a message first went out: an answer to a repeat may name a place from long before the question.
+    /// When each message was first sent. The response to a retry may name a `cseq` from long before the retry.
     sent: BTreeMap<(ConversationId, UserId, MessageId), Duration>,
 }
 
@@ -67,7 +69,7 @@ impl Check for Linearizable {
             }
             Seen::Answered { command: Command::History { page: Page::Newest, .. }, asked, answer: Ok(answer) } => {
                 let Answer::Page { conversation, messages, .. } = answer else { return Ok(()) };
-                // A member of a group may see none of it.
+                // A group's history may be invisible to a member.
                 if conversation.kind() == ConversationKind::Group {
                     return Ok(());
                 }
@@ -80,7 +82,7 @@ impl Check for Linearizable {
                 }
                 history.ends(now, head);
             }
-            // What was shown is known as well.
+            // A message that was delivered to a device also counts as known.
             Seen::Event(event) => {
                 if let EventKind::Message(message) = &event.kind {
                     self.histories.entry(message.conversation).or_default().ends(now, message.cseq);

@@ -1,4 +1,5 @@
-//! A user's list names each conversation once, and every one that the user is in: of two users, once somebody has said something.
+//! Checks that a user's conversation list contains each of the user's conversations exactly once. A direct conversation
+//! counts from its first message.
 
 use std::collections::BTreeSet;
 

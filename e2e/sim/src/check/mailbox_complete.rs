@@ -1,5 +1,5 @@
-//! Every message of two users reaches both mailboxes exactly once and in order. Groups have [a file](super::groups_complete) of
-//! their own.
+//! Checks that every direct message reaches both mailboxes exactly once and in order. Groups have [their own
+//! checker](super::groups_complete).
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ impl Check for MailboxComplete {
             };
             for (id, known) in truth.conversations.iter().filter(is_theirs) {
                 let (head, got) = (known.messages.len() as u64, last.get(id).map_or(0, |cseq| cseq.get()));
-                // What was trimmed was there: then the last message may be gone as well.
+                // In a trimmed mailbox, even the last message may be missing.
                 if got != head && !(got == 0 && mailbox.floor.get() > 0) {
                     return Err(format!("{}'s mailbox ends with {got} of {head} of {:?}", name(user), known.members));
                 }
@@ -35,7 +35,7 @@ impl Check for MailboxComplete {
     }
 }
 
-/// The last message of each conversation, if all came in order and without a gap.
+/// Returns the last `cseq` of each direct conversation, or an error if messages are out of order or missing.
 fn in_order(user: &UserId, mailbox: &Mailbox) -> Result<BTreeMap<ConversationId, Cseq>, Violation> {
     let mut last = BTreeMap::new();
     for ((useq, entry), place) in mailbox.entries.iter().zip(mailbox.floor.get() + 1..) {
@@ -49,7 +49,7 @@ fn in_order(user: &UserId, mailbox: &Mailbox) -> Result<BTreeMap<ConversationId,
         let before = last.insert(*conversation, message.cseq);
         let expected = match before {
             Some(before) => Some(before.next()),
-            // The first of all, unless earlier ones were trimmed.
+            // The first message must have `cseq` 1, unless earlier ones were trimmed.
             None => (mailbox.floor.get() == 0).then_some(Cseq::new(1)),
         };
         if expected.is_some_and(|expected| expected != message.cseq) {

@@ -1,4 +1,5 @@
-//! A mailbox goes on where it was, whichever cell has it: its numbers, what is trimmed, what devices acked, their cursors.
+//! Checks that a mailbox keeps its state when it moves between cells: its head, its floor, and its devices' acks and
+//! cursors.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,11 +12,11 @@ use super::{Applied, Check, Seen, Truth, Violation, Who, name};
 
 #[derive(Default)]
 pub(super) struct MailboxGoesOn {
-    /// The furthest that a user's mailbox was seen at each epoch.
+    /// The most advanced state observed for each user's mailbox at each epoch.
     furthest: BTreeMap<UserId, BTreeMap<Epoch, MailboxBounds>>,
-    /// The cursor of each connection that waits for its `welcome`.
+    /// The cursor of each connection that is waiting for its `welcome`.
     cursors: BTreeMap<u64, Useq>,
-    /// The highest cursor of each user that was refused because entries after it are gone.
+    /// Each user's highest cursor that was rejected because entries after it were trimmed.
     trimmed: BTreeMap<UserId, Useq>,
 }
 
@@ -24,7 +25,8 @@ impl Check for MailboxGoesOn {
         "mailbox goes on"
     }
 
-    /// No history is rewritten in this world: so no cursor is of another one, or past the end. A fresh start would hide any gap.
+    /// These runs never rewrite history, so no cursor has another `ep` or lies past the head. An unjustified fresh
+    /// start would hide a gap.
     fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
         if let Seen::Hello { resume: Some(resume) } = seen {
             self.cursors.insert(who.connection, resume.useq);
@@ -58,7 +60,7 @@ impl Check for MailboxGoesOn {
 
     fn mailbox(&mut self, at: Applied, epoch: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {
         let epochs = self.furthest.entry(user.clone()).or_default();
-        // Whoever has a range at a later epoch took everything that was decided at earlier ones.
+        // The owner of a range at a later epoch must have everything that was committed at earlier epochs.
         for (earlier, before) in epochs.range(..epoch) {
             if let Some(what) = goes_back(before, now) {
                 let (user, cell) = (name(user), at.replica);
@@ -73,7 +75,7 @@ impl Check for MailboxGoesOn {
     }
 }
 
-/// What is less than before, if anything is.
+/// Describes what has moved backwards, if anything has.
 fn goes_back(before: &MailboxBounds, now: &MailboxBounds) -> Option<String> {
     if (now.head, now.floor) != (now.head.max(before.head), now.floor.max(before.floor)) {
         return Some(format!("{} to {}, and was {} to {}", now.floor, now.head, before.floor, before.head));

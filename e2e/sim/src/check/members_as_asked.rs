@@ -1,4 +1,4 @@
-//! Who is in a group at the end is what somebody asked for, and nothing that was asked after its answer says otherwise.
+//! Checks that each user's final membership in a group results from a request that no later request has superseded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,11 +8,11 @@ use cell_types::{ConversationId, MessageId, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
 
-/// A command, however often it was sent. One without an `ok` may have had its effect at any time.
+/// A membership command, including its retries. Without an `ok`, it may have taken effect at any time.
 struct Wish {
     by: UserId,
     is_in: bool,
-    /// The repeat of a `leave` that changed nothing may undo a later `add` (docs/reference/protocol.md).
+    /// The retry of a `leave` that changed nothing may undo a later `add` (docs/reference/protocol.md).
     may_repeat: bool,
     asked: Duration,
     done: Option<Duration>,
@@ -21,7 +21,8 @@ struct Wish {
 #[derive(Default)]
 pub(super) struct MembersAsAsked {
     wishes: BTreeMap<(ConversationId, UserId), BTreeMap<Option<MessageId>, Wish>>,
-    /// Who has ever asked to block whom. An `add` by the blocked user may have left the blocker out.
+    /// Every block that was ever requested, as (blocker, blocked). An `add` by the blocked user may have omitted the
+    /// blocker.
     blocks: BTreeSet<(UserId, UserId)>,
 }
 

@@ -1,4 +1,4 @@
-//! Nobody is shown a message that has ended by itself, and then its body is taken out of the cells.
+//! Checks that no client receives an expired message, and that the cells delete its body.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::machine::EPOCH_MS;
 use crate::reached::{Reached, reach};
 use crate::story;
 
-/// A message may stay so much longer: while the leader's clock is behind, log time stands still.
+/// How late a message may expire. Log time stalls while the leader's clock is behind.
 const LATE_MAX: Duration = Duration::from_secs(12);
 
 #[derive(Default)]
@@ -50,7 +50,7 @@ impl Check for MessagesEnd {
     }
 }
 
-/// Whether everybody must know by then.
+/// Whether the expiry must have taken effect everywhere by `now`.
 fn has_ended(end: Option<Timestamp>, now: Duration) -> bool {
     let now = Timestamp::from_millis(EPOCH_MS).plus(now);
     end.is_some_and(|end| end.plus(LATE_MAX) < now)

@@ -1,4 +1,4 @@
-//! The promises (docs/concepts/guarantees.md), one file each: what would prove it broken.
+//! The checkers of the guarantees in docs/concepts/guarantees.md, one per file.
 
 mod acked_is_durable;
 mod amendments_arrive;
@@ -55,68 +55,68 @@ pub use seen::{Seen, Who};
 pub use truth::Truth;
 use truth::{Group, Mailbox};
 
-/// What is wrong, in words.
+/// A description of a violation.
 pub type Violation = String;
 
-/// One promise. Each method gets what happened in the order in which it happened, and errors with what breaks it.
+/// The checker of one guarantee. Its methods are called in the order of events, and return an error for a violation.
 pub trait Check: Send {
-    /// The promise in a few words, as tables name it.
+    /// The guarantee's short name, as printed in reports.
     fn name(&self) -> &'static str;
 
-    /// A client's connection carried something.
+    /// Called for each frame on a client's connection.
     fn client(&mut self, _who: &Who, _seen: Seen<'_>, _now: Duration) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// A replica says something new of itself.
+    /// Called when a replica's status changes.
     fn replica(&mut self, _replica: Slot, _status: &Status) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// A replica has this digest.
+    /// Called with a replica's state digest.
     fn applied(&mut self, _at: Applied, _digest: u64) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// A replica has this of a user's mailbox, which its cell owns at this epoch.
+    /// Called with a replica's state of a mailbox that its cell owns at `epoch`.
     fn mailbox(&mut self, _at: Applied, _epoch: Epoch, _user: &UserId, _now: &MailboxBounds) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// A replica's cell owns this.
+    /// Called with the ranges that a replica's cell owns.
     fn ranges(&mut self, _at: Applied, _owned: &[OwnedRange]) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// The push provider got something for a device.
+    /// Called when the push provider accepts a notification for a device.
     fn pushed(&mut self, _to: &PushRegistration, _now: Duration) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// Everything is quiet, and this is what the cells hold.
+    /// Called with the final state, once the cluster is idle.
     fn end(&mut self, _truth: &Truth) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// After that this user has been away for long enough that everybody knows.
+    /// Called after [`Self::finish`], once this user has been offline for long enough that every watcher must know.
     fn farewell(&mut self, _gone: &UserId) -> Result<(), Violation> {
         Ok(())
     }
 }
 
-/// Which replica is looked at, and the last entry that it has applied.
+/// The observed replica, and the index of its last applied entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Applied {
     pub replica: Slot,
     pub index: u64,
 }
 
-/// A promise that was broken.
+/// A violated guarantee.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Finding {
     pub check: String,
     pub what: String,
-    /// Into the run.
+    /// The time since the start of the run.
     pub at: Duration,
 }
 
@@ -126,7 +126,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// All checkers of one world; clones share them.
+/// All checkers of one run. Clones share them.
 #[derive(Clone)]
 pub struct Checks(Arc<Mutex<Inner>>);
 
@@ -141,7 +141,7 @@ struct Inner {
 }
 
 impl Checks {
-    /// Of a world in which the times of two cells differ by `skew` at most.
+    /// Creates all checkers for a run in which the clocks of two cells differ by at most `skew`.
     pub fn new(skew: Duration) -> Self {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<acked_is_durable::AckedIsDurable>::default(),
@@ -177,7 +177,7 @@ impl Checks {
         Self::only(checks)
     }
 
-    /// For a run that makes other promises.
+    /// Uses only these checkers, for a run with other guarantees.
     pub fn only(checks: Vec<Box<dyn Check>>) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             checks,
@@ -199,12 +199,13 @@ impl Checks {
         self.ask(|check| check.client(who, seen, now));
     }
 
-    /// Groups that somebody asked for.
+    /// The groups whose creation was requested.
     pub fn groups(&self) -> BTreeMap<ConversationId, Group> {
         self.inner().groups.clone()
     }
 
-    /// The newest messages that a device shows now; none when it is gone.
+    /// Records the newest `cseq` that a device shows for each conversation. The map is empty once the device has
+    /// stopped.
     pub fn shows(&self, device: u32, user: &UserId, newest: &BTreeMap<ConversationId, Cseq>) {
         self.inner().shown.insert(device, (user.clone(), newest.clone()));
     }
@@ -213,17 +214,17 @@ impl Checks {
         self.inner().shown.values().cloned().collect()
     }
 
-    /// Whether this user asked for this group.
+    /// Whether this user requested the creation of this group.
     pub fn has_made(&self, user: &UserId, group: ConversationId) -> bool {
         self.inner().groups.get(&group).is_some_and(|known| known.maker == *user)
     }
 
-    /// Notes what has come into a user's mailbox since the last look at any replica.
+    /// Records the entries added to a user's mailbox since it was last read from any replica.
     pub fn read_on(&self, state: &State, user: &UserId) {
         self.inner().diary.read_on(state, user);
     }
 
-    /// A mailbox with what was trimmed from it.
+    /// Prepends the trimmed entries to a mailbox.
     fn with_what_was(&self, user: &UserId, now: Mailbox) -> Mailbox {
         let completed = self.inner().diary.complete(user, now);
         completed.unwrap_or_else(|what| {
@@ -253,24 +254,24 @@ impl Checks {
         self.ask(|check| check.pushed(to, now));
     }
 
-    /// A name for a connection that begins.
+    /// Allocates the ID of a new connection.
     pub fn next_connection(&self) -> u64 {
         let mut inner = self.inner();
         inner.connections += 1;
         inner.connections
     }
 
-    /// Somebody got something from a mailbox or what a head told of, or has everything.
+    /// Records client activity: a device received an event, fetched the messages behind a head, or became live.
     pub fn note_event(&self) {
         self.inner().last_event = story::now();
     }
 
-    /// How long nobody got anything.
+    /// The time since the last client activity.
     pub fn quiet_for(&self) -> Duration {
         story::now() - self.inner().last_event
     }
 
-    /// Ends the run for every checker but those that found something already.
+    /// Runs the final check of every checker that has not reported a violation yet.
     pub fn end(&self, truth: &Truth) {
         self.ask(|check| check.end(truth));
     }
@@ -279,7 +280,7 @@ impl Checks {
         self.ask(|check| check.farewell(gone));
     }
 
-    /// A promise that the world itself saw broken.
+    /// Reports a violation that was detected outside the checkers.
     pub fn found(&self, check: &str, what: impl Into<String>) {
         self.inner().note(check, what.into());
     }
@@ -292,7 +293,8 @@ impl Checks {
         self.inner().findings.clone()
     }
 
-    /// One finding of a checker is enough: what follows from it would hide the cause.
+    /// Calls every checker. A checker is removed after its first finding, because follow-up findings would hide the
+    /// cause.
     fn ask(&self, mut ask: impl FnMut(&mut dyn Check) -> Result<(), Violation>) {
         let mut inner = self.inner();
         let mut found = Vec::new();
@@ -320,7 +322,7 @@ impl Inner {
     }
 }
 
-/// A user that a message names.
+/// Formats a user for a violation message.
 fn name(user: &UserId) -> &str {
     user.as_str()
 }

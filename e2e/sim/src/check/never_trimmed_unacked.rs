@@ -1,6 +1,6 @@
-//! A mailbox keeps what one of its user's known devices has not acked.
+//! Checks that a mailbox keeps every entry that one of its user's known devices has not acknowledged.
 //!
-//! In this world no entry is old enough to go unacked, and no device is forgotten.
+//! In a simulation run, no entry becomes old enough to be trimmed unacknowledged, and no device is forgotten.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::network::Slot;
 
 #[derive(Default)]
 pub(super) struct NeverTrimmedUnacked {
-    /// As each replica had it last, and after which entry.
+    /// Each replica's last observed state of each mailbox, with its applied index.
     before: BTreeMap<(Slot, UserId), (u64, MailboxBounds)>,
 }
 
@@ -24,7 +24,7 @@ impl Check for NeverTrimmedUnacked {
     fn mailbox(&mut self, at: Applied, _: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {
         let Applied { replica, index } = at;
         let before = self.before.insert((replica, user.clone()), (index, now.clone()));
-        // A replica that started again may be behind itself.
+        // A restarted replica may be behind its earlier state.
         let Some((_, before)) = before.filter(|(at, before)| *at <= index && before.floor < now.floor) else {
             return Ok(());
         };

@@ -1,5 +1,5 @@
-//! A snapshot, and a page of what is new since an event, say where to go on: neither leaves out a message from before there. In a big
-//! group such a page is the only delivery.
+//! Checks that neither a snapshot nor a `since` page omits a message before the position from which the client
+//! continues. In a large group, such pages are the only form of delivery.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub(super) struct Pull {
 pub(super) struct Start {
     pub(super) at: Useq,
     pub(super) heads: BTreeMap<ConversationId, Cseq>,
-    /// No further conversations are left to `convs`.
+    /// Whether the snapshot lists all conversations, leaving none for `convs`.
     pub(super) is_whole: bool,
 }
 
@@ -31,7 +31,8 @@ pub(super) struct NothingPassedOver {
 }
 
 impl Pull {
-    /// Of the messages that the user surely may see: those after the page's first, and after the last joining of one who stayed.
+    /// Returns a missing message, among those that the user can certainly see: those after the page's first message,
+    /// and those after the last join of a current member.
     pub(super) fn lacks(&self, user: &UserId, truth: &Truth) -> Option<Cseq> {
         let (known, mailbox) = (truth.conversations.get(&self.conversation)?, truth.mailboxes.get(user)?);
         let came = mailbox.entries.iter().rev().find_map(|(_, entry)| match &entry.kind {
@@ -44,7 +45,7 @@ impl Pull {
         let is_visible = |message: &Message| {
             self.got.first().is_some_and(|first| *first < message.cseq) || (stays && came < Some(message.ts))
         };
-        // Who has left is not shown what was edited since.
+        // A former member does not see messages that were edited later.
         let is_due =
             |message: &&Message| self.after < message.eseq && message.eseq <= self.upto && message.revision == 0;
         let due = known.messages.iter().filter(is_due).filter(|message| is_visible(message));
@@ -53,7 +54,7 @@ impl Pull {
 }
 
 impl Start {
-    /// Of the entries with messages of two users: a group is not listed for who has left it.
+    /// Returns a missing entry. Only direct messages count, because a group is not listed for its former members.
     pub(super) fn lacks(&self, user: &UserId, truth: &Truth) -> Option<Useq> {
         let mut covered = truth.mailboxes.get(user)?.entries.iter().take_while(|(useq, _)| *useq <= self.at);
         let lacking = covered.find(|(_, entry)| {

@@ -1,4 +1,4 @@
-//! A node id belongs to one volume for ever, and replicas that applied the same entry decided the same.
+//! Checks that a node ID always belongs to the same volume, and that replicas have the same state after the same entry.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,9 @@ use crate::network::Slot;
 
 #[derive(Default)]
 pub(super) struct OneHistory {
-    /// By cell.
+    /// The volume of each node, by cell.
     volumes: BTreeMap<(u32, NodeId), VolumeId>,
-    /// The digest after each entry of each cell, as the first replica that was seen there had it.
+    /// The digest after each entry of each cell, from the first replica observed at that index.
     digests: BTreeMap<(u32, u64), u64>,
 }
 

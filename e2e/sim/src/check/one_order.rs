@@ -1,4 +1,5 @@
-//! All members see one order: dense numbers, each the same message for everybody, a sender's own in the order sent.
+//! Checks that all members see one order: numbers have no gaps, each number is the same message for every member, and a
+//! sender's messages are in the order sent.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,13 +9,13 @@ use cell_types::{Body, ConversationId, Cseq, MessageId, Timestamp, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
 
-/// A message as whoever saw it first saw it.
+/// A message as it was first observed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct First {
     from: UserId,
     mid: Option<MessageId>,
     ts: Timestamp,
-    /// Until it is edited or deleted.
+    /// `None` once the message is edited or deleted.
     body: Option<Body>,
 }
 
@@ -29,7 +30,8 @@ impl First {
 #[derive(Default)]
 pub(super) struct OneOrder {
     seen: BTreeMap<(ConversationId, Cseq), First>,
-    /// What each application that says `after` sent to each conversation, in the order in which it first did.
+    /// The messages that each app instance that sets `after` sent to each conversation, in the order of their first
+    /// sends.
     sent: BTreeMap<(UserId, u32, ConversationId), Vec<MessageId>>,
 }
 
@@ -77,7 +79,7 @@ impl Check for OneOrder {
             }
             Seen::Answered { answer: Ok(Answer::Page { messages, more, .. }), .. } => {
                 let numbers: Vec<_> = messages.iter().map(|message| message.cseq.get()).collect();
-                // What has changed since an event may lie anywhere.
+                // A `since` page may have gaps, because changed messages can be anywhere.
                 let step = if matches!(more, PageMore::Since { .. }) { u64::MAX } else { 1 };
                 if numbers.windows(2).any(|pair| !(1..=step).contains(&pair[1].wrapping_sub(pair[0]))) {
                     return Err(format!("{} got a page with a gap: {numbers:?}", name(&who.user)));

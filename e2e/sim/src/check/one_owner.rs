@@ -1,4 +1,5 @@
-//! At each key at most one cell owns at an epoch, epochs only grow, and in the end everything has an owner.
+//! Checks that each key has at most one owner per epoch, that epochs never decrease, and that every key has an owner at
+//! the end.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +11,9 @@ use crate::network::cell_name;
 
 #[derive(Default)]
 pub(super) struct OneOwner {
-    /// Which cells were seen to own what at an epoch.
+    /// The ranges and cells observed as owners at each epoch.
     owners: BTreeMap<Epoch, Vec<(KeyRange, u32)>>,
-    /// What each cell owned after an entry, where that was news.
+    /// Each cell's ranges after each entry at which a change was observed.
     histories: BTreeMap<u32, BTreeMap<u64, Vec<OwnedRange>>>,
 }
 
@@ -65,7 +66,7 @@ impl Check for OneOwner {
     }
 }
 
-/// Errs if a key has a lower epoch than before.
+/// Fails if a key has a lower epoch than before.
 fn falls(before: &[OwnedRange], now: &[OwnedRange]) -> Result<(), Violation> {
     for (range, epoch) in now {
         if let Some((was, higher)) = before.iter().find(|(was, higher)| was.overlaps(*range) && higher > epoch) {

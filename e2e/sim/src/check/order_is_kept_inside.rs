@@ -1,4 +1,5 @@
-//! A client hears `out_of_order` only if it has to do something: never while the server still has the send that it named.
+//! Checks that a client receives `out_of_order` only if it must act: never while the server still holds the send that
+//! `after` names.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use super::{Check, Seen, Violation, Who, name};
 
 #[derive(Default)]
 pub(super) struct OrderIsKeptInside {
-    /// By connection: sends without an answer and when they went out, in their order.
+    /// Each connection's pending sends and when they were sent, in order.
     unanswered: BTreeMap<u64, Vec<(MessageId, Duration)>>,
 }
 

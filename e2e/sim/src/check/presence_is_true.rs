@@ -1,9 +1,11 @@
-//! Nobody is called offline who has just been there, and when all is quiet everybody knows who is online.
+//! Checks that no recently connected user is reported offline, and that every watcher knows who is online once the
+//! cluster is idle.
 //!
-//! A home says that somebody went 30 s after their last connection, at the earliest. News may be late on both ways, to whom it is
-//! about and to whom is told; in between is a time at which the one must not have heard anything from home.
+//! A home cell reports a user offline at least 30 s after the user's last connection. Messages to the user and to the
+//! watcher may both be delayed. That leaves a period in which the user must not have received anything from the home
+//! cell.
 //!
-//! To those who may not see it, a user is away whatever they do.
+//! A user always appears offline to watchers who may not see the user's presence.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -16,32 +18,33 @@ use super::{Check, Seen, Truth, Violation, Who, name};
 use crate::reached::{Reached, reach};
 use crate::story;
 
-/// So long before somebody is told that a user went, nothing came to that user from home.
+/// From this long until [`SILENT_TO`] before a user is reported offline, the user must have received nothing from the
+/// home cell.
 const SILENT_FROM: Duration = Duration::from_secs(17);
 const SILENT_TO: Duration = Duration::from_secs(13);
 
-/// Whoever has been there for so long is known to be.
+/// A user who has been connected for this long must be reported online.
 const KNOWN_WITHIN: Duration = Duration::from_secs(2);
 
-/// While many come and go, news of them come together after so long (`docs/reference/protocol.md`, `watch`).
+/// The interval at which frequent presence changes are batched (`docs/reference/protocol.md`, `watch`).
 const NEWS_EVERY: Duration = Duration::from_secs(5);
 
-/// What was decided so long ago counts for everybody.
+/// A visibility setting or block of this age must be in effect everywhere.
 const DECIDED_BEFORE: Duration = Duration::from_secs(10);
 
 /// An open connection.
 struct Connection {
     user: UserId,
-    /// Since it had everything.
+    /// When the session became live.
     live: Option<Duration>,
-    /// Users of whom it was told, and whether they are online. None if it watches nobody.
+    /// The last reported presence of each watched user. `None` if the connection watches no user.
     told: Option<BTreeMap<UserId, bool>>,
-    /// When it last got news of presence.
+    /// When the connection last received a presence update.
     news: Option<Duration>,
 }
 
 impl Connection {
-    /// From when on it must know of somebody who came then: news from just before may hold the next ones back.
+    /// The deadline for reporting a user who connected at `online_at`. A recent update may delay the next batch.
     fn must_know_at(&self, came: Duration) -> Duration {
         let held_until = self.news.filter(|news| *news < came + KNOWN_WITHIN).map(|news| news + NEWS_EVERY);
         came.max(held_until.unwrap_or_default()) + KNOWN_WITHIN
@@ -51,15 +54,15 @@ impl Connection {
 #[derive(Default)]
 pub(super) struct PresenceIsTrue {
     connections: BTreeMap<u64, Connection>,
-    /// When something came from each user's home lately.
+    /// The recent times at which each user received something from the home cell.
     heard: BTreeMap<UserId, VecDeque<Duration>>,
-    /// To whom each user shows.
+    /// Who may see each user's presence.
     shown: BTreeMap<UserId, Register<Audience>>,
-    /// Whether the first blocks the second.
+    /// Whether the first user blocks the second.
     blocks: BTreeMap<(UserId, UserId), Register<bool>>,
 }
 
-/// What somebody may be told of a user who is there.
+/// The presence that a watcher may be shown for a connected user.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sight {
     Online,
@@ -80,12 +83,12 @@ impl PresenceIsTrue {
         }
     }
 
-    /// Whoever asks at any time of these two moments.
+    /// The presence of `of` that `by` may be shown at any moment within `times`.
     fn sight(&self, of: &UserId, by: &UserId, times: (Duration, Duration)) -> Sight {
         let shown = |to| self.shown.get(of).map_or(to == Audience::Everybody, |shown| shown.may_be(&to, times));
         let pair = (of.clone(), by.clone());
         let blocks = |on: bool| self.blocks.get(&pair).map_or(!on, |blocks| blocks.may_be(&on, times));
-        // Who is whose contact, others check.
+        // This checker does not track contacts, so `Contacts` allows both outcomes.
         let may_see = of == by || (blocks(false) && (shown(Audience::Everybody) || shown(Audience::Contacts)));
         let may_not = of != by && (blocks(true) || shown(Audience::Nobody) || shown(Audience::Contacts));
         match (may_see, may_not) {
@@ -112,7 +115,7 @@ impl PresenceIsTrue {
         }
         for view in users {
             if !view.online {
-                // A home may hear late that somebody is not blocked any more.
+                // A home cell may learn of an unblock late.
                 if self.sight(&view.user, &who.user, (Duration::ZERO, now)) != Sight::Online {
                     reach(Reached::PresenceHidden);
                     continue;

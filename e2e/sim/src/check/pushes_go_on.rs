@@ -1,4 +1,5 @@
-//! Whoever registered for push is told by it until they do not want it any more, wherever their home is; and nobody else is.
+//! Checks that a device receives pushes from its registration until it unregisters, whichever cell is its home, and
+//! that no other device does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,17 +13,18 @@ use super::{Check, Seen, Truth, Violation, Who, name};
 use crate::reached::{Reached, reach};
 use crate::story;
 
-/// A push that was begun is not taken back: the provider takes its time, and so does a replica that was paused.
+/// How long a push may still arrive after unregistering. A started push is not cancelled, and the provider or a paused
+/// replica can delay it.
 const UNDER_WAY_MAX: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub(super) struct PushesGoOn {
     registered: BTreeMap<(UserId, DeviceId), Register<bool>>,
-    /// Whose each address is.
+    /// The device that each push token belongs to.
     addresses: BTreeMap<Box<str>, (UserId, DeviceId)>,
-    /// When all was quiet: in which conversations each user who is told by push wants to hear of news, and these last.
+    /// For each user with push, the conversations that were neither muted nor on a timer when the cluster became idle.
     wanted: BTreeMap<UserId, BTreeSet<ConversationId>>,
-    /// Who has been written to since then in such a conversation, and who was told.
+    /// The users who have since been sent a message in such a conversation, and those who received a push.
     written_to: BTreeSet<UserId>,
     told: BTreeSet<UserId>,
 }

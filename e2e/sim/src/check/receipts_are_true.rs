@@ -1,8 +1,10 @@
-//! Nobody is told that a message was delivered before a device of its recipient said so, or read before that.
+//! Checks that no delivery or read receipt is shown before one of the recipient's devices has acknowledged or read the
+//! message.
 //!
-//! A device without a cursor is given a snapshot, which counts as acked when it goes out (docs/reference/protocol.md): so whatever
-//! was there when such a device asked may be called delivered. So it is where its cursor is before the mailbox's beginning: one of
-//! two devices of the same name may be.
+//! A device without a cursor receives a snapshot, which counts as acknowledged when it is sent
+//! (docs/reference/protocol.md). Every message that existed when such a device connected may therefore be reported as
+//! delivered. The same applies to a cursor below the mailbox's floor, which can happen when two app instances share a
+//! device ID.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,31 +17,32 @@ use cell_types::{ConversationId, ConversationKind, Cseq, Epoch, MessageId, Useq,
 use super::{Applied, Check, Seen, Truth, Violation, Who, name};
 use crate::story;
 
-/// A receipt, and what the recipient's devices had acked when it was shown.
+/// A delivery receipt, and what the recipient's devices had acknowledged when it was shown.
 struct Delivered {
     conversation: ConversationId,
     recipient: UserId,
     upto: Cseq,
     acked: Useq,
-    /// When one of them last asked for a snapshot.
+    /// When one of those devices last requested a snapshot.
     asked: Option<Duration>,
 }
 
-/// From a `hello` to its snapshot, at most: gateways give a home 10 s, and the word that nobody waits any more takes its time.
+/// The longest time from a `hello` to its snapshot. A gateway waits 10 s for the home cell, and its cancellation takes
+/// time to arrive.
 const SNAPSHOT_WITHIN: Duration = Duration::from_secs(12);
 
 #[derive(Default)]
 pub(super) struct ReceiptsAreTrue {
     acked: BTreeMap<UserId, Useq>,
     asked: BTreeMap<UserId, Duration>,
-    /// The cursor that each connection came with, and when, until it is answered: its `hello` may reach the home after a later one.
+    /// The cursor and time of each unanswered `hello`. A `hello` may reach the home cell after a later one.
     came: BTreeMap<UserId, BTreeMap<u64, (Useq, Duration)>>,
-    /// How far each mailbox is trimmed.
+    /// The floor of each mailbox.
     floors: BTreeMap<UserId, Useq>,
-    /// When each message first went out.
+    /// When each message was first sent.
     sent: BTreeMap<(UserId, MessageId), Duration>,
     read: BTreeMap<(UserId, ConversationId), Cseq>,
-    /// Whoever writes to a big group has read up to there, and did not say so.
+    /// Read receipts without a `read` command. Sending to a large group implicitly marks it as read up to that message.
     by_writing: Vec<(UserId, ConversationId, Cseq)>,
     delivered: Vec<Delivered>,
 }
@@ -50,7 +53,8 @@ impl ReceiptsAreTrue {
         *acked = upto.max(*acked);
     }
 
-    /// Whether a cursor is too old is seen when it comes, or when the mailbox is trimmed before it is answered.
+    /// Counts a pending `hello` as a snapshot request if its cursor is below the floor, on arrival or after a later
+    /// trim.
     fn compare(&mut self, user: &UserId, now: Duration) {
         let floor = self.floors.get(user).copied().unwrap_or_default();
         let Some(hellos) = self.came.get_mut(user) else { return };
@@ -127,7 +131,7 @@ impl Check for ReceiptsAreTrue {
                 ));
             }
         }
-        // Where each message stands in its recipient's mailbox.
+        // The `useq` of each message in its recipient's mailbox.
         let mut places = BTreeMap::new();
         for (user, mailbox) in &truth.mailboxes {
             for (useq, entry) in &mailbox.entries {

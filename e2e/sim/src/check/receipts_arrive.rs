@@ -1,4 +1,5 @@
-//! Whoever sent a message to another user is told that it arrived: when all is quiet, everybody has everything, and has said so.
+//! Checks that the sender of every direct message has a delivery receipt once the cluster is idle and all devices have
+//! acknowledged.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ impl Check for ReceiptsArrive {
     fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
         for (user, mailbox) in &truth.mailboxes {
             for (conversation, (sent, told)) in last_sent(user, mailbox) {
-                // Nobody else is there to have it in a chat with oneself.
+                // Notes to self have no other recipient.
                 let is_alone = truth.conversations.get(&conversation).is_none_or(|known| known.members.len() == 1);
                 if told < sent && !is_alone {
                     let user = name(user);
@@ -31,8 +32,8 @@ impl Check for ReceiptsArrive {
     }
 }
 
-/// Per conversation the last message that the user sent, and how far others say to have got. A receipt comes after its
-/// message: where the message is still there, so is the receipt.
+/// For each conversation, the user's last sent `cseq` and the highest receipt from another user. A receipt follows its
+/// message, so it cannot be trimmed while the message remains.
 fn last_sent(user: &UserId, mailbox: &Mailbox) -> BTreeMap<ConversationId, (Cseq, Cseq)> {
     let mut last: BTreeMap<_, (Cseq, Cseq)> = BTreeMap::new();
     for (_, entry) in &mailbox.entries {

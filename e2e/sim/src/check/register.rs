@@ -1,10 +1,10 @@
-//! A value that several may set at once: what it can be, by what was asked for and what was answered.
+//! A register with concurrent writers. It computes the possible values from the observed requests and responses.
 
 use std::time::Duration;
 
 use cell_protocol::{Answer, ErrorFrame};
 
-/// When the question went out that is answered now, and how; none while it is being asked.
+/// When the request was sent, and its result. `None` while the request is pending.
 pub(super) type Answered<'a> = Option<(Duration, Result<&'a Answer, &'a ErrorFrame>)>;
 
 #[derive(Debug)]
@@ -16,7 +16,8 @@ pub(super) struct Register<V> {
 struct Write<V> {
     value: V,
     asked: Duration,
-    /// It has happened by then, or never does. What nobody has answered may still come.
+    /// The time after which the write can no longer take effect. `None` without a definite response, because it may
+    /// still happen.
     over: Option<Duration>,
     is_done: bool,
 }
@@ -33,7 +34,7 @@ impl<V: PartialEq> Register<V> {
         self.writes.push(Write { value, asked: now, over: None, is_done: false });
     }
 
-    /// Somebody asks for this value, or hears what became of it.
+    /// Records a request to write this value, or its response.
     pub(super) fn told(&mut self, value: V, answered: Answered<'_>, now: Duration) {
         match answered {
             None => self.asked(value, now),
@@ -41,7 +42,7 @@ impl<V: PartialEq> Register<V> {
         }
     }
 
-    /// `asked`: when the question went out that was answered now.
+    /// Records the response to the write that was sent at `sent_at`.
     pub(super) fn answered(&mut self, value: &V, asked: Duration, answer: Result<&Answer, &ErrorFrame>, now: Duration) {
         let is_it = |write: &&mut Write<V>| write.asked == asked && write.over.is_none() && write.value == *value;
         let Some(write) = self.writes.iter_mut().find(is_it) else { return };
@@ -52,7 +53,7 @@ impl<V: PartialEq> Register<V> {
         }
     }
 
-    /// Whether somebody who looked between these two moments can have seen this.
+    /// Whether a read between `from` and `to` could have returned this value.
     pub(super) fn may_be(&self, value: &V, (from, to): (Duration, Duration)) -> bool {
         let is_replaced = |before: &Write<V>| {
             let over = before.over.unwrap_or(Duration::MAX);
@@ -73,7 +74,7 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    /// When the answer came, and what was wrong.
+    /// When the response arrived, and its error code.
     type Answered = Option<(u64, Option<ErrorCode>)>;
 
     fn written(writes: &[(u8, u64, Answered)]) -> Register<u8> {

@@ -1,4 +1,4 @@
-//! A connection is told that another one took its place only if there is one, and it came later.
+//! Checks that a connection is closed as replaced only if the same device has a later connection.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,11 +8,11 @@ use cell_types::{DeviceId, UserId};
 
 use super::{Check, Seen, Violation, Who, name};
 
-/// Two hellos closer together than this may arrive in any order: one may be held up for as long as TCP tries again, and
-/// its client has long given up when it comes.
+/// Two hellos within this time may arrive in either order. TCP retransmissions can delay one until long after its
+/// client has timed out.
 const SAME_TIME: Duration = Duration::from_secs(15);
 
-/// The last connection of a device that said hello, when, and when the one before did.
+/// A device's latest connection, the time of its `hello`, and the time of the previous `hello`.
 struct Latest {
     connection: u64,
     at: Duration,
@@ -20,13 +20,13 @@ struct Latest {
 }
 
 pub(super) struct ReplacedByLater {
-    /// Hellos that are further apart count in their order.
+    /// Hellos further apart than this must be processed in order.
     apart: Duration,
     latest: BTreeMap<(UserId, DeviceId), Latest>,
 }
 
 impl ReplacedByLater {
-    /// Hellos in two cells are ordered by those cells' times, which differ by `skew` at most.
+    /// Hellos in two cells are ordered by those cells' clocks, which differ by at most `skew`.
     pub(super) fn new(skew: Duration) -> Self {
         Self { apart: SAME_TIME + skew, latest: BTreeMap::new() }
     }

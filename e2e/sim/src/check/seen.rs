@@ -1,24 +1,24 @@
-//! What checkers see: the frames of every connection, both ways, and what replicas say of themselves.
+//! The client traffic that checkers observe: the frames of every connection, in both directions.
 
 use std::time::Duration;
 
 use cell_protocol::{Answer, Command, ErrorFrame, Event, PresenceView, Resume, Snapshot, Welcome};
 use cell_types::{DeviceId, Useq, UserId};
 
-/// Whose connection it is.
+/// Identifies a connection and its client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Who {
     pub user: UserId,
     pub device: DeviceId,
-    /// The application: two may claim to be one device.
+    /// The app instance. Two instances may use the same device ID.
     pub app: u32,
-    /// Whether its sends name the one before them. If not, a refusal lets the next one pass.
+    /// Whether its sends set `after`. If not, a send can overtake a rejected one.
     pub says_after: bool,
-    /// Counts this world's connections: a device has many, one after the other.
+    /// The connection's number within the run. A device has many connections, one after the other.
     pub connection: u64,
 }
 
-/// Something that a connection carried. Times are the client's.
+/// A frame or a close on a connection. Times are measured at the client.
 #[derive(Debug, Clone, Copy)]
 pub enum Seen<'a> {
     Hello {
@@ -28,16 +28,16 @@ pub enum Seen<'a> {
     Snapshot(&'a Snapshot),
     Event(&'a Event),
     Live,
-    /// News of users whom the device watches.
+    /// A presence update for users whom the device watches.
     Presence(&'a [PresenceView]),
-    /// The client says that it has everything up to here.
+    /// The client acknowledges all events up to this `useq`.
     Acked(Useq),
     Asked {
         command: &'a Command,
     },
     Answered {
         command: &'a Command,
-        /// When the command went out on this connection.
+        /// When the command was sent on this connection.
         asked: Duration,
         answer: Result<&'a Answer, &'a ErrorFrame>,
     },

@@ -1,5 +1,5 @@
-//! A device sees each mailbox entry once, over any chain of reconnects, and at the end has what the mailbox holds. No message is in
-//! two entries.
+//! Checks that a device receives each mailbox entry exactly once across any reconnects, and has the whole mailbox at
+//! the end. No message appears in two entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use cell_types::{Audience, ConversationId, Cseq, DeviceId, MemberChange, Notice,
 
 use super::{Check, Seen, Truth, Violation, Who, name};
 
-/// What an event says, without what may change later.
+/// The immutable part of an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum What {
     Message(ConversationId, Cseq),
@@ -19,7 +19,7 @@ enum What {
     Conversation(ConversationId),
     Member(ConversationId, UserId, MemberChange),
     Head(ConversationId, Cseq),
-    /// Also: hidden, as which an edit is shown once its reader has hidden the message.
+    /// Also covers `Hidden`, because an edit reads as `Hidden` once the reader has hidden the message.
     Amended(ConversationId, Cseq),
     Blocked(UserId, bool),
     Arranged(ConversationId, Timestamp, bool),
@@ -30,7 +30,7 @@ enum What {
 }
 
 impl What {
-    /// What a group said before it grew big is a head for as long as the user is in it.
+    /// Entries from before a group became large read as a `Head` for as long as the user is a member.
     fn is(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Head(group, head), Self::Message(of, cseq) | Self::Amended(of, cseq))
@@ -42,25 +42,25 @@ impl What {
     }
 }
 
-/// A connection's place in its user's mailbox.
+/// A connection's position in its user's mailbox.
 #[derive(Debug, Clone)]
 struct Place {
     user: UserId,
     device: DeviceId,
-    /// The last entry seen, or the cursor it began from; unknown until a snapshot comes.
+    /// The last entry received, or the initial cursor. After a fresh start, it is `None` until the snapshot arrives.
     at: Option<Useq>,
 }
 
 #[derive(Default)]
 pub(super) struct SeenOnce {
-    /// Of the connections that are open.
+    /// The positions of the open connections.
     places: BTreeMap<u64, Place>,
     entries: BTreeMap<(UserId, Useq), What>,
-    /// Which entry each message came in. The diary may have missed the first of two.
+    /// The entry that delivered each message. The mailbox history may have missed the first of two duplicates.
     messages: BTreeMap<(UserId, ConversationId, Cseq), Useq>,
     /// The cursor of each connection's `hello`.
     resumes: BTreeMap<u64, Useq>,
-    /// Entries that an event has covered, and some device was not shown.
+    /// Entries that a device did not receive because a later event covered them.
     skipped: BTreeSet<(UserId, u64)>,
 }
 

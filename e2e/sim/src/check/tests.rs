@@ -1,4 +1,5 @@
-//! Lies of a server that no planted bug tells: each is seen, and the truth beside it passes.
+//! Server misbehavior that no planted bug covers. Each test shows that a checker detects it and accepts the correct
+//! behavior.
 
 use cell_core::stored::{MailboxEntry, MailboxKind, Message};
 use cell_protocol::{Answer, Event, EventKind, Limits, Resume, Target, Welcome, WhyFresh};
@@ -16,7 +17,7 @@ fn group() -> ConversationId {
     ConversationId::group(&who().user, MessageId::from_u128(1))
 }
 
-/// A hello with this cursor, and its answer.
+/// Observes a `hello` with this cursor, and its `welcome`.
 fn comes(check: &mut impl Check, cursor: u64, fresh: Option<WhyFresh>) -> Result<(), Violation> {
     let resume = Resume { ep: "1".into(), useq: Useq::new(cursor) };
     check.client(&who(), Seen::Hello { resume: Some(&resume) }, NOW)?;
@@ -78,7 +79,7 @@ fn a_cursor_is_refused_only_below_the_floor() {
     assert_eq!(refusals.map(may_refuse), [true, false, false]);
 }
 
-/// Alice is in this conversation, and has its three messages in her mailbox.
+/// A state in which Alice is a member of this conversation and has its three messages in her mailbox.
 fn three_messages(conversation: ConversationId) -> Truth {
     let (user, at) = (who().user, Timestamp::from_millis(1));
     let message = |number| Message {

@@ -1,4 +1,4 @@
-//! What quiet cells hold, read from their leaders: what every client's view is compared with.
+//! The ground truth: the state of an idle cluster, read from its leaders, with which every client's view is compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,85 +12,85 @@ use super::Checks;
 use crate::cluster::Cluster;
 use crate::reached::{Reached, reach};
 
-/// Rows of one read.
+/// The number of rows per read.
 pub(super) const PAGE_LEN: usize = 100;
 pub(super) const PAGE_BYTES: usize = 1 << 20;
 
-/// More conversations than anybody has in a world.
+/// More conversations than any user has in a run.
 const LIST_LEN_MAX: usize = 100_000;
 
-/// Everything that users can ever be shown, each piece as the cell has it that owns it.
+/// All data that users can see, each part read from the cell that owns it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Truth {
-    /// What each cell owns, in the order of the keys.
+    /// The owned ranges and their cells, in key order.
     pub owned: Vec<(OwnedRange, u32)>,
     pub conversations: BTreeMap<ConversationId, Conversation>,
-    /// Those that somebody asked for, made or not.
+    /// The groups whose creation was requested, whether or not it succeeded.
     pub groups: BTreeMap<ConversationId, Group>,
-    /// With what was in them before it was trimmed, as far as it was seen.
+    /// Each mailbox, including the trimmed entries that were recorded during the run.
     pub mailboxes: BTreeMap<UserId, Mailbox>,
-    /// The messages of which a replay of each user's mailbox shows a body now.
+    /// The messages whose bodies a replay of each user's mailbox would contain.
     pub bodies: BTreeSet<(UserId, ConversationId, Cseq)>,
-    /// What each user's list of conversations names, in its order.
+    /// Each user's conversation list, in order.
     pub lists: BTreeMap<UserId, Vec<ConversationId>>,
-    /// What each user has decided for themselves alone in each of these.
+    /// Each user's settings for each listed conversation.
     pub own: BTreeMap<UserId, BTreeMap<ConversationId, Own>>,
-    /// Messages of two users that one of them has hidden.
+    /// The direct messages that a user has hidden.
     pub hidden: BTreeSet<(UserId, ConversationId, Cseq)>,
-    /// When the next body ends in each cell.
+    /// The next message expiry in each cell.
     pub next_ends: Vec<Timestamp>,
-    /// Users whose home tells some device by push.
+    /// The users with a push registration in their home cell.
     pub pushed: BTreeSet<UserId>,
-    /// The newest message that each device shows of each conversation.
+    /// The newest `cseq` that each device shows for each conversation.
     pub shown: Vec<(UserId, BTreeMap<ConversationId, Cseq>)>,
 }
 
-/// As its maker asked for it.
+/// A group as its creator requested it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     pub maker: UserId,
     pub users: Vec<UserId>,
 }
 
-/// A conversation of two users, or of one with oneself, or a group.
+/// A direct conversation, a user's notes to self, or a group.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Conversation {
-    /// Of a group those who are in it.
+    /// For a group, only the current members.
     pub members: BTreeSet<UserId>,
     /// Every message, ascending.
     pub messages: Vec<Message>,
 }
 
-/// A conversation's settings, as one member has them.
+/// One member's settings for a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Own {
     pub blocked: bool,
     pub mute_until: Timestamp,
     pub archived: bool,
-    /// The same for every member.
+    /// The message timer, which is the same for every member.
     pub ttl: Option<Ttl>,
 }
 
 /// A user's mailbox.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Mailbox {
-    /// Entries up to here are gone.
+    /// Entries up to this `useq` are trimmed.
     pub floor: Useq,
     pub entries: Vec<(Useq, Arc<MailboxEntry>)>,
 }
 
 impl Mailbox {
-    /// The newest entry's number.
+    /// The `useq` of the newest entry.
     pub fn head(&self) -> Useq {
         self.entries.last().map_or(self.floor, |(useq, _)| *useq)
     }
 }
 
 impl Truth {
-    /// Reads it from whoever leads each cell, all at one moment.
+    /// Reads the state from each cell's leader, all at the same simulated moment.
     ///
     /// # Errors
-    /// When a state is damaged.
+    /// If a cell's state is damaged, or the cell has no leader.
     pub fn read_from(cluster: &Cluster, users: &[UserId], checks: &Checks) -> Result<Self, Error> {
         let mut truth = Self { groups: checks.groups(), shown: checks.shown(), ..Self::default() };
         for cell in cluster.present() {
@@ -110,7 +110,7 @@ impl Truth {
         Ok(truth)
     }
 
-    /// Adds what these users can see in a cell, and what it knows of them.
+    /// Adds a cell's data for these users.
     fn read(&mut self, cell: u32, state: &State, users: &[UserId]) -> Result<(), Error> {
         let owns = |key| state.ranges().iter().any(|(range, _)| range.contains(key));
         self.owned.extend(state.ranges().iter().map(|owned| (*owned, cell)));
@@ -182,7 +182,7 @@ fn own(known: &ConversationSummary) -> Own {
     Own { blocked, mute_until, archived, ttl: known.ttl }
 }
 
-/// A conversation as one member is shown it.
+/// The messages of a conversation as one member sees them.
 fn shown(state: &State, reader: &UserId, conversation: ConversationId) -> Result<Vec<Message>, Error> {
     let mut messages: Vec<Message> = Vec::new();
     loop {
@@ -197,13 +197,13 @@ fn shown(state: &State, reader: &UserId, conversation: ConversationId) -> Result
     }
 }
 
-/// The same as it is to everybody who has hidden nothing.
+/// Replaces hidden messages with their stored content.
 fn unhidden(state: &State, conversation: ConversationId, mut messages: Vec<Message>) -> Result<Vec<Message>, Error> {
     for message in messages.iter_mut().filter(|message| message.flags.hidden) {
         let before = Cseq::new(message.cseq.get() - 1);
         let said = state.said(&message.sender, conversation, before, 1)?.map(|said| said.messages).unwrap_or_default();
         message.flags.hidden = false;
-        // One that was deleted for everybody, or has ended, is not there.
+        // A message that was deleted for all members, or has expired, is not returned.
         if let Some(said) = said.into_iter().next().filter(|said| said.cseq == message.cseq) {
             *message = said;
         }

@@ -1,4 +1,4 @@
-//! Delivered and read marks never go back, in events and in what a snapshot or a list says.
+//! Checks that delivered and read watermarks never decrease, in events, snapshots and conversation lists.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,12 +17,12 @@ enum Mark {
 
 #[derive(Default)]
 pub(super) struct WatermarksNeverBack {
-    /// Told to the user: read up to here, and since when.
+    /// The read watermarks that were confirmed to each user, with their times.
     read: BTreeMap<(UserId, ConversationId), Vec<(Duration, Cseq)>>,
 }
 
 impl WatermarksNeverBack {
-    /// What was confirmed before the question must show in the answer.
+    /// A response must reflect every watermark that was confirmed before its request.
     fn shows(&self, who: &Who, asked: Duration, views: &[ConversationView]) -> Result<(), Violation> {
         for view in views {
             let confirmed = self.read.get(&(who.user.clone(), view.id)).into_iter().flatten();
@@ -49,8 +49,8 @@ impl Check for WatermarksNeverBack {
             Seen::Event(Event { kind: EventKind::Read { conversation, user, upto }, .. }) if *user == who.user => {
                 tells(*conversation, *upto);
             }
-            // A mark past the head is clamped, so only what exists is known to be read. Where the conversation lives in another
-            // cell than its reader, the mark is still on its way there.
+            // A watermark past the head is clamped, so only existing messages are known to be read. If the conversation
+            // and its reader have different home cells, the watermark may still be in transit.
             Seen::Answered {
                 command: Command::Read { conversation: Ok(conversation), upto },
                 answer: Ok(Answer::Done),

@@ -29,7 +29,7 @@ pub(super) struct Options {
     seed: u64,
 }
 
-/// True if every target that the sizes allow to compute is met.
+/// Returns true if every target that can be computed from these sizes is met.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let (mut controls, mut chats, seed) = (Vec::new(), Vec::new(), Seed(options.seed));
     for &cells in &options.cells {

@@ -1,4 +1,4 @@
-//! The command line: one file a command.
+//! The command line, with one file per command.
 
 mod cells;
 mod planted;
@@ -43,7 +43,7 @@ enum Command {
     Cells(cells::Options),
 }
 
-/// Exits with 1 when a promise was broken, with 2 when the question was wrong.
+/// Exits with 1 if a guarantee was violated, and with 2 for a usage error.
 pub(crate) fn run() -> anyhow::Result<ExitCode> {
     let is_fine = match Cli::parse().command {
         Command::Run(options) => run::run(&options)?,

@@ -1,4 +1,4 @@
-//! `planted`: a table of the planted bugs, and who finds each how soon.
+//! `planted`: prints a table of the planted bugs, the checker that detects each, and how many runs that takes.
 
 use cell_types::planted::Planted;
 use clap::Args;
@@ -20,7 +20,7 @@ pub(super) struct Options {
     only: Vec<String>,
 }
 
-/// True if every bug was found.
+/// Returns true if every bug was detected.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     for name in &options.only {
         let is_known = Planted::ALL.iter().any(|bug| bug.name() == name);

@@ -1,4 +1,4 @@
-//! `replay`: the same world once more, told as a story if somebody wants to follow it.
+//! `replay`: repeats a run, optionally with a trace.
 
 use clap::Args;
 use e2e_sim::world::{self, Telling};
@@ -17,7 +17,7 @@ pub(super) struct Options {
     logs: String,
 }
 
-/// True if no promise was broken.
+/// Returns true if no guarantee was violated.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let plan = options.source.plan()?;
     let telling = if options.trace { Telling::Told { logs: options.logs.clone() } } else { Telling::Silent };

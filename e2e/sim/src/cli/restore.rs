@@ -34,7 +34,7 @@ pub(super) struct Options {
     bug: Option<String>,
 }
 
-/// True if no promise was broken.
+/// Returns true if no guarantee was violated.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     ensure!(options.jobs > 0, "--jobs must be at least 1");
     let named = |name: &String| {

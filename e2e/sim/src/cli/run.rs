@@ -1,4 +1,4 @@
-//! `run`: many worlds at once, with progress while somebody waits and a table at the end.
+//! `run`: executes many runs in parallel, with progress lines and a final table.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use e2e_sim::swarm::{self, Totals, Variant};
 
 use super::time::{Stopwatch, parse};
 
-/// Between two lines of progress.
+/// The interval between progress lines.
 const PROGRESS: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
@@ -33,7 +33,7 @@ pub(super) struct Options {
     no_holes: bool,
 }
 
-/// True if no promise was broken.
+/// Returns true if no guarantee was violated.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let seeds = match &options.seeds {
         Some(seeds) => seeds.clone(),
@@ -56,7 +56,7 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     });
     println!("{totals}");
     println!("{:.0} s of real time", began.elapsed().as_secs_f64());
-    // Again: of a long run people may have the last lines only.
+    // Repeats the violations, because only the last lines of a long log may be available.
     totals.broken.iter().for_each(|broken| println!("{broken}"));
     Ok(totals.broken.is_empty() && !(options.no_holes && has_holes(&totals)))
 }
@@ -69,7 +69,7 @@ fn has_holes(totals: &Totals) -> bool {
     !holes.is_empty()
 }
 
-/// Small enough to be typed.
+/// Returns a random seed that is short enough to type.
 fn new_seed() -> u64 {
     u64::from(rand::random::<u32>()) * 1_000
 }

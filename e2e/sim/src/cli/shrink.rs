@@ -1,4 +1,4 @@
-//! `shrink`: a smallest plan that still breaks the promise, ready to be kept.
+//! `shrink`: reduces a failing plan to a minimal one that can be saved.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ pub(super) struct Options {
     keep: Option<PathBuf>,
 }
 
-/// True if there was something to shrink.
+/// Returns true if the plan violates a guarantee, and could thus be shrunk.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let plan = options.source.plan()?;
     let findings = world::run(&plan, &Telling::Silent).findings;

@@ -1,4 +1,4 @@
-//! Which world is meant: a seed's, or one that was kept in a file.
+//! Selects a plan by its seed or from a saved file.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `speed`: how much simulated time a second of CPU buys.
+//! `speed`: measures simulated time per second of CPU time.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(super) struct Options {
     least: f64,
 }
 
-/// True if it is fast enough.
+/// Returns true if the simulation reaches the required speed.
 pub(super) fn run(options: &Options) -> bool {
     let (mut simulated, mut messages, began) = (Duration::ZERO, 0, cpu());
     let sizes = Sizes { cells: options.cells, replicas: options.replicas, ..Sizes::usual() };

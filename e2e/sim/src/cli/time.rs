@@ -1,11 +1,11 @@
-//! Real time, for people who wait: nothing of it reaches a world.
+//! Real time, for progress and speed reports. It never affects a simulation run.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use rustix::time::{ClockId, clock_gettime};
 
-/// Since when somebody waits.
+/// Measures elapsed real time.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Stopwatch(Instant);
 
@@ -20,7 +20,7 @@ impl Stopwatch {
     }
 }
 
-/// What this process has used of its processors.
+/// The CPU time of this process.
 pub(super) fn cpu() -> Duration {
     read(ClockId::ProcessCPUTime)
 }

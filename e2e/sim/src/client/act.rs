@@ -1,4 +1,4 @@
-//! What a person does with a device: writes, reads, scrolls.
+//! A simulated user's basic actions: sending, reading and paging through history.
 
 use cell_client::session::Input;
 use cell_client::{SendTarget, to_body};
@@ -9,14 +9,14 @@ use rand::seq::IndexedRandom;
 
 use super::device::Device;
 
-/// Unanswered messages at which a patient person stops writing.
+/// A patient user stops sending at this many unacknowledged messages.
 const PATIENT_FROM: usize = 20;
 
-/// No conversation gets so far.
+/// A `cseq` that no conversation reaches.
 const NO_SUCH_MESSAGE: Cseq = Cseq::new(1 << 40);
 
 impl Device {
-    /// Writes to somebody, sometimes more than once.
+    /// Sends a message, or sometimes a burst of them, to a user or group.
     pub(super) fn write(&mut self) {
         if self.setup.habits.is_patient && self.saved.sends.len() >= PATIENT_FROM {
             return;
@@ -38,7 +38,7 @@ impl Device {
         }
     }
 
-    /// Looks at a conversation, or at the list of them.
+    /// Reads a conversation or the conversation list, or performs another action that is not a send.
     pub(super) fn look(&mut self) {
         if self.decides() {
             return;
@@ -72,7 +72,7 @@ impl Device {
         self.query(command);
     }
 
-    /// Does something to a message: the cell refuses what is not one's own to change.
+    /// Edits, deletes or reacts to a message. The cell rejects changes to other users' messages.
     fn amend(&mut self, id: ConversationId, cseq: Cseq) {
         let conversation = Ok(id);
         let command = match self.random.random_range(0..10) {

@@ -1,4 +1,4 @@
-//! What a person decides for themselves alone, how long messages stay, and of what else a device wants to be told.
+//! A simulated user's settings, message timers, and presence and push subscriptions.
 
 use std::time::Duration;
 
@@ -12,11 +12,11 @@ use super::device::Device;
 use crate::cluster::PUSH_PROVIDER;
 use crate::plan::STAY_MS_MIN;
 
-/// Somebody is muted for so long at most: some worlds end before that, others later.
+/// The longest mute. Some runs end before it expires, and others after.
 const MUTED_MS_MAX: u64 = 60_000;
 
 impl Device {
-    /// Does something that concerns this person alone, or the time that messages stay, if that is next; says whether.
+    /// Randomly changes a user setting or a message timer. Returns whether it did.
     pub(super) fn decides(&mut self) -> bool {
         let customs = self.setup.habits.customs;
         if customs.private + customs.timers == 0 {
@@ -44,7 +44,7 @@ impl Device {
     fn some_decision(&mut self, id: ConversationId, head: Cseq) -> Command {
         let conversation = Ok(id);
         match self.random.random_range(0..10) {
-            // Most are let in again soon: whom everybody blocks has nobody to write to.
+            // Most commands unblock, because a user whom everyone blocks could not send anything.
             0..3 => Command::Block { user: self.some_friend(), on: self.random.random_bool(0.3) },
             3..7 => {
                 let cseq = Cseq::new(self.random.random_range(1..=head.get().max(1)));
@@ -60,7 +60,7 @@ impl Device {
         }
     }
 
-    /// What a device wants of each new connection.
+    /// Sends the presence and push commands for a new connection.
     pub(super) fn subscribes(&mut self) {
         let customs = self.setup.habits.customs;
         if customs.watches {
@@ -73,7 +73,7 @@ impl Device {
             }
         }
         if customs.pushes {
-            // As an app does it whose provider gives it another address now and then.
+            // Imitates a provider that occasionally issues a new token.
             let token = format!("{}-{}", self.setup.host, self.random.random_range(0..3));
             let shows_text = self.random.random_bool(0.5);
             let registration =

@@ -1,4 +1,4 @@
-//! A device: the real client's session, driven over the simulated network by somebody with habits.
+//! A device: the real client session, driven over the simulated network by a simulated user.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -29,21 +29,21 @@ use crate::machine::{Seed, WallClock};
 use crate::network::{Host, Network};
 use crate::story;
 
-/// Of a gateway's address; its name follows.
+/// The scheme of a gateway's URL. The host name follows it.
 const SCHEME: &str = "ws://";
 
-/// What a device is made of.
+/// The configuration of a device.
 pub struct Setup {
     pub host: Host,
     pub user: UserId,
     pub device: DeviceId,
-    /// Another one goes by the same name.
+    /// Whether another app instance uses the same device ID.
     pub has_twin: bool,
     pub friends: Vec<UserId>,
-    /// Whose gateways it knows.
+    /// The hosts that it can connect to.
     pub gateways: Vec<Host>,
     pub habits: Habits,
-    /// When the person does nothing, not even leave.
+    /// A period in which the user does nothing, not even disconnect.
     pub lull: Option<Range<Instant>>,
     pub token: Arc<dyn Fn(&UserId) -> String + Send + Sync>,
     pub clock: WallClock,
@@ -52,22 +52,22 @@ pub struct Setup {
     pub seed: Seed,
 }
 
-/// One device of one user, with everything that outlives its application.
+/// One device of one user, including the state that survives restarts of its app.
 pub struct Device {
     pub(super) setup: Setup,
     pub(super) random: SmallRng,
     pub(super) saved: Saved,
     began: Instant,
-    /// How often the application was started: each start has its own random numbers.
+    /// How often the app was started. Each start has its own random numbers.
     starts: u64,
     pub(super) session: Session,
     way: Way,
     tap: Option<Tap>,
-    /// The newest message known of each conversation.
+    /// The newest known `cseq` of each conversation.
     pub(super) heads: BTreeMap<ConversationId, Cseq>,
     pub(super) last_request: RequestId,
     pub(super) is_live: bool,
-    /// Events that the application has and did not take yet.
+    /// The number of events that the app has received but not consumed yet.
     in_hand: u64,
     takes_at: Option<Instant>,
     state: watch::Sender<State>,
@@ -110,7 +110,7 @@ impl Device {
         }
     }
 
-    /// Uses the device until the world ends.
+    /// Runs the device until the simulation ends.
     pub async fn run(mut self, mut mood: watch::Receiver<Mood>) {
         loop {
             let leaves_at = self.after(self.setup.habits.online_ms);
@@ -119,7 +119,7 @@ impl Device {
             let now = *mood.borrow_and_update();
             let is_calm = now != Mood::Lively;
             if (is_calm && is_replaced && self.setup.has_twin) || now == Mood::Farewell {
-                // The other one of the two goes on, or nobody does.
+                // Either its twin continues, or the user has left permanently.
                 self.tell(|state| state.is_gone = true);
                 self.heads.clear();
                 self.shows_what_is_newest();
@@ -139,7 +139,7 @@ impl Device {
         }
     }
 
-    /// Until the person leaves or the application stops; says whether another one took its place.
+    /// Runs the app until the user leaves or the session stops. Returns whether another connection replaced it.
     async fn use_it(&mut self, leaves_at: Instant, mood: &mut watch::Receiver<Mood>) -> bool {
         let mut acts_at = self.after(self.setup.habits.sends_ms);
         let mut looks_at = self.after(self.setup.habits.looks_ms);
@@ -223,10 +223,11 @@ impl Device {
         loop {
             let outputs = self.session.take_outputs(self.now());
             if outputs.is_empty() {
-                // Not by what is saved: a device that keeps no cursor saves nothing of groups.
+                // This cannot be read from the saved state, because a device without a cursor saves nothing about
+                // groups.
                 let owed = self.session.groups_behind();
                 if owed < self.state.borrow().owed {
-                    // Acks that waited for this group's page make receipts now.
+                    // Acks that were waiting for this group's page can now produce receipts.
                     self.setup.checks.note_event();
                 }
                 return self.tell(|state| state.owed = owed);
@@ -262,12 +263,12 @@ impl Device {
                 }
             }
             Output::Disconnect => self.disconnect(None),
-            // The tap has seen the frames that these follow from.
+            // The tap has already observed the frames that caused these.
             Output::InOutbox { .. } | Output::Sent { .. } | Output::Answer { .. } => {}
         }
     }
 
-    /// Gives the application what there is; says why the session stopped, if it has.
+    /// Passes pending updates to the app. Returns the reason if the session has stopped.
     fn hand_over(&mut self) -> Option<StopReason> {
         while let Some(event) = self.session.next_update() {
             self.in_hand += 1;
@@ -302,15 +303,15 @@ impl Device {
             Update::Reset { conversations, .. } => {
                 self.heads = conversations.iter().map(|known| (known.id, known.head)).collect();
             }
-            // Whether that is so is for the checkers.
+            // The checkers verify whether the sender is blocked.
             Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::Blocked, .. }, .. } => {}
-            // Out of the group since: whether that is so shows in the end.
+            // The sender may have left the group. The final check verifies that.
             Update::SendFailed {
                 to: SendTarget::Conversation(_),
                 why: SendFailure::Refused { code: ErrorCode::NotFound, .. },
                 ..
             } => {}
-            // Only a misquote names a message; a conversation that is not found stays a broken promise.
+            // Only a deliberate bad reply names a missing message. A missing conversation is still a violation.
             Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, message }, .. }
                 if self.setup.habits.customs.misquotes && message == Rejection::NoSuchMessage.to_string() => {}
             Update::SendFailed { mid, why: SendFailure::Refused { code: ErrorCode::Denied, message }, .. }
@@ -350,7 +351,7 @@ impl Device {
         }
     }
 
-    /// The application ends without a word, as phones do it.
+    /// Exits the app without notifying the server, as phones do.
     fn leave(&mut self) {
         self.disconnect(None);
         (self.in_hand, self.takes_at) = (0, None);
@@ -383,7 +384,7 @@ impl Device {
         Now { elapsed: self.began.elapsed(), unix: self.setup.clock.now() }
     }
 
-    /// Some time with this mean from now on, not counting a lull.
+    /// Returns a random time that is on average `mean_ms` from now, not counting the idle period.
     fn after(&mut self, mean_ms: u64) -> Instant {
         let now = Instant::now();
         let at = now + Duration::from_millis(self.random.random_range(0..=mean_ms * 2));
@@ -394,7 +395,7 @@ impl Device {
     }
 }
 
-/// What a client would say that knows nothing of `after`.
+/// Removes `after` from sends, to imitate a client that does not use it.
 fn without_after(text: &str) -> String {
     let lines = split_lines(text).map(|line| {
         let mut frame = parse_client(line).expect("our client's frames are well-formed");

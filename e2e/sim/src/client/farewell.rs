@@ -1,4 +1,5 @@
-//! What people do when the hour changes: in the end one of them goes, and the others write once more.
+//! How devices react to a new phase of the run. In the last phase, one user leaves and the others each send that user a
+//! message.
 
 use cell_client::session::Input;
 use cell_client::{SendTarget, to_body};
@@ -7,20 +8,20 @@ use cell_types::UserId;
 use super::Mood;
 use super::device::Device;
 
-/// Who goes, of all users.
+/// The user who leaves in the departure phase.
 pub fn goes(users: &[UserId]) -> &UserId {
     users.last().expect("a world has people")
 }
 
 impl Device {
-    /// Says whether the person goes for good.
+    /// Enters a phase. Returns whether the user leaves permanently.
     pub(super) fn turns(&mut self, mood: Mood) -> bool {
         let gone = goes(&self.setup.friends).clone();
         match mood {
             Mood::Lively => false,
             Mood::Calm => {
                 self.setup.habits.calm();
-                // What was left out while this device was slow.
+                // Repeats the subscriptions, because updates may have been dropped while this device was slow.
                 self.subscribes();
                 false
             }

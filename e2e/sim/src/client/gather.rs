@@ -1,4 +1,4 @@
-//! What a person does with groups: makes them, asks others in and out, leaves.
+//! A simulated user's group actions: creating groups, adding and removing members, and leaving.
 
 use cell_client::{GroupHistory, MemberRole};
 use cell_protocol::Command;
@@ -9,13 +9,13 @@ use rand::seq::IndexedRandom;
 use super::device::Device;
 
 impl Device {
-    /// A group that this person is in, as far as the device knows.
+    /// A random group that this user is a member of, according to the device.
     pub(super) fn some_group(&mut self) -> Option<ConversationId> {
         let groups: Vec<_> = self.heads.keys().filter(|id| id.kind() == ConversationKind::Group).copied().collect();
         groups.choose(&mut self.random).copied()
     }
 
-    /// Makes a group, or changes who is in one. Much of it is refused: only some may do that.
+    /// Creates a group or changes its members. Many of these commands are rejected for lack of permission.
     pub(super) fn gather(&mut self) {
         let mid = self.session.new_mid(self.now());
         let known = if self.random.random_bool(0.7) { self.some_group() } else { None };
@@ -32,7 +32,7 @@ impl Device {
             (Some(id), 7) => {
                 Command::ChangeRole { mid: Some(mid), conversation: Ok(id), user: friend, role: MemberRole::Admin }
             }
-            // Whoever made it stays: somebody has to know everything in the end.
+            // The creator never leaves, because the final check needs one mailbox with all of the group's events.
             (Some(id), 8) if !self.setup.checks.has_made(&self.setup.user, id) => {
                 Command::Leave { mid: Some(mid), conversation: Ok(id) }
             }

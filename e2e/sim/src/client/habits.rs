@@ -1,53 +1,54 @@
-//! How a person uses a device: drawn once, so that a world has many kinds.
+//! A device's usage profile. Each is drawn once at random, so that a run has many kinds of users.
 
 use rand::RngExt;
 use rand::rngs::SmallRng;
 
 use crate::plan::Customs;
 
-/// Longer than any world.
+/// Longer than any run.
 const NEVER_MS: u64 = 1 << 40;
 
-/// Mean times between actions, in milliseconds.
+/// How a user uses a device. Times are means, in milliseconds.
 #[derive(Debug, Clone)]
 pub struct Habits {
     pub sends_ms: u64,
-    /// Marks as read, pages through history, lists conversations.
+    /// The time between actions such as marking as read, paging through history and listing conversations.
     pub looks_ms: u64,
-    /// How long the application takes for an event.
+    /// How long the app takes to consume an event.
     pub takes_ms: u64,
-    /// How long the device is online, and then off.
+    /// How long the device stays online, and then offline.
     pub online_ms: u64,
     pub offline_ms: u64,
-    /// Messages that are written at once, now and then.
+    /// The largest number of messages in an occasional burst.
     pub burst_max: u32,
-    /// Bytes of the longest message.
+    /// The length of the longest message, in bytes.
     pub body_len_max: usize,
-    /// Whether the cursor outlives the application.
+    /// Whether the cursor survives a restart of the app.
     pub keeps_cursor: bool,
-    /// Whether sends name the one before them, as our client's do.
+    /// Whether sends set `after`, as our client's do.
     pub says_after: bool,
-    /// Writes no more while many messages wait: else, under a rate limit, they would outlast the world.
+    /// Whether the user stops sending while many messages are pending. Under a rate limit, they would otherwise outlast
+    /// the run.
     pub is_patient: bool,
-    /// Makes groups, writes to them, comes and goes.
+    /// Whether the user creates, writes to, joins and leaves groups.
     pub gathers: bool,
-    /// Pins messages, which needs feature level 2.
+    /// Whether the user pins messages, which needs feature level 2.
     pub pins: bool,
-    /// What is usual in this world.
+    /// The optional behaviors of this run.
     pub customs: Customs,
 }
 
 impl Habits {
-    /// Someone's, in a world where people send this often.
+    /// Draws a profile for a run whose mean time between sends is `sends_ms`.
     pub fn draw(random: &mut SmallRng, sends_ms: u64, body_len_max: usize) -> Self {
         let is_sleepy = random.random_bool(0.1);
         let is_restless = random.random_bool(0.3);
         Self {
             sends_ms: random.random_range(sends_ms / 2..=sends_ms * 2),
             looks_ms: random.random_range(sends_ms / 2..=sends_ms * 3),
-            // A sleepy application lets its window fill.
+            // A slow app lets its window fill.
             takes_ms: match random.random_range(500..=20_000) {
-                // Never, until the hour is calm.
+                // This app consumes nothing until the quiet phase.
                 15_000.. if is_sleepy => NEVER_MS,
                 ms if is_sleepy => ms,
                 ms => ms % 4,
@@ -69,7 +70,7 @@ impl Habits {
         }
     }
 
-    /// Awake, there, and with nothing more to say: what everybody is at the end.
+    /// Switches to the final phase's profile: the device stays online, consumes events at once and starts nothing new.
     pub fn calm(&mut self) {
         (self.sends_ms, self.looks_ms, self.online_ms) = (NEVER_MS, NEVER_MS, NEVER_MS);
         self.takes_ms = 0;

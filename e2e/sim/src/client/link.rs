@@ -1,4 +1,4 @@
-//! A client's WebSocket over the simulated network: the real framing on both ends.
+//! A client's WebSocket over the simulated network, with real framing at both ends.
 
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
@@ -14,14 +14,14 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 
 use crate::network::{Host, Network, Port, Socket, socket};
 
-/// What came out of a connection.
+/// A message or a close received on a connection.
 #[derive(Debug)]
 pub(super) enum Incoming {
     Text(String),
     Closed { code: Option<u16>, why: String },
 }
 
-/// An open WebSocket, and what waits to be written to it.
+/// An open WebSocket and its queue of unsent messages.
 pub(super) struct Link {
     sink: SplitSink<WebSocketStream<Socket>, Message>,
     stream: SplitStream<WebSocketStream<Socket>>,
@@ -29,10 +29,10 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// Dials a replica and upgrades.
+    /// Dials a host and upgrades the connection.
     ///
     /// # Errors
-    /// In words, when there is no WebSocket.
+    /// If the dial or the upgrade fails.
     pub(super) async fn connect(network: Network, from: Host, to: Host) -> Result<Self, String> {
         let connection = network.dial(from, to, Port::Clients).await.map_err(|error| format!("{to}: {error}"))?;
         let url = format!("ws://{to}{WEBSOCKET_PATH}");
@@ -48,7 +48,7 @@ impl Link {
         self.unsent.push_back(text);
     }
 
-    /// Writes while it waits for something to come; may be dropped and asked again.
+    /// Writes queued messages while it waits for an incoming one. It is cancel safe.
     pub(super) async fn next(&mut self, reads: bool) -> Incoming {
         let Self { sink, stream, unsent } = self;
         let lost = |error: Error| Incoming::Closed { code: None, why: error.to_string() };
@@ -75,7 +75,8 @@ async fn read(stream: &mut SplitStream<WebSocketStream<Socket>>) -> Incoming {
     }
 }
 
-/// Writes all there is and waits; ends only with an error. A message leaves the queue in the step that hands it over.
+/// Writes all queued messages and then waits. It returns only on an error. A message is dequeued in the same poll that
+/// passes it to the sink.
 async fn write(
     mut sink: Pin<&mut SplitSink<WebSocketStream<Socket>, Message>>,
     unsent: &mut VecDeque<String>,

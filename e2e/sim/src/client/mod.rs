@@ -1,4 +1,4 @@
-//! People with devices: the real client's state machine, and what they do with it.
+//! Simulated users and their devices, which drive the real client's state machine.
 
 mod act;
 mod decide;
@@ -13,31 +13,31 @@ pub use device::{Device, Setup};
 pub use farewell::goes;
 pub use habits::Habits;
 
-/// What everybody is told about the hour.
+/// The phase of a run, which is broadcast to all devices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mood {
-    /// Chat as you like.
+    /// Users chat freely.
     Lively,
-    /// Be there, take what comes, and start nothing new.
+    /// Devices stay online and consume events, but start nothing new.
     Calm,
-    /// As calm, and one of all users goes for good.
+    /// Like `Quiet`, but one user leaves permanently.
     Farewell,
 }
 
-/// What a device shows of itself.
+/// The state that a device publishes to the simulation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct State {
     pub is_live: bool,
-    /// Messages without an answer.
+    /// The number of unacknowledged sends.
     pub unanswered: usize,
-    /// Big groups whose messages it lacks. If they refused them for now, it asks again after up to 30 s.
+    /// The number of large groups whose messages it lacks. After a temporary error, it retries within 30 s.
     pub owed: usize,
-    /// Another connection of the same device took over for good.
+    /// Whether the device has stopped permanently, for example because its twin replaced it.
     pub is_gone: bool,
 }
 
 impl State {
-    /// Connected, and everything said or asked was answered.
+    /// Whether the device has stopped, or is live with no pending sends or fetches.
     pub fn is_settled(self) -> bool {
         self.is_gone || (self.is_live && self.unanswered == 0 && self.owed == 0)
     }

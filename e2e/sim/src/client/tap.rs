@@ -1,4 +1,4 @@
-//! Reads along on one connection, both ways, and tells the checkers what it carried.
+//! Observes both directions of a connection and reports its frames to the checkers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::check::{Checks, Seen, Who};
 use crate::reached::{Reached, reach};
 use crate::story;
 
-/// One connection.
+/// The observer of one connection.
 pub(super) struct Tap {
     pub(super) who: Who,
     checks: Checks,
@@ -21,7 +21,7 @@ impl Tap {
         Self { who, checks, asked: BTreeMap::new() }
     }
 
-    /// The client says this.
+    /// Observes text that the client sends.
     pub(super) fn sends(&mut self, text: &str) {
         story::mark("client", text.as_bytes());
         tracing::trace!(user = %self.who.user, device = %self.who.device, "sends {text}");
@@ -46,7 +46,7 @@ impl Tap {
         }
     }
 
-    /// The server says this.
+    /// Observes text that the server sends.
     pub(super) fn hears(&mut self, text: &str) {
         story::mark("server", text.as_bytes());
         tracing::trace!(user = %self.who.user, device = %self.who.device, "hears {text}");
@@ -58,7 +58,7 @@ impl Tap {
         }
     }
 
-    /// The connection is over.
+    /// Observes that the connection has closed.
     pub(super) fn closes(&mut self, code: Option<u16>) {
         code.and_then(Reached::closed).into_iter().for_each(reach);
         self.checks.client(&self.who, Seen::Closed { code });
@@ -78,7 +78,7 @@ impl Tap {
                 Seen::Event(event)
             }
             ServerFrame::Live { .. } => {
-                // What the device acks from here on makes receipts.
+                // The device's acks from this point on produce receipts.
                 self.checks.note_event();
                 Seen::Live
             }

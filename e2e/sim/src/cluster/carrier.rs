@@ -1,4 +1,4 @@
-//! The push provider of a world: it takes what it is given, sometimes only the next time, and tells the checkers.
+//! The simulated push provider. It accepts notifications, sometimes only on a retry, and reports them to the checkers.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -14,13 +14,13 @@ use tokio::time::sleep;
 use crate::check::Checks;
 use crate::machine::Seed;
 
-/// As devices name it.
+/// The provider name with which devices register.
 pub const PUSH_PROVIDER: &str = "simulated";
 
-/// What a provider takes for one push, at most.
+/// The provider's highest latency for one push.
 const TAKES_MS_MAX: u64 = 300;
 
-/// One replica's way to the provider.
+/// One replica's client for the provider.
 pub(super) struct Carrier {
     random: Mutex<SmallRng>,
     checks: Checks,

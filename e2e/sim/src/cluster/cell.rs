@@ -1,4 +1,4 @@
-//! One cell: founded once, kept in order, and asked how it is.
+//! A simulated cell: its bootstrap, its maintenance and its health.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,13 +19,13 @@ use crate::network::{Network, Slot, cell_name};
 use crate::plan::Sizes;
 use crate::story;
 
-/// How often mailboxes are trimmed here: what takes days elsewhere is to happen within a minute.
+/// How often mailboxes are trimmed. What takes days in production must happen within a minute here.
 const SWEEP_PERIOD: Duration = Duration::from_secs(5);
 
-/// Entries stay this long, acked or not.
+/// The minimum retention of mailbox entries, whether or not they are acknowledged.
 const KEEP_MILLIS: u64 = 3_000;
 
-/// Some machines with the same data.
+/// The machines that run the replicas of one cell.
 #[derive(Clone)]
 pub struct Cell {
     pub number: u32,
@@ -49,7 +49,7 @@ impl Cell {
         Self { number: cell, replicas: (0..sizes.replicas).map(replica).collect(), sizes: sizes.clone() }
     }
 
-    /// Switches the machines on; one may come late.
+    /// Starts the machines. The last one may start late.
     pub(super) fn start(&self) {
         for replica in &self.replicas {
             let is_late = replica.slot.number + 1 == self.sizes.replicas;
@@ -62,7 +62,7 @@ impl Cell {
         }
     }
 
-    /// Founds the cell as soon as all volumes are known, and says so until every founder obeyed.
+    /// Bootstraps the cell once all volume IDs are known, retrying until every initial member has accepted.
     pub(super) async fn found(&self) {
         let mut founders = Vec::new();
         for replica in &self.replicas {
@@ -80,7 +80,7 @@ impl Cell {
             incarnation: Incarnation::new(1),
             founders,
             voters: self.sizes.replicas,
-            // The first one owns everything; to the others ranges can only move.
+            // The first cell owns the whole key space. The others get ranges only through moves.
             ranges: if self.number == 0 { vec![(KeyRange::ALL, Epoch::new(1))] } else { Vec::new() },
         };
         for replica in &self.replicas {
@@ -96,7 +96,7 @@ impl Cell {
         story::tell(|| format!("{} is founded", record.cell));
     }
 
-    /// Sets how much mailboxes keep, and trims them now and then while people chat.
+    /// Configures mailbox retention, and periodically trims the mailboxes while users chat.
     pub(super) async fn look_after(self, mood: watch::Receiver<Mood>) {
         for setting in [Setting::MailboxKeepEntries(self.sizes.keep_entries), Setting::MailboxKeepMillis(KEEP_MILLIS)] {
             loop {
@@ -124,7 +124,7 @@ impl Cell {
         assembly.replica.propose(command).await.ok()
     }
 
-    /// Who leads, as far as it knows itself.
+    /// The replica with the highest term among those that consider themselves leader.
     pub fn leader(&self) -> Option<&Arc<Replica>> {
         let leads = |status: &Status| status.role == Role::Leader;
         let statuses = self.replicas.iter().filter_map(|replica| Some((replica.status()?, replica)));
@@ -132,25 +132,25 @@ impl Cell {
         leaders.max_by_key(|(status, _)| (status.term, status.node)).map(|(_, replica)| replica)
     }
 
-    /// Whether some leader answers reads that a quorum stands behind.
+    /// Whether the leader can confirm a read with a quorum.
     pub(super) async fn serves(&self) -> bool {
         let Some(assembly) = self.leader().and_then(|leader| leader.assembly()) else { return false };
         assembly.replica.read_index().await.is_ok()
     }
 
-    /// Whether enough processes run to decide anything.
+    /// Whether a majority of the replicas are running voters.
     pub fn has_majority(&self) -> bool {
         self.replicas.iter().filter(|replica| replica.is_voter()).count() > self.replicas.len() / 2
     }
 
-    /// Whether every replica is a voter that knows a leader, and none of the voters is one of the past.
+    /// Whether every replica is a ready voter that knows a leader.
     pub fn is_whole(&self) -> bool {
         let statuses = self.statuses();
         let ready = |status: &Status| status.is_ready() && status.leader.is_some();
         statuses.len() == self.replicas.len() && statuses.iter().all(ready)
     }
 
-    /// Whether it has nothing for other cells, and expects nothing of them.
+    /// Whether the cell has no move in progress, no rows left from one, and no backlog for other cells.
     pub(super) fn is_at_rest(&self) -> bool {
         let Some(assembly) = self.leader().and_then(|leader| leader.assembly()) else { return false };
         let is_at_rest = assembly.replica.read(|state| {
@@ -161,7 +161,7 @@ impl Cell {
         is_at_rest == Some(true)
     }
 
-    /// Whether a volume may be lost now: every other replica is a voter that has what the leader has.
+    /// Whether this replica's volume may be lost now, because every other replica is an up-to-date voter.
     pub(super) fn can_spare(&self, replica: &Replica) -> bool {
         let newest = self.statuses().iter().map(|status| status.committed).max().unwrap_or_default();
         let is_good = |other: &&Arc<Replica>| {

@@ -17,7 +17,7 @@ use crate::network::{Direction, Host, Network, Port, SimulatedWire, Slot, socket
 use crate::plan::{GatewayFault, GatewayHarm, Sizes};
 use crate::story;
 
-/// A gateway that was asked to exit has done so within this.
+/// A gateway must exit within this time after SIGTERM.
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
 pub struct Gateway {
@@ -40,7 +40,7 @@ struct Inner {
 }
 
 impl Gateway {
-    /// The gateways of a run, switched off.
+    /// Creates the gateways of a run, without starting them.
     pub(super) fn all(sizes: &Sizes, seed: Seed, began: Instant, network: &Network, checks: &Checks) -> Vec<Arc<Self>> {
         let gateways = (0..).zip(&sizes.gateways).map(|(number, plan)| {
             let clock = WallClock::new(began);
@@ -86,7 +86,7 @@ impl Gateway {
         inner.running = Some((process, assembly));
     }
 
-    /// SIGKILL.
+    /// Kills the process, like SIGKILL.
     pub fn kill(&self) {
         let Some((process, assembly)) = self.inner().running.take() else { return };
         process.kill();
@@ -106,12 +106,12 @@ impl Gateway {
         self.assembly().map_or_else(|| Some("it does not run".into()), |assembly| assembly.ready().err())
     }
 
-    /// Sessions that were opened by those of its processes that have exited.
+    /// The number of sessions that its exited processes have opened.
     pub fn sessions(&self) -> u64 {
         self.inner().sessions
     }
 
-    /// Lets each of its faults happen and end. Returns their kinds.
+    /// Injects each of its faults in turn. Returns their kinds.
     pub async fn suffer(self: Arc<Self>, cluster: Cluster) -> Vec<&'static str> {
         for fault in &self.faults {
             sleep(Duration::from_millis(fault.after_ms)).await;
@@ -146,7 +146,7 @@ impl Gateway {
         self.start();
     }
 
-    /// The end of a replica's fault repairs all links of that replica, so the cut is renewed.
+    /// The end of a replica's fault repairs all links of that replica, so the cut is applied repeatedly.
     async fn cut_off(&self, lasts: Duration, cluster: &Cluster) {
         let began = Instant::now();
         while began.elapsed() < lasts {

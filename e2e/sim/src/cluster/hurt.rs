@@ -1,4 +1,4 @@
-//! Faults happen: each begins, lasts, and is undone.
+//! Fault injection. Each fault begins, lasts for a time, and is reverted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,14 +10,14 @@ use crate::network::{Direction, Host, cell_name};
 use crate::plan::{Aim, Fault, Upon, What};
 use crate::story;
 
-/// Whoever asks from outside gives up after this.
+/// The caller's timeout for a leadership transfer.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(5);
 
-/// A replica that was down is back within this, or the fault ends.
+/// A restarted replica must rejoin within this time, or the fault is skipped.
 const BACK_WITHIN: Duration = Duration::from_secs(20);
 
 impl Replica {
-    /// Whatever was done to this machine is undone.
+    /// Reverts all faults on this machine.
     pub fn heal(&self) {
         self.clock.set_off(0);
         self.disk.make_room();
@@ -30,8 +30,8 @@ impl Replica {
 }
 
 impl Cluster {
-    /// Lets a fault happen from its beginning to its end, and says when it began. None if it could not be: what it waits for did not
-    /// come before `ends`, nobody was there, or it would have taken what no cell survives.
+    /// Injects a fault, waits until it has ended, and returns when it began. Returns `None` if it was skipped: its
+    /// trigger did not fire before `ends`, its target did not exist, or the cell could not have survived it.
     pub async fn suffer(&self, fault: &Fault, devices: u32, ends: Instant) -> Option<Instant> {
         if let Some(Upon { step, nth, after_us }) = fault.upon {
             timeout_at(ends, self.takes(step, nth)).await.ok()?;
@@ -49,7 +49,7 @@ impl Cluster {
         has_happened.then_some(began)
     }
 
-    /// The cell that a fault is for.
+    /// The cell that a fault targets.
     fn hit(&self, number: u32) -> Option<&Cell> {
         let number = usize::try_from(number).ok()?;
         if self.keeper.is_none() {
@@ -58,7 +58,7 @@ impl Cluster {
         self.present().nth(number.checked_rem(self.present().count())?)
     }
 
-    /// A fault that hits one replica.
+    /// Injects a fault that targets one replica.
     async fn suffer_one(&self, cell: &Cell, fault: &Fault, devices: u32) -> bool {
         let lasts = Duration::from_millis(fault.for_ms);
         let everyone = self.replicas().map(|replica| replica.host()).chain((0..devices).map(Host::Device));
@@ -139,8 +139,8 @@ impl Cluster {
             }
             What::HandOver => {
                 let (Some(process), Some(assembly)) = (hit.process(), hit.assembly()) else { return false };
-                // Nobody may be there to take it, or to answer; the next election finds out. It ends with the process: what is left of a
-                // killed one must not be asked for anything.
+                // Failure is acceptable, because the next election recovers from it. The call is tied to the process,
+                // because the remains of a killed process must not be called.
                 let handing_over =
                     async move { drop(timeout(HAND_OVER_WITHIN, assembly.replica.hand_over(None)).await) };
                 process.scope(Box::pin(handing_over)).await;
@@ -149,7 +149,7 @@ impl Cluster {
         true
     }
 
-    /// The cell's replicas and those of all others do not reach each other.
+    /// Partitions the cell's replicas from those of all other cells.
     async fn cut_cell(&self, cell: &Cell, fault: &Fault, direction: Direction) -> bool {
         if self.cells.len() == 1 {
             return false;
@@ -182,8 +182,8 @@ impl Cell {
         true
     }
 
-    /// A copy, a start that it does not know, and then the copy in the place of the volume. False if the cell cannot
-    /// spare the volume by then.
+    /// Copies the volume, restarts the replica, and then replaces the volume with the copy, which lacks that start.
+    /// Returns false if the cell cannot spare the volume in time.
     async fn restore(&self, hit: &Arc<Replica>, lasts: Duration) -> bool {
         let copy = hit.disk.copy();
         down(hit, lasts, |_| {}).await;
@@ -200,8 +200,9 @@ impl Cell {
         true
     }
 
-    /// While a peer does not, one more fault can hide the only one that does, and then nothing tells the copy from the volume
-    /// (`crate::restore` has runs for that case). A paused one still says that it is ready.
+    /// Whether every peer knows the replica's current boot counter. Until then, one more fault can hide the only peer
+    /// that does, and the copy is indistinguishable from the volume (`crate::restore` has runs for that case). A paused
+    /// replica still reports that it is ready.
     fn all_know_start_of(&self, hit: &Replica) -> bool {
         let Some((node, boot)) = hit.status().and_then(|status| status.node.zip(status.boot)) else { return false };
         let knows =
@@ -209,7 +210,7 @@ impl Cell {
         self.replicas.iter().all(|peer| peer.assembly().and_then(|assembly| assembly.replica.read(knows)) == Some(true))
     }
 
-    /// Whom a fault hits.
+    /// The replica that a fault targets.
     fn hit(&self, what: &What) -> Option<Arc<Replica>> {
         match what {
             What::Kill(aim)
@@ -251,25 +252,25 @@ fn tell(fault: &Fault, whom: &str) {
     story::tell(|| format!("FAULT  {} of {whom} for {} ms: {:?}", fault.what.kind(), fault.for_ms, fault.what));
 }
 
-/// Whether a volume may be gone afterwards.
+/// Whether the fault can destroy a volume's data.
 fn loses_data(what: &What) -> bool {
     matches!(what, What::LoseVolume(_) | What::RestoreVolume(_) | What::BitRot(_))
 }
 
-/// SIGTERM, and after the process has ended it stays down for a while.
+/// Sends SIGTERM, and keeps the machine down for a while after the process has exited.
 async fn terminate(hit: &Arc<Replica>, lasts: Duration) {
     if let Some((process, assembly)) = hit.process().zip(hit.assembly()) {
         process.spawn(async move {
             assembly.stop().await;
             story::tell(|| "it ended as asked".into());
         });
-        // What a supervisor allows before it kills.
+        // The grace period that a supervisor allows before SIGKILL.
         sleep(Duration::from_secs(10)).await;
     }
     down(hit, lasts, |_| {}).await;
 }
 
-/// SIGKILL; something happens to the machine while it is down; it starts again.
+/// Kills the process, runs `meanwhile` while the machine is down, and restarts it.
 async fn down(hit: &Replica, lasts: Duration, meanwhile: impl FnOnce(&Replica)) {
     hit.hold();
     meanwhile(hit);

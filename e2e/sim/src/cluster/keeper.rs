@@ -1,4 +1,5 @@
-//! Who founds and ends cells, if they come and go: the planner with an executor of this world, or the operator on Kubernetes.
+//! The control plane of runs in which the number of cells changes: the planner with a simulated executor, or the
+//! operator on Kubernetes.
 
 use std::time::Duration;
 
@@ -11,13 +12,14 @@ use crate::machine::Seed;
 use crate::plan::{Scale, Sizes};
 use crate::story;
 
-/// From healing to as many cells as wished, evenly filled: what a cell has goes away range by range.
+/// The time from healing until the cluster has the desired number of balanced cells. Cells are drained one range at a
+/// time.
 const DONE_WITHIN: Duration = Duration::from_secs(240);
 
-/// What has to be copied meanwhile, at most. Some worlds copy slowly.
+/// The most data that must be copied in that time. Some runs copy slowly.
 const COPIED_KIB_MAX: u64 = 16 << 10;
 
-/// Clones are the same one.
+/// Clones share the same control plane.
 #[derive(Clone)]
 pub(super) enum Keeper {
     Planner(Planner),
@@ -25,7 +27,7 @@ pub(super) enum Keeper {
 }
 
 impl Keeper {
-    /// None in a world whose cells are there from the beginning.
+    /// Returns `None` for a run with a fixed set of cells.
     pub(super) fn new(sizes: &Sizes, seed: Seed) -> Option<Self> {
         let first = sizes.scales.first()?;
         Some(match &sizes.errands {
@@ -34,7 +36,7 @@ impl Keeper {
         })
     }
 
-    /// Goes to work until the world ends.
+    /// Starts the control plane, which runs until the simulation ends.
     pub(super) fn start(&self, cluster: &Cluster) {
         match self {
             Self::Planner(planner) => drop(tokio::spawn(cluster.clone().plan(planner.clone()))),
@@ -42,7 +44,7 @@ impl Keeper {
         }
     }
 
-    /// Changes the number of cells when its time has come, and does to the cluster whatever else is planned.
+    /// Changes the desired number of cells at the planned times, and schedules the planned administrative actions.
     pub(super) async fn follow(self, cluster: Cluster, Sizes { scales, errands, replicas, .. }: Sizes) {
         let began = Instant::now();
         if let Self::Operator(operator) = &self {
@@ -60,7 +62,7 @@ impl Keeper {
         }
     }
 
-    /// From here on every answer arrives.
+    /// Stops dropping responses.
     pub(super) fn heal(&self) {
         match self {
             Self::Planner(planner) => planner.heal(),
@@ -68,7 +70,7 @@ impl Keeper {
         }
     }
 
-    /// Whether nothing has been to do for a while.
+    /// Whether it has had nothing to do for a while.
     pub(super) fn rests(&self) -> bool {
         match self {
             Self::Planner(planner) => planner.rests(),
@@ -76,7 +78,7 @@ impl Keeper {
         }
     }
 
-    /// Whether there is a place for this cell.
+    /// Whether this cell is provisioned.
     pub(super) fn knows(&self, cell: u32) -> bool {
         match self {
             Self::Planner(planner) => planner.knows(cell),
@@ -91,7 +93,7 @@ impl Keeper {
         }
     }
 
-    /// What it is about, for a finding.
+    /// Describes its current work, for a finding.
     fn says(&self) -> String {
         match self {
             Self::Planner(planner) => planner.says(),
@@ -101,10 +103,10 @@ impl Keeper {
 }
 
 impl Cluster {
-    /// Waits until there is nothing to do any more.
+    /// Waits until the control plane has nothing left to do.
     ///
     /// # Errors
-    /// In words, if it goes on for too long, or if something else came of it than what was wished.
+    /// If that takes too long, or the result differs from the desired state.
     pub async fn comes_to_rest(&self) -> Result<(), String> {
         let Some(keeper) = &self.keeper else { return Ok(()) };
         let copies = self.cells[0].sizes.moves.and_then(|moves| moves.rate_kib).map_or(0, |rate| COPIED_KIB_MAX / rate);

@@ -1,4 +1,4 @@
-//! Cells of simulated machines on one network, founded and looked after as a planner does it.
+//! A cluster of cells on simulated machines and one network, bootstrapped and managed as a planner would.
 
 mod carrier;
 mod cell;
@@ -43,15 +43,15 @@ const PEER_TOKEN: &str = "the cluster's secret";
 /// Signs users' tokens.
 pub const TOKEN_KEY: &[u8] = b"the issuer's secret";
 
-/// Between two looks at something that takes a while.
+/// The interval for polling slow conditions.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// All cells of a world.
+/// All cells and gateways of a run.
 #[derive(Clone)]
 pub struct Cluster {
-    /// By their numbers.
+    /// The cells, indexed by number.
     pub cells: Vec<Cell>,
-    /// Those without storage.
+    /// The gateways without storage.
     pub gateways: Vec<Arc<Gateway>>,
     pub network: Network,
     moves: Option<Moves>,
@@ -60,11 +60,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Machines that are off.
+    /// Creates the machines without starting them.
     pub fn new(sizes: &Sizes, seed: Seed, began: Instant, checks: &Checks) -> Self {
         let network = Network::new(seed.fork("network", 0), sizes.weather);
         let cell = |number| {
-            // The first one's machines are the same whatever cells stand beside it.
+            // The first cell's seed does not depend on the number of cells.
             let seed = if number == 0 { seed } else { seed.fork("cell", u64::from(number)) };
             Cell::new(number, sizes, seed, began, &network, checks)
         };
@@ -78,23 +78,23 @@ impl Cluster {
         self.cells.iter().flat_map(|cell| &cell.replicas)
     }
 
-    /// One of those that run, if there is any.
+    /// A random replica, preferably a running one.
     pub fn some_replica(&self, random: &mut SmallRng) -> Arc<Replica> {
         let running: Vec<_> = self.replicas().filter(|replica| replica.assembly().is_some()).collect();
         running.choose(random).copied().unwrap_or(&self.cells[0].replicas[0]).clone()
     }
 
-    /// The cells that are there: all of them, unless somebody founds and ends them.
+    /// The existing cells: all of them, unless a control plane bootstraps and decommissions cells.
     pub fn present(&self) -> impl Iterator<Item = &Cell> {
         self.cells.iter().filter(|cell| self.keeper.as_ref().is_none_or(|keeper| keeper.knows(cell.number)))
     }
 
-    /// The cells that neither come nor go. A planner lets the first one stay, whatever somebody wishes.
+    /// The cells that exist for the whole run. A planner never decommissions the first cell.
     pub fn lasting(&self) -> &[Cell] {
         if self.keeper.is_some() { &self.cells[..1] } else { &self.cells }
     }
 
-    /// Where the device with this number connects. Neighbouring replicas in this list are of different cells.
+    /// The hosts that the device with this number connects to. Adjacent replicas in the list belong to different cells.
     pub fn addresses(&self, device: u32) -> Vec<Host> {
         let mut slots: Vec<_> = self.replicas().map(|replica| replica.slot).collect();
         slots.sort_by_key(|slot| (slot.number, slot.cell));
@@ -107,13 +107,13 @@ impl Cluster {
         }
     }
 
-    /// Switches all machines off.
+    /// Stops all machines.
     pub fn end(&self) {
         self.replicas().for_each(|replica| replica.hold());
         self.gateways.iter().for_each(|gateway| gateway.kill());
     }
 
-    /// Switches the machines on, or leaves that to whoever founds cells.
+    /// Starts the machines, or leaves that to the control plane.
     pub fn start(&self) {
         if let Some(keeper) = &self.keeper {
             self.replicas().for_each(|replica| replica.hold());
@@ -123,7 +123,7 @@ impl Cluster {
         self.gateways.iter().for_each(|gateway| gateway.start());
     }
 
-    /// Founds one cell after the other, where nobody else does.
+    /// Bootstraps the cells one by one, unless a control plane does so.
     pub async fn found(&self) {
         if self.keeper.is_some() {
             return;
@@ -133,7 +133,8 @@ impl Cluster {
         }
     }
 
-    /// Notes what the replicas do until the world ends, and keeps house for them while people chat.
+    /// Spawns the background tasks: monitoring until the run ends, and maintenance and planned changes while users
+    /// chat.
     pub fn attend(&self, users: &[UserId], checks: &Checks, mood: &watch::Receiver<Mood>, seed: Seed) {
         if let Some(keeper) = self.keeper.clone() {
             tokio::spawn(keeper.follow(self.clone(), self.cells[0].sizes.clone()));
@@ -154,13 +155,14 @@ impl Cluster {
         self.lasting().iter().all(Cell::is_whole)
     }
 
-    /// Whether nothing is on its way between cells: no range, no rows of one, no message; and none is to be.
+    /// Whether no range, row or message is in transit between cells, and no move is planned.
     pub fn is_at_rest(&self) -> bool {
         self.keeper.as_ref().is_none_or(Keeper::rests)
             && (self.cells.len() == 1 || self.present().all(Cell::is_at_rest))
     }
 
-    /// Processes that do not know who owns what and where that cell is, and a range of which they do not. Of a cell that has ended nobody has to.
+    /// Lists the processes that lack the owner of a range or that cell's address, each with one such range. Replicas of
+    /// decommissioned cells are exempt.
     pub fn ignorant(&self) -> Vec<String> {
         let owned = self.cells.iter().filter_map(|cell| Some((cell_name(cell.number), cell.made()?.ranges)));
         let owned: Vec<_> = owned.collect();
@@ -181,7 +183,7 @@ impl Cluster {
         self.replicas().filter_map(process).chain(self.gateways.iter().filter_map(gateway)).collect()
     }
 
-    /// Waits until every cell that lasts has answered a read.
+    /// Waits until every permanent cell has served a read.
     pub async fn serves(&self) {
         for cell in self.lasting() {
             while !cell.serves().await {
@@ -190,7 +192,7 @@ impl Cluster {
         }
     }
 
-    /// Everything that was done to machines and network is undone.
+    /// Reverts all faults of the machines and the network.
     pub fn heal(&self) {
         self.network.heal();
         self.keeper.iter().for_each(Keeper::heal);

@@ -1,4 +1,5 @@
-//! Kubernetes' nodes: each pod of the operator's cells runs on the machine of its name. And what is done to them.
+//! The Kubernetes nodes, and the administrative actions on them. Each pod runs on the simulated machine of the same
+//! name.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,13 +17,14 @@ use crate::network::Slot;
 use crate::plan::{Errand, Task};
 use crate::story;
 
-/// Between two looks of the controllers and nodes.
+/// The interval between syncs of the controllers and nodes.
 const PACE: Duration = Duration::from_millis(200);
 
-/// Whom disasters hit: of the cell that is always there.
+/// The replica that disruptions target. Its cell exists for the whole run.
 const VICTIM: Slot = Slot { cell: 0, number: 1 };
 
-/// What would take a second replica is not done if the cell does not come to itself within this.
+/// A disruption is skipped if the cell does not become healthy within this time, because it would affect a second
+/// replica.
 const WHOLE_WITHIN: Duration = Duration::from_secs(60);
 
 fn pod_of(slot: Slot) -> String {
@@ -38,7 +40,7 @@ fn uid(object: &Value) -> String {
 }
 
 impl Cluster {
-    /// Switches Kubernetes on, and the operator with it.
+    /// Starts Kubernetes and the operator.
     pub(super) fn start_kubernetes(&self, operator: &Operator) {
         tokio::spawn(self.clone().run_pods(operator.clone()));
         self.restart_operator(operator);
@@ -59,7 +61,7 @@ impl Cluster {
         }
     }
 
-    /// Does one thing to the cluster when its time has come.
+    /// Performs an administrative action at its planned time.
     pub(super) async fn run_errand(self, operator: Operator, errand: Errand, began: Instant) {
         sleep_until(began + Duration::from_millis(errand.at_ms)).await;
         let victim = &self.cells[0].replicas
@@ -87,7 +89,7 @@ impl Cluster {
         operator.inner().errands -= 1;
     }
 
-    /// A node looks at what is to run there.
+    /// Acts as the kubelet of one machine.
     fn look_at(&self, machine: &Arc<Replica>, operator: &Operator) {
         let mut inner = operator.inner();
         let slot = machine.slot;
@@ -100,7 +102,7 @@ impl Cluster {
         let claim = inner.api.get("persistentvolumeclaims", &claim_of(slot)).map(uid);
         let runs = inner.pods.get(&slot).cloned();
         if runs.is_some() && runs != pod.as_ref().map(uid) {
-            // It was removed without a word to its node.
+            // The pod was force-deleted.
             inner.pods.remove(&slot);
             machine.hold();
         }
@@ -167,13 +169,13 @@ fn disrupt(victim: &Arc<Replica>, operator: &Operator, task: Task) {
     inner.api.end("pods", &pod);
 }
 
-/// The replicas of other cells among the addresses that processes are given.
+/// The replicas of other cells among a process's seed addresses.
 fn neighbours(slot: Slot, seeds: &str) -> Vec<ReplicaName> {
     let names = seeds.split(',').filter_map(|seed| seed.split_once('=')?.0.parse::<ReplicaName>().ok());
     names.filter(|name| name.cell() != slot.name().cell()).collect()
 }
 
-/// Lets a pod's process end in order, and then the pod is no more.
+/// Shuts a pod's process down gracefully, and then removes the pod.
 async fn end(machine: Arc<Replica>, operator: Operator, pod: String) {
     let slot = machine.slot;
     if operator.inner().pods.get(&slot) == Some(&pod) {

@@ -1,4 +1,4 @@
-//! Reads along what a cell's replicas go through, for the checkers and for the table of states.
+//! Monitors a cell's replicas, for the checkers and for the table of reached states.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::plan::Step;
 use crate::reached::{Reached, reach};
 use crate::story;
 
-/// What lasts long enough to be seen now and then.
+/// The steps whose effects last long enough to be observed by polling.
 const STEPS: [(Step, Reached); 5] = [
     (Step::RangeSplit, Reached::RangeSplit),
     (Step::RangesMerged, Reached::RangesMerged),
@@ -24,7 +24,7 @@ const STEPS: [(Step, Reached); 5] = [
 ];
 
 impl Cell {
-    /// Notes which states the replicas have been in.
+    /// Polls the replicas and records the states that they reach.
     pub(super) async fn take_notes(self, users: Vec<UserId>, checks: Checks) {
         let mut terms = BTreeSet::new();
         let mut before: Vec<Status> = vec![Status::default(); self.replicas.len()];
@@ -45,7 +45,7 @@ impl Cell {
                 *before = now;
                 if let Some(assembly) = replica.assembly() {
                     assembly.replica.read(|state| look_into(replica, state, &users, &checks));
-                    // The range stays and is copied again, so no client would ever tell.
+                    // The move is aborted and the range is copied again, so no client would notice.
                     if assembly.meters.copies_differed() > 0 && !checks.has_findings() {
                         checks.found("copies are equal", format!("a copy to or from {} was refused", replica.host()));
                     }
@@ -55,7 +55,7 @@ impl Cell {
         }
     }
 
-    /// Notes what has become of the cell's ranges since the last look.
+    /// Records the range changes since the previous poll.
     fn note_steps(&self, before: Option<Made>) -> Option<Made> {
         let now = self.made();
         if let Some((now, before)) = now.as_ref().zip(before.as_ref()) {
@@ -66,7 +66,7 @@ impl Cell {
     }
 }
 
-/// Shows the checkers what a replica has applied.
+/// Reports a replica's applied state to the checkers.
 fn look_into(replica: &Replica, state: &State, users: &[UserId], checks: &Checks) {
     let Some(at) = state.applied().0 else { return };
     let at = Applied { replica: replica.slot, index: at.index };
@@ -75,7 +75,7 @@ fn look_into(replica: &Replica, state: &State, users: &[UserId], checks: &Checks
     for user in users {
         let key = user.placement();
         let Some((_, epoch)) = state.ranges().iter().find(|(range, _)| range.contains(key)) else { continue };
-        // A replica whose disk has just failed cannot say it, and stops by itself.
+        // A replica whose disk has just failed cannot be read, and exits by itself.
         if let Ok(bounds) = state.mailbox_bounds(user) {
             checks.mailbox(at, *epoch, user, &bounds);
         }
@@ -89,7 +89,7 @@ fn note(before: &Status, now: &Status, founders: u32) {
         reach(Reached::CheckpointWritten);
     }
     if now.purged > before.purged && is_same_run {
-        // What a follower never had cannot have been purged from its log: it came in a snapshot.
+        // Entries that a follower never had cannot have been purged from its log, so it has installed a snapshot.
         reach(if now.purged > before.last_log { Reached::SnapshotInstalled } else { Reached::LogPurged });
     }
     if now.node.is_some_and(|node| node.get() > u64::from(founders)) && before.node != now.node {

@@ -1,5 +1,5 @@
-//! The real operator at work: its reconciler in a process of its own, before a Kubernetes in memory whose pods are this world's
-//! machines (`nodes.rs`).
+//! Runs the real operator's reconciler in its own simulated process, against an in-memory Kubernetes whose pods are the
+//! simulated machines (`nodes.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -30,44 +30,44 @@ use crate::machine::{EPOCH_MS, Pace, Process, Seed};
 use crate::network::Slot;
 use crate::story;
 
-/// Between two looks. The real one is told of changes besides.
+/// The interval between reconciliations. The real operator is also triggered by watches.
 const PACE: Duration = Duration::from_millis(300);
 
-/// After a look that failed.
+/// The delay after a failed reconciliation.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The way to the API server and back, in milliseconds.
+/// The range of round-trip times to the API server, in milliseconds.
 const WAY_MS: (u64, u64) = (1, 10);
 
-/// How many calls to it go wrong while things do.
+/// The share of API calls that fail until the run is healed.
 const TROUBLE: f64 = 0.01;
 
-/// The operator with its Kubernetes; clones share them.
+/// The operator and its Kubernetes. Clones share them.
 #[derive(Clone)]
 pub(super) struct Operator(Arc<Mutex<Inner>>);
 
 pub(super) struct Inner {
     pub(super) api: Api,
-    /// Machines that are on, by the uid of the pod that runs there.
+    /// The UID of the pod on each running machine.
     pub(super) pods: BTreeMap<Slot, String>,
-    /// The uid of the claim that each machine's disk is.
+    /// The UID of the PVC that each machine's disk represents.
     pub(super) claims: BTreeMap<Slot, String>,
-    /// Whose volume is gone by no fault of the operator.
+    /// The replicas whose volumes were lost through no fault of the operator.
     pub(super) lost: BTreeSet<Slot>,
-    /// Cells that have had a voter, by their numbers.
+    /// The numbers of the cells that have had a voter.
     pub(super) founded: BTreeSet<u32>,
-    /// Those that have ended.
+    /// The numbers of the decommissioned cells.
     pub(super) retired: BTreeSet<u32>,
-    /// Addresses that were given to pods.
+    /// The number of IP addresses assigned to pods.
     pub(super) addresses: u32,
-    /// Things that are still to be done to the cluster.
+    /// The number of administrative actions that are still pending.
     pub(super) errands: usize,
-    /// The cluster has been as it is wished since then.
+    /// Since when the cluster has matched its spec.
     is_done_since: Option<Instant>,
     /// The highest operator term that each replica has seen.
     terms: BTreeMap<Slot, u64>,
     process: Option<Process>,
-    /// Of that process.
+    /// The in-memory state of that process.
     memory: Arc<Memory>,
     starts: u64,
     random: SmallRng,
@@ -79,7 +79,7 @@ impl Operator {
     pub(super) fn new(cells: u32, replicas: u32, errands: usize, seed: Seed) -> Self {
         let seed = seed.fork("operator", 0);
         let mut api = Api::default();
-        // What a node had is given up soon: the world is short.
+        // Runs are short, so a lost node's replica is replaced quickly.
         let spec = json!({ "cells": cells, "replicas": replicas, "replaceAfterS": 10 });
         let object = json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "spec": spec });
         api.put("chatclusters", CLUSTER, object);
@@ -112,7 +112,7 @@ impl Operator {
         self.set("cells", json!(cells));
     }
 
-    /// Changes a field of the wish.
+    /// Changes a field of the spec.
     pub(super) fn set(&self, field: &str, value: Value) {
         let mut inner = self.inner();
         inner.api.change("chatclusters", CLUSTER, |cluster| cluster["spec"][field] = value);
@@ -123,7 +123,7 @@ impl Operator {
         self.inner().is_healed = true;
     }
 
-    /// Notes whether the cluster says that it is as wished, and tells the operator what has changed.
+    /// Records whether the status matches the spec, and delivers watch events to the operator.
     pub(super) fn note(&self) {
         let inner = &mut *self.inner();
         news::tell(&mut inner.api, &inner.memory);
@@ -150,10 +150,10 @@ impl Operator {
         format!("{} errands, {}", inner.errands, status.unwrap_or_default())
     }
 
-    /// Whether Kubernetes has what belongs to the wished cells, and nothing else.
+    /// Checks that Kubernetes has exactly the objects of the desired cells.
     ///
     /// # Errors
-    /// In words, if not.
+    /// If it does not.
     pub(super) fn check(&self, replicas: u32) -> Result<(), String> {
         let wished = self.wished() as usize;
         let api = &self.inner().api;
@@ -174,7 +174,7 @@ impl Operator {
             .map_or(Ok(()), |wanted| Err(format!("a move that somebody asked for does not end: {}", wanted["status"])))
     }
 
-    /// Does what a request asks for, unless it gets lost.
+    /// Handles an API request, or injects a failure.
     fn answer(&self, asked: &Asked) -> Result<Answer, BoxError> {
         let mut inner = self.inner();
         if asked.is_write() {
@@ -195,7 +195,7 @@ impl Operator {
         if trouble < TROUBLE { Err("the connection was reset".into()) } else { Ok(answer) }
     }
 
-    /// For its process.
+    /// A Kubernetes client for the operator's process.
     fn client(&self) -> Client {
         let operator = self.clone();
         request::client(move |asked| {
@@ -213,7 +213,7 @@ impl Operator {
 }
 
 impl Cluster {
-    /// Kills the operator's process, if there is one, and another one takes over.
+    /// Kills the operator's process, if there is one, and starts a successor.
     pub(super) fn restart_operator(&self, operator: &Operator) {
         let mut inner = operator.inner();
         inner.starts += 1;
@@ -256,19 +256,19 @@ async fn look_after(context: Arc<Context>, operator: Operator) {
     }
 }
 
-/// True time, as the world has it.
+/// The true simulated time.
 pub(super) fn now() -> Timestamp {
     let millis = i64::try_from(u128::from(EPOCH_MS) + story::now().as_millis()).unwrap_or(i64::MAX);
     Timestamp::from_millisecond(millis).expect("a world ends before the calendar does")
 }
 
-/// As long as a real one, and another one each time.
+/// Returns a new random secret of the same length as a real one.
 fn secret() -> String {
     let process = Process::current().expect("the operator runs in a process");
     (0..4).map(|_| format!("{:016x}", process.random())).collect()
 }
 
-/// How the operator reaches replicas: as their admin ports answer.
+/// Implements the operator's calls to the replicas' admin ports.
 struct Pods {
     cluster: Cluster,
     operator: Operator,

@@ -1,6 +1,7 @@
-//! The real planner at work: it founds cells, fills them, evens them out, empties them and ends them, as somebody wishes.
+//! Runs the real planner, which bootstraps, fills, rebalances, drains and decommissions cells to reach the desired
+//! number.
 //!
-//! It has no way over the network: it asks each replica inside its own process, and so only those that run.
+//! It does not use the network. It calls each replica inside that replica's process, and so reaches only running ones.
 
 mod restore;
 
@@ -25,41 +26,41 @@ use crate::network::{Slot, cell_name};
 use crate::reached::{Reached, reach};
 use crate::story;
 
-/// Between two looks, as the local cluster has it: while something is to do, and when nothing is.
+/// The interval between reconciliations when busy and when idle, as in the local cluster.
 const PACE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(1));
 
-/// A status comes from memory.
+/// The timeout for a status, which is served from memory.
 pub(super) const STATUS_WITHIN: Duration = Duration::from_millis(500);
 
-/// A change waits for a quorum, and perhaps for an election.
+/// The timeout for a change, which waits for a quorum and possibly an election.
 pub(super) const CHANGED_WITHIN: Duration = Duration::from_secs(10);
 
-/// A process ends within 10 s when it is asked to.
+/// A process exits within 10 s after SIGTERM.
 const ENDED_WITHIN: Duration = Duration::from_secs(11);
 
-/// How many answers do not arrive while things go wrong.
+/// The share of responses that are lost until the run is healed.
 const LOST: f64 = 0.01;
 
-/// Between two steps nothing may seem to be left to do.
+/// How long the plan must stay empty to count as idle, because it can be empty between two steps.
 pub(super) const RESTS_AFTER: Duration = Duration::from_secs(5);
 
-/// What a planner is told, and what an executor remembers for it; clones share it.
+/// The planner's desired state and the executor's records. Clones share them.
 #[derive(Clone)]
 pub(super) struct Planner(Arc<Mutex<Inner>>);
 
 struct Inner {
     desired: Desired,
-    /// Every slot that has a place for a process, and whether one is to run there.
+    /// The provisioned slots, and whether each should have a running process.
     slots: BTreeMap<Slot, bool>,
     founders: BTreeMap<CellName, FoundingRecord>,
     founded: BTreeSet<CellName>,
     ended: BTreeSet<CellName>,
     next_cell: u32,
-    /// What the last look found to do.
+    /// The actions of the last plan.
     actions: Vec<Action>,
-    /// Nothing has been to do since then.
+    /// Since when the plan has been empty.
     rests_since: Option<Instant>,
-    /// Which answers do not arrive; none once everything is healed.
+    /// Decides which responses are lost. `None` once the run is healed.
     losses: Option<SmallRng>,
     restores: restore::Records,
 }
@@ -90,12 +91,12 @@ impl Planner {
         self.inner().desired.cells()
     }
 
-    /// What it last found to do.
+    /// Describes the actions of the last plan.
     pub(super) fn says(&self) -> String {
         format!("{:?}", self.inner().actions.iter().map(ToString::to_string).collect::<Vec<_>>())
     }
 
-    /// From here on every answer arrives.
+    /// Stops dropping responses.
     pub(super) fn heal(&self) {
         self.inner().losses = None;
     }
@@ -104,7 +105,7 @@ impl Planner {
         self.inner().rests_since.is_some_and(|since| since.elapsed() >= RESTS_AFTER)
     }
 
-    /// Whether there is a place for this cell.
+    /// Whether this cell is provisioned.
     pub(super) fn knows(&self, cell: u32) -> bool {
         self.inner().slots.keys().any(|slot| slot.cell == cell)
     }
@@ -117,7 +118,7 @@ impl Planner {
         actions
     }
 
-    /// Whether an answer gets lost now.
+    /// Decides whether a response is lost.
     fn loses(&self) -> bool {
         self.inner().losses.as_mut().is_some_and(|random| random.random_bool(LOST))
     }
@@ -128,7 +129,7 @@ impl Planner {
 }
 
 impl Cluster {
-    /// Looks, plans and performs until the world ends.
+    /// Observes, plans and executes until the run ends.
     pub(super) async fn plan(self, planner: Planner) {
         loop {
             let observed = self.look(&planner).await;
@@ -182,7 +183,7 @@ impl Cluster {
         if let Some((replica, call)) = Call::of(&action.verb) {
             let Some(machine) = self.named(replica) else { return };
             let answer = ask(machine, CHANGED_WITHIN, |replica| async move { call.ask_here(&replica).await }).await;
-            // Whatever came of it, the next look sees it.
+            // The next observation shows the outcome, whatever it is.
             if let Some(Err(refusal)) = answer {
                 story::tell(|| format!("{replica} does not: {refusal}"));
             }
@@ -232,7 +233,7 @@ impl Cluster {
         self.introduce(planner);
     }
 
-    /// Lets a process end in order, and keeps it from starting again.
+    /// Shuts a process down gracefully, and keeps it from restarting.
     async fn switch_off(&self, planner: &Planner, replica: &ReplicaName) {
         let Some(machine) = self.named(replica) else { return };
         if planner.inner().slots.insert(machine.slot, false) != Some(true) {
@@ -243,7 +244,7 @@ impl Cluster {
         self.introduce(planner);
     }
 
-    /// Tells every machine which replicas of other cells a process finds when it starts.
+    /// Gives every machine the replicas of other cells as seeds for its next start.
     fn introduce(&self, planner: &Planner) {
         let slots: Vec<Slot> =
             planner.inner().slots.iter().filter(|(_, is_on)| **is_on).map(|(slot, _)| *slot).collect();
@@ -263,7 +264,7 @@ impl Cluster {
     }
 }
 
-/// SIGTERM: returns when the process has ended, was killed meanwhile, or takes too long.
+/// Sends SIGTERM. Returns when the process has exited or was killed, or after a timeout.
 pub(super) async fn end_in_order(machine: &Replica) {
     let Some((process, assembly)) = machine.process().zip(machine.assembly()) else { return };
     let (runs, end) = oneshot::channel::<()>();
@@ -274,7 +275,8 @@ pub(super) async fn end_in_order(machine: &Replica) {
     drop(timeout(ENDED_WITHIN, end).await);
 }
 
-/// Asks a replica as its admin port does: a task of its own process answers, which may be paused or end meanwhile.
+/// Calls a replica as its admin port would. The call runs in a task of the replica's process, which may be paused or
+/// exit meanwhile.
 pub(super) async fn ask<T, F>(
     machine: &Replica,
     within: Duration,
@@ -288,7 +290,7 @@ where
     let asked = question(ReplicaAdmin::new(machine.identity(), machine.slot.name(), &assembly));
     let (answered, answer) = oneshot::channel();
     process.spawn(async move {
-        // Nobody waits: it took too long.
+        // The caller may have timed out.
         drop(answered.send(asked.await));
     });
     timeout(within, answer).await.ok()?.ok()

@@ -1,4 +1,4 @@
-//! Somebody who cannot leave the ranges alone: splits, merges, moves and takes back, whatever else goes on.
+//! Randomly splits, merges and moves ranges, and aborts moves, regardless of faults.
 
 use cell_server::ranges::{Error, Ranges};
 use cell_types::{CellName, KeyRange, PlacementKey};
@@ -14,13 +14,13 @@ use crate::network::cell_name;
 use crate::plan::Step;
 use crate::story;
 
-/// Somebody who is not sure changes their mind within this: most copies take about as long.
+/// The longest delay before a move is aborted and restarted. Most copies take about this long.
 const WAVERS_MAX_MS: u64 = 300;
 
-/// A move that takes longer is not regretted: there are other wishes.
+/// A move that takes longer is not reversed, so that other operations get their turn.
 const REGRET_WITHIN: Duration = Duration::from_secs(3);
 
-/// What may be asked of a cell's leader.
+/// A range operation that is requested from a cell's leader.
 #[derive(Debug)]
 enum Wish {
     Split(PlacementKey),
@@ -43,7 +43,7 @@ impl Wish {
 }
 
 impl Cluster {
-    /// Asks random cells for random changes while people chat, one every `mean_ms` or so.
+    /// Requests a random operation from a random cell about every `mean_ms`, while users chat.
     pub(super) async fn rearrange(self, mut random: SmallRng, mean_ms: u64, mut mood: watch::Receiver<Mood>) {
         loop {
             let pause = Duration::from_millis(random.random_range(0..=mean_ms * 2));
@@ -55,7 +55,7 @@ impl Cluster {
             let Some(assembly) = cell.leader().and_then(|leader| leader.assembly()) else { continue };
             let Some(wish) = self.wish(cell, &mut random) else { continue };
             story::tell(|| format!("{} is to {wish:?}", cell_name(cell.number)));
-            // Refused, or asked of a leader that has just gone: there will be other wishes.
+            // The request was refused, or the leader has just failed. Other operations will follow.
             if let Err(why) = wish.ask(&assembly.ranges).await {
                 story::tell(|| format!("{} does not: {why}", cell_name(cell.number)));
             } else if let Wish::Move(range, to) = wish {
@@ -68,7 +68,7 @@ impl Cluster {
         }
     }
 
-    /// Has a range come back as soon as its former cell has let go, while what is left of it there is being removed.
+    /// Moves a range back as soon as its source has released it, while the source is still deleting its rows.
     async fn regret(&self, range: KeyRange, to: &CellName, from: &Cell) {
         let Some(owner) = self.cells.iter().find(|cell| cell_name(cell.number) == *to) else { return };
         if timeout(REGRET_WITHIN, self.takes(Step::RangeReleased, None)).await.is_ok()
@@ -81,11 +81,11 @@ impl Cluster {
         }
     }
 
-    /// Something that this cell may be able to do, as far as its leader knows.
+    /// Draws an operation that is plausible for the cell's current ranges.
     fn wish(&self, cell: &Cell, random: &mut SmallRng) -> Option<Wish> {
         let made = cell.made()?;
         let Some((range, _)) = made.ranges.choose(random).copied() else {
-            // Rarely: a cell that has ended takes part in nothing any more.
+            // This is rare, because a decommissioned cell takes no further part in the run.
             return random.random_bool(0.02).then_some(Wish::Retire);
         };
         let moving = made.transfers.outgoing.choose(random).map(|outgoing| outgoing.range);
@@ -101,7 +101,7 @@ impl Cluster {
     }
 }
 
-/// Takes a range back while it is copied and moves it again at once: what comes late is of an earlier attempt.
+/// Aborts a move during its copy and restarts it at once, so that late chunks belong to an earlier attempt.
 async fn waver(ranges: &Ranges, range: KeyRange, to: &CellName, after_ms: u64) {
     sleep(Duration::from_millis(after_ms)).await;
     story::tell(|| format!("{range} is not to go to {to}, or is it?"));

@@ -1,4 +1,4 @@
-//! A replica's machine, and what `up` does for its process: starts it, and starts it again when it ends.
+//! A replica's machine and its supervisor, which starts and restarts the process as `chatctl up` does.
 
 mod api;
 mod restore;
@@ -27,10 +27,10 @@ use crate::plan::Sizes;
 use crate::reached::{Reached, reach, reach_by};
 use crate::story;
 
-/// Between two starts of a process that ends at once, as the local cluster has it.
+/// The shortest and longest restart backoff, as in the local cluster.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
 
-/// A process that ran this long starts at once again.
+/// The backoff is reset after a process has run for this long.
 const RAN_WELL: Duration = Duration::from_secs(10);
 
 /// A machine, a volume and a slot in the cell.
@@ -48,30 +48,30 @@ pub struct Replica {
 
 #[derive(Default)]
 struct Inner {
-    /// The process, and what runs in it once it has started.
+    /// The process, and its server once that has started.
     process: Option<Process>,
     assembly: Option<Assembly>,
     starts: u64,
-    /// Faults that keep the process down.
+    /// The number of faults that keep the process down.
     held: u32,
-    /// Something was done to the disk that may stop a process.
+    /// Whether the disk had a fault that may stop a process.
     is_hurt: bool,
-    /// Or that may have changed what is on it.
+    /// Whether the disk had a fault that may have changed its contents.
     is_damaged: bool,
-    /// Set while a scenario accepts that this replica diverges: whether it has.
+    /// Whether this replica has diverged. `None` unless the scenario allows divergence.
     has_diverged: Option<bool>,
-    /// Its volume is deleted as soon as its process has ended.
+    /// Whether its volume will be deleted as soon as its process exits.
     is_doomed: bool,
-    /// The feature level that its program supports.
+    /// The feature level that its binary supports.
     program: Level,
-    /// Replicas of other cells that a process finds when it starts, if somebody has named them.
+    /// The seed replicas in other cells for the next start, if a control plane has set them.
     neighbours: Option<Vec<ReplicaName>>,
     restore: restore::Settings,
     application: Application,
 }
 
 impl Replica {
-    /// `seed` is its cell's.
+    /// Creates a machine. `seed` is its cell's seed.
     pub fn new(slot: Slot, sizes: Sizes, seed: Seed, network: Network, clock: WallClock, checks: Checks) -> Arc<Self> {
         let seed = seed.fork("replica", u64::from(slot.number));
         let program = if sizes.rollout_ms.is_some() { Level::FIRST } else { Level::NEWEST };
@@ -92,7 +92,7 @@ impl Replica {
         Host::Replica(self.slot)
     }
 
-    /// What runs, if it does.
+    /// The running server, if there is one.
     pub fn assembly(&self) -> Option<Assembly> {
         let inner = self.inner();
         let runs = inner.process.as_ref().is_some_and(|process| !process.is_dead());
@@ -107,17 +107,17 @@ impl Replica {
         self.assembly().map(|assembly| assembly.replica.status().borrow().clone())
     }
 
-    /// Whether its process runs and has a vote.
+    /// Whether its process is running and is a voter.
     pub fn is_voter(&self) -> bool {
         self.status().is_some_and(|status| status.is_ready())
     }
 
-    /// Whether its cell has ended, as far as it knows.
+    /// Whether its own state shows its cell as decommissioned.
     pub(super) fn has_retired(&self) -> bool {
         self.assembly().and_then(|assembly| assembly.replica.read(|state| state.transfers().is_retired)) == Some(true)
     }
 
-    /// Keeps the process running until the world ends.
+    /// Keeps the process running until the run ends.
     pub async fn supervise(self: Arc<Self>) {
         let mut backoff = BACKOFF.0;
         loop {
@@ -127,12 +127,12 @@ impl Replica {
             let began = story::now();
             self.run_once().await;
             backoff = if story::now() - began > RAN_WELL { BACKOFF.0 } else { (backoff * 2).min(BACKOFF.1) };
-            // Whoever lets it go again wants it at once.
+            // Releasing the machine cuts the backoff short.
             drop(timeout(backoff, self.changed.notified()).await);
         }
     }
 
-    /// One process, from its start to its end.
+    /// Runs one process until it exits.
     async fn run_once(&self) {
         let start = {
             let mut inner = self.inner();
@@ -146,13 +146,13 @@ impl Replica {
         let (started, starting) = oneshot::channel();
         let assembling = self.assemble(self.seed.fork("entropy", start));
         process.spawn(async move {
-            // Nobody waits: the process was killed.
+            // The receiver is dropped only if the process was killed.
             drop(started.send(assembling.await));
         });
         match starting.await {
             Ok(Ok(assembly)) => self.serve(&process, assembly).await,
             Ok(Err(error)) => self.failed(&error.to_string()),
-            // Killed while it started.
+            // The process was killed during its start.
             Err(_) => {}
         }
         self.end(&process);
@@ -189,7 +189,7 @@ impl Replica {
             application,
         };
         let rules = JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY)), None, None);
-        // Each cell knows the one before it, and learns the others from that.
+        // By default, each cell has the previous cell as its seed, and discovers the others from it.
         let before =
             self.slot.cell.checked_sub(1).map(|cell| (0..self.sizes.replicas).map(move |number| Slot { cell, number }));
         let before = || before.into_iter().flatten().map(Slot::name).collect();
@@ -206,12 +206,12 @@ impl Replica {
         Assembly::start(options, limits, belonging, rules, neighbours, machine)
     }
 
-    /// The way to the push provider, if this world has one.
+    /// The client for the push provider, if this run has one.
     fn carrier(&self, seed: Seed) -> Option<Arc<dyn cell_server::pushes::Carrier>> {
         self.sizes.customs.pushes.then(|| Carrier::new(seed.fork("carrier", 0), self.checks.clone()) as _)
     }
 
-    /// Takes clients until the process dies or cannot go on.
+    /// Accepts clients until the process is killed or fails.
     async fn serve(&self, process: &Process, assembly: Assembly) {
         let (gateway, inside) = (assembly.gateway.clone(), process.clone());
         self.network.listen(self.host(), Port::Clients, move |_, connection| {
@@ -241,7 +241,7 @@ impl Replica {
         reach_by(Reached::SessionMoved, assembly.gateway.counters().reopened);
     }
 
-    /// A volume that nothing was done to is not given up: its replica would lose what it alone may still have.
+    /// Checks that a volume without faults is never quarantined, because it may hold the only copy of some data.
     fn look_for_damage(&self, now: &Status) {
         let set_aside = now.messages.iter().find(|message| message.contains("quarantined"));
         let is_explained = self.inner().is_hurt || self.inner().is_damaged || self.disk.has_lost_power();
@@ -251,7 +251,7 @@ impl Replica {
         }
     }
 
-    /// The process cannot go on, and says why.
+    /// Handles a fatal error of the process. It is a violation unless a fault explains it.
     fn failed(&self, why: &str) {
         story::tell(|| format!("{} cannot go on: {why}", self.host()));
         reach(Reached::ReplicaFailed);
@@ -265,7 +265,7 @@ impl Replica {
         }
     }
 
-    /// Nothing of the process is left.
+    /// Cleans up after the process has exited.
     fn end(&self, process: &Process) {
         process.kill();
         self.network.close(self.host());
@@ -282,7 +282,7 @@ impl Replica {
         (inner.process, inner.assembly) = (None, None);
     }
 
-    /// SIGKILL, and nothing starts until [`Self::release`].
+    /// Kills the process, and keeps the machine down until [`Self::release`].
     pub fn hold(&self) {
         self.inner().held += 1;
         if let Some(process) = self.process() {
@@ -292,14 +292,14 @@ impl Replica {
         }
     }
 
-    /// The power goes, and the machine stays off until [`Self::release`].
+    /// Cuts the power, and keeps the machine down until [`Self::release`].
     pub fn hold_without_power(&self) {
         self.network.silence(self.host());
         self.hold();
         self.disk.cut_power();
     }
 
-    /// The machine may start again.
+    /// Allows the machine to start again.
     pub fn release(&self) {
         let mut inner = self.inner();
         inner.held = inner.held.saturating_sub(1);
@@ -307,24 +307,24 @@ impl Replica {
         self.changed.notify_one();
     }
 
-    /// Restarts the machine with a program that supports this feature level.
+    /// Restarts the machine with a binary that supports this feature level.
     pub(super) fn install(&self, program: Level) {
         self.inner().program = program;
         self.hold();
         self.release();
     }
 
-    /// Names the replicas of other cells to the next process that starts here.
+    /// Sets the seed replicas in other cells for the next start.
     pub fn introduce(&self, neighbours: Vec<ReplicaName>) {
         self.inner().neighbours = Some(neighbours);
     }
 
-    /// What stops a process from here on may come from its disk.
+    /// Records that a disk fault may stop the process from now on.
     pub fn hurt(&self) {
         self.inner().is_hurt = true;
     }
 
-    /// What is on the disk from here on may not be what was written.
+    /// Records that the disk's contents may differ from what was written.
     pub fn damage(&self) {
         self.inner().is_damaged = true;
     }
@@ -338,12 +338,12 @@ impl Replica {
         self.inner().has_diverged == Some(true)
     }
 
-    /// Whether its volume is about to go: nothing else may happen to its cell meanwhile.
+    /// Whether its volume is about to be deleted. Its cell must not lose another volume meanwhile.
     pub(super) fn is_doomed(&self) -> bool {
         self.inner().is_doomed
     }
 
-    /// The volume goes soon, or it went just now.
+    /// Sets whether its volume is about to be deleted.
     pub(super) fn doom(&self, is_doomed: bool) {
         self.inner().is_doomed = is_doomed;
     }

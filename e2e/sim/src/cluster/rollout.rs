@@ -11,11 +11,11 @@ use super::Cluster;
 use crate::story;
 
 impl Cluster {
-    /// Replaces the program of one machine after the other, in a random order and regardless of the faults meanwhile.
+    /// Upgrades the machines one by one, in a random order and regardless of concurrent faults.
     pub(super) async fn roll_out(self, within: Duration, mut random: SmallRng) {
         let mut machines: Vec<_> = self.replicas().collect();
         machines.shuffle(&mut random);
-        // The first machine runs from the start, so the level cannot be raised while it has the old program.
+        // The first machine runs from the start, so the level cannot be raised while it has the old binary.
         let last = &self.cells[0].replicas[0];
         machines.retain(|machine| machine.slot != last.slot);
         let upgrades = machines.iter().map(|machine| (*machine, Level::NEWEST));

@@ -1,4 +1,4 @@
-//! Waits for what a log does to its cell, so that a fault can come at the very moment.
+//! Detects steps in a cell's replicated state, so that a fault can be injected at the exact moment of a step.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use super::{Cell, Cluster};
 use crate::machine::next_turn;
 use crate::plan::Step;
 
-/// Processes start meanwhile, and the new ones are to be watched soon.
+/// The longest wait for a change, so that processes that start meanwhile are watched soon.
 const LOOK: Duration = Duration::from_millis(10);
 
-/// What a cell's log has made of the cell itself.
+/// A cell's replicas, ranges and moves at one log index.
 #[derive(Debug)]
 pub(super) struct Made {
     index: u64,
@@ -36,7 +36,7 @@ impl Made {
         self.ranges.iter().any(|(range, _)| range.contains(key))
     }
 
-    /// Whether one of these ranges begins in the middle of one of the others.
+    /// Whether one of these ranges starts inside one of the ranges of `others`.
     fn parts(&self, others: &Self) -> bool {
         let is_part = |(whole, _): &OwnedRange| {
             self.ranges.iter().any(|(range, _)| range.start() != whole.start() && whole.contains(range.start()))
@@ -44,7 +44,7 @@ impl Made {
         others.ranges.iter().any(is_part)
     }
 
-    /// Whether the entries since `before` did this.
+    /// Whether the entries since `before` performed this step.
     pub(super) fn has_taken(&self, step: Step, before: &Self) -> bool {
         let knows = |rows: &Self, is: fn(&Registered) -> bool| {
             rows.registry.iter().filter(|known| is(known)).map(|known| known.node).max()
@@ -89,7 +89,7 @@ impl Made {
 }
 
 impl Cell {
-    /// As the replica has it that is furthest.
+    /// The topology according to the most advanced replica.
     pub(super) fn made(&self) -> Option<Made> {
         let assemblies = self.replicas.iter().filter_map(|replica| replica.assembly());
         assemblies.filter_map(|assembly| assembly.replica.read(Made::by)).max_by_key(|made| made.index)
@@ -97,9 +97,10 @@ impl Cell {
 }
 
 impl Cluster {
-    /// Waits until the first replica of any cell has applied an entry that does this, for the `nth` time from now on.
+    /// Waits until any cell has performed this step for the `nth` time from now, on the first replica that applies it.
     pub(crate) async fn takes(&self, step: Step, nth: Option<u32>) {
-        // No replica tells of rows that come or go: who counts them must look after every turn.
+        // Replicas send no notification when rows are staged or deleted, so counting these steps requires a check after
+        // every task poll.
         let is_untold = nth.is_some() && matches!(step, Step::RowsStaged | Step::RowsForgotten);
         let mut left = nth.unwrap_or(1);
         let mut made: Vec<_> = self.cells.iter().map(Cell::made).collect();
@@ -124,7 +125,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until a replica says that its cell has changed. It does so before anybody is told what was decided.
+    /// Waits until a replica signals a change of its cell. The signal precedes any response about that change.
     async fn changes(&self) {
         let assemblies = self.replicas().filter_map(|replica| replica.assembly());
         let changes = assemblies.map(|assembly| {
@@ -135,7 +136,7 @@ impl Cluster {
         if changes.is_empty() {
             return tokio::time::sleep(LOOK).await;
         }
-        // Out of time is as good as a change.
+        // A timeout is treated like a change.
         drop(timeout(LOOK, select_all(changes)).await);
     }
 }

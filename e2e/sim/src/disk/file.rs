@@ -1,4 +1,4 @@
-//! One file of a simulated disk: the bytes that processes see, and what the platter may still hold in their place.
+//! One file of a simulated disk: the bytes that processes see, and the older bytes that the medium may still hold.
 
 use std::fmt;
 use std::io;
@@ -7,7 +7,7 @@ use std::ops::Range;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-/// What a disk writes in whole or not at all, in bytes.
+/// The unit of atomic writes, in bytes.
 const SECTOR_LEN: usize = 512;
 
 /// Bytes in memory, with the earlier versions of every sector that changed since the last sync.
@@ -16,14 +16,14 @@ pub(super) struct File {
     bytes: Vec<u8>,
     /// The sectors of each change, oldest first.
     changes: Vec<Range<usize>>,
-    /// What stood in these sectors before, one change after the other. One buffer, because syncs are frequent.
+    /// The previous contents of those sectors, concatenated. They share one buffer, because syncs are frequent.
     before: Vec<u8>,
-    /// Lengths before each change of length, oldest first.
+    /// The length before each resize, oldest first.
     lens: Vec<usize>,
 }
 
 impl File {
-    /// A file that is durable as it is.
+    /// Creates a file whose contents are durable.
     pub(super) fn stored(bytes: Vec<u8>) -> Self {
         Self { bytes, ..Self::default() }
     }
@@ -54,21 +54,21 @@ impl File {
         self.bytes.resize(len, 0);
     }
 
-    /// Everything is durable.
+    /// Makes all changes durable.
     pub(super) fn sync(&mut self) {
         self.changes.clear();
         self.before.clear();
         self.lens.clear();
     }
 
-    /// A sync failed: pages are lost, while the length is the journal's business.
+    /// Simulates a failed sync. Dirty pages are lost, but the file system's journal preserves the length.
     pub(super) fn drop_pages(&mut self, survives: f64, random: &mut StdRng) -> u64 {
         self.lens.clear();
         self.tear(survives, random)
     }
 
-    /// Takes back what was not synced: from its newest version on, each sector loses one after the other until one
-    /// survives. Returns how many were lost. What is left is durable.
+    /// Rolls back unsynced changes at random: each sector loses versions, newest first, until one survives. Returns the
+    /// number of lost versions. The result is durable.
     pub(super) fn tear(&mut self, survives: f64, random: &mut StdRng) -> u64 {
         let mut len = self.bytes.len();
         while let Some(earlier) = self.lens.pop()
@@ -96,7 +96,7 @@ impl File {
         lost
     }
 
-    /// The sectors that are the same on the platter.
+    /// The sectors without unsynced changes.
     pub(super) fn synced_sectors(&self) -> Vec<Range<usize>> {
         let is_synced = |sector: &Range<usize>| !self.changes.iter().any(|change| change.contains(&sector.start));
         sectors(&(0..self.bytes.len())).filter(is_synced).collect()
@@ -112,7 +112,7 @@ impl File {
         Ok(start..end)
     }
 
-    /// Keeps the sectors of these bytes as they are now.
+    /// Saves the current contents of the sectors that contain these bytes.
     fn remember(&mut self, place: Range<usize>) {
         let start = place.start / SECTOR_LEN * SECTOR_LEN;
         let end = place.end.next_multiple_of(SECTOR_LEN).min(self.bytes.len());
@@ -121,7 +121,7 @@ impl File {
     }
 }
 
-/// The sectors of a range that starts with one. The last of a file may be shorter.
+/// Splits a sector-aligned range into sectors. A file's last sector may be shorter.
 fn sectors(range: &Range<usize>) -> impl Iterator<Item = Range<usize>> + use<> {
     let end = range.end;
     range.clone().step_by(SECTOR_LEN).map(move |start| start..end.min(start + SECTOR_LEN))

@@ -1,7 +1,7 @@
-//! A machine's disk behind the `Volume` seam: it outlives processes, and loses what a real one may lose.
+//! A machine's disk behind the `Volume` seam. It outlives processes, and loses whatever a real disk may lose.
 //!
-//! What was synced stays. Of the rest a power loss leaves any mixture: each sector in any version that it had since the
-//! last sync. Everything random follows from the disk's seed.
+//! Synced data survives. After a power loss, each other sector has any of its versions since the last sync. All
+//! randomness derives from the disk's seed.
 
 mod file;
 mod mount;
@@ -21,12 +21,12 @@ use mount::Mount;
 #[derive(Debug, Clone)]
 pub struct Disk(Arc<Mutex<State>>);
 
-/// What a disk has done so far, and what it holds.
+/// A disk's statistics.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Counts {
     pub writes: u64,
     pub syncs: u64,
-    /// Versions of sectors that were lost with the power or with a failed sync.
+    /// The number of sector versions lost to a power loss or a failed sync.
     pub torn_sectors: u64,
     pub stored_bytes: u64,
 }
@@ -38,9 +38,9 @@ pub struct Image(BTreeMap<String, Vec<u8>>);
 #[derive(Debug)]
 struct State {
     files: BTreeMap<String, Arc<Mutex<File>>>,
-    /// Names that no sync of the folder has made durable.
+    /// The files whose directory entries are not synced yet.
     fresh_names: BTreeSet<String>,
-    /// Counts mounts: handles of any but the current one are dead.
+    /// The number of the current mount. Handles of earlier mounts are invalid.
     mount: u64,
     power: Power,
     is_full: bool,
@@ -53,7 +53,7 @@ struct State {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Power {
     On,
-    /// It fails in the middle of this change from now; 1 is the next.
+    /// The power fails during the nth change from now, where 1 is the next.
     FailsIn(u64),
     Lost,
 }
@@ -73,24 +73,24 @@ impl Disk {
         })))
     }
 
-    /// A process starts. What earlier processes had open is dead from now on.
+    /// Mounts the disk for a new process, and invalidates the handles of earlier processes.
     pub fn mount(&self) -> Arc<dyn Volume> {
         self.unmount();
         Arc::new(Mount::new(self.clone()))
     }
 
-    /// The process was killed: its handles fail, and all that it wrote is still there, synced or not.
+    /// Invalidates the handles of a killed process. Everything that it wrote remains, synced or not.
     pub fn unmount(&self) {
         self.state().mount += 1;
     }
 
-    /// The machine lost its power, and has it again: what was not synced is torn, and all handles are dead.
+    /// Simulates a power cycle: unsynced writes are torn, and all handles become invalid.
     pub fn cut_power(&self) {
         self.state().cut_power();
     }
 
-    /// The power fails in the middle of a change (write, new length, sync, rename, removal) that is so many from now;
-    /// 1 is the next. It stays away until [`Disk::cut_power`].
+    /// Makes the power fail during the nth change from now, where 1 is the next. A change is a write, resize, sync,
+    /// rename or removal. The power stays off until [`Disk::cut_power`].
     pub fn cut_power_after(&self, changes: u64) {
         let mut state = self.state();
         if state.power != Power::Lost {
@@ -98,7 +98,7 @@ impl Disk {
         }
     }
 
-    /// The power does not fail after all, unless it has.
+    /// Cancels a scheduled power loss that has not happened yet.
     pub fn spare_power(&self) {
         let mut state = self.state();
         if state.power != Power::Lost {
@@ -106,17 +106,17 @@ impl Disk {
         }
     }
 
-    /// Whether [`Disk::cut_power_after`] has come true.
+    /// Whether the power loss scheduled by [`Disk::cut_power_after`] has happened.
     pub fn has_lost_power(&self) -> bool {
         self.state().power == Power::Lost
     }
 
-    /// Somebody put an empty disk in its place.
+    /// Replaces the disk with an empty one.
     pub fn wipe(&self) {
         self.put_back(&Image(BTreeMap::new()));
     }
 
-    /// No file can grow until [`Disk::make_room`].
+    /// Prevents files from growing until [`Disk::make_room`].
     pub fn fill_up(&self) {
         self.state().is_full = true;
     }
@@ -125,23 +125,23 @@ impl Disk {
         self.state().is_full = false;
     }
 
-    /// The next sync fails, and what it should have made durable is torn: the system drops such pages, and a second
-    /// sync would succeed without them.
+    /// Makes the next sync fail and tear its writes. The kernel drops such pages, so a second sync would succeed
+    /// without them.
     pub fn fail_next_sync(&self) {
         self.state().next_sync_fails = true;
     }
 
-    /// A planted bug: from now on a sync promises everything and does nothing.
+    /// A planted bug: from now on, syncs succeed without making anything durable.
     pub fn start_lying(&self) {
         self.state().lies = true;
     }
 
-    /// Flips one bit that was safely stored, and says where; `None` if there is nothing stored.
+    /// Flips one bit of synced data and describes its location. Returns `None` if nothing is stored.
     pub fn rot(&self) -> Option<String> {
         self.state().rot()
     }
 
-    /// Flips a bit in each file for whose name and content `offset` gives one. Returns how many files that were.
+    /// Flips a bit in each file for which `offset` returns a position. Returns the number of such files.
     pub fn rot_at(&self, offset: impl Fn(&str, &[u8]) -> Option<usize>) -> usize {
         let flip = |(name, file): (&String, &Arc<Mutex<File>>)| {
             let mut file = lock(file);
@@ -155,7 +155,7 @@ impl Disk {
         Image(state.files.iter().map(|(name, file)| (name.clone(), lock(file).bytes().to_vec())).collect())
     }
 
-    /// Somebody restored an earlier copy of the whole disk.
+    /// Restores an earlier copy of the whole disk.
     pub fn put_back(&self, image: &Image) {
         let mut state = self.state();
         let files =
@@ -191,7 +191,7 @@ impl State {
         self.mount += 1;
     }
 
-    /// How likely each change that was not synced survives this time: none, all or some of them.
+    /// Draws the probability that an unsynced change survives, so that none, all or some of them do.
     fn survival(&mut self) -> f64 {
         match self.random.random_range(0..4) {
             0 => 0.0,
@@ -214,7 +214,7 @@ impl State {
         Some(format!("bit {bit} of byte {byte} of {name}"))
     }
 
-    /// One more change has begun. An error means that the power failed in the middle of it.
+    /// Counts a change. An error means that the power failed during it.
     fn count_change(&mut self) -> io::Result<()> {
         match self.power {
             Power::On => Ok(()),

@@ -1,4 +1,4 @@
-//! What one process sees of its machine's disk: the volume and its open files, until it ends or the power fails.
+//! One process's view of its disk: the volume and its open files, valid until the process exits or the power fails.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -10,7 +10,7 @@ use redb::StorageBackend;
 use super::file::File;
 use super::{Disk, Power, State, lock, power_lost};
 
-/// The volume as one process has it.
+/// The volume as mounted by one process.
 #[derive(Debug, Clone)]
 pub(super) struct Mount {
     disk: Disk,
@@ -71,8 +71,8 @@ impl Volume for Mount {
 }
 
 impl State {
-    /// Renames or removes a file, and syncs the folder: all names are durable. When the power fails in the middle, it
-    /// has happened or not.
+    /// Renames or removes a file and syncs the directory, which makes all names durable. If the power fails meanwhile,
+    /// the change may or may not happen.
     fn change_names(&mut self, from: &str, to: Option<&str>) -> io::Result<()> {
         if !self.files.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());

@@ -1,4 +1,4 @@
-//! What a simulated disk keeps and what it may lose, through the seam that a cell uses.
+//! Tests what a simulated disk keeps and may lose, through the seam that a cell uses.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -9,10 +9,10 @@ use redb::StorageBackend;
 
 use super::Disk;
 
-/// Enough for each of a handful of outcomes to happen.
+/// Enough seeds for each of a handful of outcomes to occur.
 const SEEDS: u64 = 300;
 
-/// A disk with a synced file `a` of two sectors filled with 1, and the file, open.
+/// Creates a disk with a synced file `a` of two sectors filled with 1, and opens that file.
 fn with_file(seed: u64) -> (Disk, Arc<dyn Volume>, Box<dyn StorageBackend>) {
     let disk = Disk::new(seed);
     let volume = disk.mount();
@@ -25,7 +25,7 @@ fn with_file(seed: u64) -> (Disk, Arc<dyn Volume>, Box<dyn StorageBackend>) {
     (disk, volume, file)
 }
 
-/// What the next process finds in a file.
+/// Reads a file as the next process would.
 fn found(disk: &Disk, name: &str) -> Vec<u8> {
     let file = disk.mount().open(name).unwrap();
     let mut bytes = vec![0; usize::try_from(file.len().unwrap()).unwrap()];

@@ -1,4 +1,4 @@
-//! A machine's wall clock: true time plus what it is off.
+//! A machine's wall clock: the true time plus an offset.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -7,10 +7,10 @@ use cell_raft::seams::Clock;
 use cell_types::Timestamp;
 use tokio::time::Instant;
 
-/// When every world begins: a round number, and a date as clients see them.
+/// The start time of every run. It is a round number, and a realistic date for clients.
 pub const EPOCH_MS: u64 = 1_800_000_000_000;
 
-/// Shared by a machine's processes; it goes on while they are down.
+/// A machine's processes share this clock, which keeps running while they are down.
 #[derive(Debug, Clone)]
 pub struct WallClock {
     began: Instant,
@@ -18,12 +18,12 @@ pub struct WallClock {
 }
 
 impl WallClock {
-    /// A clock that is right, on the runtime's time since `began`.
+    /// Creates an accurate clock that counts the runtime's time since `began`.
     pub fn new(began: Instant) -> Self {
         Self { began, off_ms: Arc::default() }
     }
 
-    /// Sets how far the clock is ahead (or behind, below 0).
+    /// Sets how far the clock is ahead, or behind if `ms` is negative.
     pub fn set_off(&self, ms: i64) {
         self.off_ms.store(ms, Ordering::Relaxed);
     }

@@ -8,7 +8,7 @@ use rand::rngs::SmallRng;
 
 use super::seed::Seed;
 
-/// Random bytes that follow from a seed; another one for each start of a process.
+/// Random bytes derived from a seed. Each start of a process uses a different seed.
 #[derive(Debug)]
 pub struct SeededEntropy(Mutex<SmallRng>);
 

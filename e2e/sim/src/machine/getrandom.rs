@@ -1,8 +1,8 @@
-//! The operating system's random source, replaced on threads that simulate.
+//! Replaces the operating system's random source on simulation threads.
 //!
-//! std's hash maps take their order from it, and with them whatever iterates over one. Each thread has its own stream,
-//! so that several worlds run side by side. This is the only unsafe code of the project: a function by the name that the
-//! C library has for it.
+//! It seeds std's hash maps, and thus determines their iteration order. Each thread has its own stream, so that several
+//! runs can execute in parallel. This is the project's only unsafe code: a function that overrides the C library's
+//! symbol.
 
 #![expect(unsafe_code, reason = "a symbol of the C library is replaced")]
 
@@ -12,14 +12,14 @@ thread_local! {
     static STATE: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// From here on everything that this thread asks of `getrandom` follows from the seed.
+/// Makes all further `getrandom` calls on this thread derive from the seed.
 pub(super) fn seed_this_thread(seed: u64) {
     STATE.set(Some(seed));
 }
 
 /// The next number of this thread's stream (SplitMix64, Steele et al. 2014); `None` on a thread that does not simulate.
 fn next() -> Option<u64> {
-    // An error: the thread is ending, and so is its simulation.
+    // An error means that the thread is exiting, so its simulation is over.
     let state = STATE.try_with(Cell::get).ok().flatten()?.wrapping_add(0x9e37_79b9_7f4a_7c15);
     STATE.set(Some(state));
     let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -30,10 +30,11 @@ fn next() -> Option<u64> {
 /// `ssize_t getrandom(void *buf, size_t len, unsigned flags)`, as std calls it.
 ///
 /// # Safety
-/// `buffer` points to `len` writable bytes, as the C library asks.
+/// `buffer` must point to `len` writable bytes, as the C library requires.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, len: usize, flags: u32) -> isize {
-    // SAFETY: promised by the caller; the bytes may be uninitialised, so they are written before they are read.
+    // SAFETY: the caller guarantees a valid buffer. The bytes may be uninitialised, so they are written before they are
+    // read.
     let bytes = unsafe {
         std::ptr::write_bytes(buffer, 0, len);
         std::slice::from_raw_parts_mut(buffer, len)

@@ -1,4 +1,4 @@
-//! What a process has of its machine: tasks, clocks, randomness, all following from a seed.
+//! A simulated machine's tasks, clocks and randomness, which all derive from a seed.
 
 mod clock;
 mod entropy;

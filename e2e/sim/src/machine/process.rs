@@ -1,4 +1,4 @@
-//! A simulated process: its tasks, which can be killed, paused and run in another order.
+//! A simulated process, whose tasks can be killed, paused and reordered.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -22,18 +22,18 @@ thread_local! {
     static TURNS: Arc<Notify> = Arc::default();
 }
 
-/// Waits until a task of any process has had its next turn, and goes on before whatever that task has woken.
+/// Waits until any process's task has been polled, and resumes before the tasks that this poll has woken.
 pub async fn next_turn() {
     let turns = TURNS.with(Arc::clone);
     turns.notified().await;
 }
 
-/// How a process' machine behaves while it runs.
+/// The scheduling and disk timing of a process's machine.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Pace {
-    /// How often a task that could run lets another one go first.
+    /// The probability that a ready task yields to another one.
     pub yields: f64,
-    /// What the disk takes for a piece of blocking work: least and most, in microseconds.
+    /// The minimum and maximum duration of a blocking disk operation, in microseconds.
     pub disk_us: (u64, u64),
 }
 
@@ -53,7 +53,7 @@ struct Inner {
     last_task: u64,
     random: SmallRng,
     pace: Pace,
-    /// The first panic of a task, which would be a bug.
+    /// The first panic of a task, which indicates a bug.
     panicked: Option<String>,
 }
 
@@ -84,12 +84,12 @@ impl Process {
         Self(Arc::new(Shared { inner: Mutex::new(inner), ended: Notify::new() }))
     }
 
-    /// The process whose task runs on this thread now.
+    /// The process whose task is running on this thread.
     pub fn current() -> Option<Self> {
         CURRENT.with(|current| current.borrow().clone())
     }
 
-    /// Runs inside the process: what it spawns belongs to it.
+    /// Runs `work` inside the process, so that the tasks it spawns belong to the process.
     pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
         let before = CURRENT.with(|current| current.borrow_mut().replace(self.clone()));
         let output = work();
@@ -102,7 +102,7 @@ impl Process {
         tokio::spawn(self.scope(Box::pin(work)));
     }
 
-    /// Ties a future to the process: it runs while the process does, and is dropped when that is killed.
+    /// Ties a future to the process. It runs only while the process does, and is dropped when the process is killed.
     pub fn scope(&self, work: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
         let mut inner = self.inner();
         if inner.state == State::Dead {
@@ -115,7 +115,7 @@ impl Process {
         Box::pin(Scoped { process: self.clone(), id, task })
     }
 
-    /// SIGKILL: every task is dropped where it stands.
+    /// Drops every task at its current await point, like SIGKILL.
     pub fn kill(&self) {
         let tasks = {
             let mut inner = self.inner();
@@ -141,7 +141,7 @@ impl Process {
         }
     }
 
-    /// SIGSTOP, or a long pause of the machine.
+    /// Pauses the process, like SIGSTOP or a frozen machine.
     pub fn pause(&self) {
         let mut inner = self.inner();
         if inner.state == State::Runs {
@@ -149,7 +149,7 @@ impl Process {
         }
     }
 
-    /// Goes on after a pause.
+    /// Resumes a paused process.
     pub fn resume(&self) {
         let mut inner = self.inner();
         if inner.state == State::Paused {
@@ -172,24 +172,24 @@ impl Process {
         self.inner().pace.disk_us = disk_us;
     }
 
-    /// What the disk takes for the next piece of blocking work.
+    /// Draws the duration of the next blocking disk operation.
     pub fn disk_delay(&self) -> Duration {
         let mut inner = self.inner();
         let (least, most) = inner.pace.disk_us;
         Duration::from_micros(inner.random.random_range(least..=most))
     }
 
-    /// A number of the machine's random source.
+    /// Draws a number from the machine's random source.
     pub fn random(&self) -> u64 {
         self.inner().random.next_u64()
     }
 
-    /// What a task panicked with, once.
+    /// Takes the message of the first panic, if there was one.
     pub fn take_panic(&self) -> Option<String> {
         self.inner().panicked.take()
     }
 
-    /// Whether the next task is to wait for another one.
+    /// Decides whether the next task yields to another one.
     fn yields(&self) -> bool {
         let mut inner = self.inner();
         let yields = inner.pace.yields;
@@ -238,9 +238,9 @@ impl Future for Scoped {
             }
             return Poll::Pending;
         }
-        // Taken out while it runs: a task may kill its own process.
+        // The future is taken out while it is polled, because a task may kill its own process.
         let Some(mut work) = lock(&self.task.work).take() else { return Poll::Ready(()) };
-        // Before the turn: tasks run in the order in which they were woken.
+        // This comes before the poll, because tasks run in the order in which they were woken.
         TURNS.with(|turns| turns.notify_waiters());
         let polled = self.process.enter(|| catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(cx))));
         match polled {
@@ -254,7 +254,7 @@ impl Future for Scoped {
             Ok(_) => {}
             Err(payload) => {
                 self.process.panics(&*payload);
-                // Nobody may look at what it leaves behind.
+                // No other task may observe the state that the panic leaves behind.
                 self.process.kill();
             }
         }
@@ -265,7 +265,7 @@ impl Future for Scoped {
 }
 
 impl Drop for Scoped {
-    /// Aborted, or done.
+    /// Cleans up a task that was aborted or has finished.
     fn drop(&mut self) {
         let work = lock(&self.task.work).take();
         self.process.enter(|| drop(work));

@@ -1,4 +1,5 @@
-//! One world on one thread: paused time, a seeded scheduler, and the hook by which the server's tasks are ours.
+//! Executes one run on one thread, with paused time, a seeded scheduler, and a hook that assigns the server's tasks to
+//! simulated processes.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -13,7 +14,7 @@ use super::process::Process;
 use super::seed::Seed;
 use crate::story;
 
-/// A server's futures are large, and a debug build's larger.
+/// A server's futures are large, especially in debug builds.
 const STACK_BYTES: usize = 16 << 20;
 
 struct Hooks;
@@ -35,7 +36,8 @@ impl Hook for Hooks {
     }
 }
 
-/// A panic in a simulated process is a finding with a replay command: the usual report would only bury that.
+/// Sends panics of simulated processes to the trace. They become findings with a replay command, which the default
+/// output would bury.
 fn quiet_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -47,10 +49,10 @@ fn quiet_panics() {
     });
 }
 
-/// Runs a world to its end, on a thread of its own: what std and libraries keep per thread begins anew with each.
+/// Executes a run on a new thread, so that the thread-local state of std and other libraries starts fresh.
 ///
 /// # Panics
-/// If the world's own code does.
+/// If the simulator's own code panics.
 pub fn run<F, T>(seed: Seed, world: impl FnOnce() -> F + Send) -> T
 where
     F: Future<Output = T>,
@@ -63,7 +65,7 @@ where
             install(Some(Rc::new(Hooks)));
             let mut builder = tokio::runtime::Builder::new_current_thread();
             builder.enable_time().start_paused(true);
-            // Only the lints go without this flag: they show that nothing else needs it.
+            // Only lint builds lack this flag. They show that nothing else needs it.
             #[cfg(tokio_unstable)]
             builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.fork("tokio", 0).0.to_le_bytes()));
             let runtime = builder.build().expect("a runtime without I/O needs nothing that can be missing");

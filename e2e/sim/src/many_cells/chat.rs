@@ -29,7 +29,7 @@ const TICK: Duration = Duration::from_millis(10);
 pub struct Chat {
     pub cells: u32,
     pub delivered: u64,
-    /// Of all processes, the clients and the simulated network and disks.
+    /// The CPU time of all processes, the clients, and the simulated network and disks.
     pub cpu: Duration,
     pub traffic: Window,
 }
@@ -61,7 +61,7 @@ async fn measure(cells: u32, duration: Duration, seed: Seed, cpu: fn() -> Durati
 
 struct Load {
     users: Users,
-    /// By user index. The users of one cell are adjacent.
+    /// Each user's contacts, by user index. The users of one cell are adjacent.
     contacts: Vec<[UserId; CONTACTS]>,
 }
 

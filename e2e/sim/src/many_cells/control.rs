@@ -16,7 +16,7 @@ use crate::story;
 
 const IDLE_WINDOW: Duration = Duration::from_secs(30);
 
-/// After sessions have opened or a move has completed, for the last of their effects.
+/// The wait for the last effects of opened sessions or a completed move.
 const AFTERMATH: Duration = Duration::from_secs(5);
 
 /// Every window is a multiple of this, and thus of the periods of keepalives and gossip. Otherwise the subtraction of the idle
@@ -25,7 +25,7 @@ const WINDOW_UNIT_S: u64 = 10;
 
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Between the sessions that one process opens, so that no peer port is flooded.
+/// The delay between the sessions that one process opens, so that no peer port is flooded.
 const CONNECT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The cell whose first range moves to the last cell.
@@ -35,13 +35,13 @@ const SOURCE: u32 = 1;
 #[derive(Debug, Clone)]
 pub struct Control {
     pub cells: u32,
-    /// Without clients.
+    /// The traffic without clients.
     pub idle: Window,
-    /// Session links of each process, with one session on each.
+    /// The number of session links of each process, with one session on each.
     pub links: u32,
-    /// With those sessions connected and silent.
+    /// The traffic with those sessions connected and silent.
     pub linked: Window,
-    /// From the request until the planner has nothing left to do and every process knows the new owner, and a little longer.
+    /// The traffic from the move request until shortly after the planner is done and every process knows the new owner.
     pub moving: Window,
 }
 
@@ -82,7 +82,7 @@ async fn measure(cells: u32, links: u32, seed: Seed) -> anyhow::Result<Control> 
     let (moving, moved) = fleet.network.measure(move_range(&fleet, wanted)).await;
     moved?;
 
-    // The sessions of the moved range must have followed it. The first user is at home in another cell.
+    // The sessions of the moved range must have followed it. The first user has another home cell.
     for resident in &homes[SOURCE as usize] {
         users.send(0, resident)?;
         sleep(CONNECT_INTERVAL).await;

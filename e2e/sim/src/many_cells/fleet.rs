@@ -23,7 +23,7 @@ use crate::disk::Disk;
 use crate::machine::{Pace, Process, Seed, SeededEntropy, WallClock};
 use crate::network::{Host, Network, Port, SimulatedWire, Slot, Weather, cell_name, socket};
 
-/// One data centre.
+/// The latency within one data center.
 const WEATHER: Weather = Weather { latency_us: (200, 2_000), loss: 0.0 };
 const PACE: Pace = Pace { yields: 0.0, disk_us: (50, 500) };
 
@@ -33,7 +33,7 @@ const STARTS_WITHIN_MS: u64 = 1_000;
 /// Each process knows the addresses of the first few cells, and learns of the others by gossip.
 const SEEDS: u32 = 4;
 
-/// For descriptors that change after bootstrap, such as by a cell's first signing key, to reach every process.
+/// The wait until descriptor changes after bootstrap, such as a cell's first signing key, have reached every process.
 const SETTLING: Duration = Duration::from_secs(20);
 
 pub(super) const INCARNATION: Incarnation = Incarnation::new(1);
@@ -41,7 +41,7 @@ pub(super) const INCARNATION: Incarnation = Incarnation::new(1);
 /// The cells of one run. Dropping it kills their processes.
 pub(super) struct Fleet {
     pub(super) network: Network,
-    /// By cell number.
+    /// The nodes, indexed by cell number.
     pub(super) nodes: Vec<Node>,
 }
 
@@ -126,7 +126,7 @@ pub(super) async fn inside<T: Send + 'static>(
 ) -> anyhow::Result<T> {
     let (sender, result) = oneshot::channel();
     process.spawn(async move {
-        // The receiver is gone only if the run has already failed.
+        // The receiver is dropped only if the run has already failed.
         drop(sender.send(work.await));
     });
     result.await.with_context(|| format!("{} has stopped: {:?}", process.name(), process.take_panic()))

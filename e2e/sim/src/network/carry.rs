@@ -1,4 +1,4 @@
-//! One direction of one connection: carries frames in order, each after its time.
+//! One direction of a connection, which delivers frames in order after a delay.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -13,23 +13,23 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::{Count, Host, Network, Port, traffic};
 use crate::story;
 
-/// A sender that gets no acknowledgement gives the connection up.
+/// A sender that gets no acknowledgement for this long drops the connection.
 const CUT_MAX: Duration = Duration::from_secs(10);
 
-/// After a cut the next attempt to send again comes at some time within this.
+/// After a partition ends, the next retransmission happens within this time.
 const RETRY_MAX_MS: u64 = 400;
 
-/// How late what was on its way arrives after its sender has given up.
+/// The range of delays after which in-flight frames arrive although their sender has dropped the connection.
 const GHOST_DELAY_MS: (u64, u64) = (50, 4_000);
 
-/// How long an end hears nothing of a host that lost its power.
+/// The longest time until a peer notices that a host has lost power.
 const SILENCE_MAX_MS: u64 = 12_000;
 
-/// A connection, whatever its direction.
+/// The state that both directions of a connection share.
 pub(super) struct Line {
     ends: (Host, Host),
     port: Port,
-    /// Of a connection between processes, once its greeting has arrived.
+    /// The purpose of a connection between processes, once its greeting has arrived.
     pub(super) purpose: OnceLock<&'static str>,
     state: AtomicU8,
     changed: Notify,
@@ -40,9 +40,9 @@ pub(super) struct Line {
 enum State {
     Carries,
     Broken,
-    /// Broken, but what is on its way arrives.
+    /// The connection is broken, but in-flight frames still arrive.
     Ghost,
-    /// Neither carries nor says so.
+    /// The connection delivers nothing and reports no error.
     Silent,
 }
 
@@ -64,14 +64,14 @@ impl Line {
         self.become_(State::Silent);
     }
 
-    /// A connection that was silent is noticed to be broken.
+    /// Turns a silent connection into a broken one.
     pub(super) fn ends_silence(&self) {
         if self.state() == State::Silent {
             self.breaks(false);
         }
     }
 
-    /// Both ends hear each other. What is left of a line that broke may still arrive, or nobody has noticed.
+    /// Whether the connection works. One that does not may still deliver late frames, or its failure may be unnoticed.
     pub(super) fn carries(&self) -> bool {
         self.state() == State::Carries
     }
@@ -94,11 +94,11 @@ pub(super) struct Carrier {
     pub(super) to: Host,
 }
 
-/// Frames on their way, with the time when they are there.
+/// The in-flight frames and their arrival times.
 type Underway = VecDeque<(Instant, Bytes)>;
 
 impl Carrier {
-    /// Carries until an end is gone or the connection breaks.
+    /// Forwards frames until one end is dropped or the connection breaks.
     pub(super) async fn carry(self, mut sent: mpsc::Receiver<Bytes>, taken: mpsc::Sender<Bytes>) {
         let mut underway = Underway::new();
         let mut ended = false;
@@ -126,11 +126,11 @@ impl Carrier {
                 () = taken.closed(), if arrival.is_none() => return,
             }
         }
-        // The end of the stream takes its time, too.
+        // The end of the stream is delayed like a frame.
         self.network.passes(self.from, self.to).await;
     }
 
-    /// Hands over everything that is there by now. False if the connection is over.
+    /// Delivers all frames that have arrived by now. Returns false if the connection has ended.
     async fn arrive(&self, underway: &mut Underway, taken: &mpsc::Sender<Bytes>) -> bool {
         match timeout(CUT_MAX, self.network.is_open(self.from, self.to)).await {
             Err(_) => {
@@ -169,7 +169,7 @@ impl Carrier {
         }
     }
 
-    /// The connection is not what it was.
+    /// Handles a connection that has become broken or silent.
     async fn ends(&self, sent: mpsc::Receiver<Bytes>, taken: mpsc::Sender<Bytes>, underway: Underway) {
         let random = |range: std::ops::Range<u64>| {
             let millis = self.network.inner().random.random_range(range);
@@ -187,7 +187,7 @@ impl Carrier {
                     }
                 }
             }
-            // Both halves stay open and carry nothing, until somebody notices.
+            // Both halves stay open and deliver nothing, until the failure is noticed.
             State::Silent => tokio::select! {
                 () = random(0..SILENCE_MAX_MS) => {}
                 () = self.line.changed.notified() => {}

@@ -1,11 +1,11 @@
-//! Who is on the network.
+//! The hosts on the simulated network.
 
 use std::fmt;
 use std::str::FromStr;
 
 use cell_types::{CellName, ReplicaName};
 
-/// A replica's place in the world: the number of its cell, and its own in there.
+/// Identifies a replica by its cell's number and its number within the cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot {
     pub cell: u32,
@@ -18,7 +18,7 @@ pub fn cell_name(cell: u32) -> CellName {
 }
 
 impl Slot {
-    /// What its process is called.
+    /// The replica's name.
     pub fn name(self) -> ReplicaName {
         ReplicaName::in_cell(&cell_name(self.cell), self.number)
     }
@@ -30,7 +30,7 @@ impl fmt::Display for Slot {
     }
 }
 
-/// A name that no replica of a world has.
+/// The error for a name that is not a valid slot.
 #[derive(Debug)]
 pub struct NoSuchSlot;
 
@@ -51,13 +51,13 @@ impl FromStr for Slot {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Host {
     Replica(Slot),
-    /// A client's device, by its number in the world.
+    /// A client's device, by its number in the run.
     Device(u32),
     /// A gateway without storage, by its number.
     Gateway(u32),
 }
 
-/// What a replica listens for.
+/// A port on which a replica listens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Port {
     Peers,
@@ -65,7 +65,7 @@ pub enum Port {
 }
 
 impl Host {
-    /// A number of its own, for the hash of the story.
+    /// A unique number, for the trace's hash.
     pub fn number(self) -> u32 {
         match self {
             Self::Replica(slot) => (slot.cell << 8) + slot.number,

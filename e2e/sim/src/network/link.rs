@@ -1,4 +1,4 @@
-//! How long packets take, and which ways are cut.
+//! The latency, loss and partitions of links.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,32 +9,32 @@ use serde::{Deserialize, Serialize};
 
 use super::Host;
 
-/// What every link is like.
+/// The base latency and loss of every link.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Weather {
-    /// Least and most that a packet usually takes, one way, in microseconds.
+    /// The minimum and maximum one-way latency, in microseconds.
     pub latency_us: (u64, u64),
-    /// How many packets are lost and sent again.
+    /// The share of packets that are lost and retransmitted.
     pub loss: f64,
 }
 
-/// Which way between two sides is cut.
+/// The direction in which traffic between two sides is dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Direction {
     Both,
-    /// What the first says does not arrive.
+    /// Packets from the first side are dropped.
     Outgoing,
-    /// What the first is told does not arrive.
+    /// Packets to the first side are dropped.
     Incoming,
 }
 
-/// The first time that TCP sends a lost packet again, and twice that the next.
+/// TCP's first retransmission timeout, which doubles with each further loss.
 const RETRANSMIT: Duration = Duration::from_millis(200);
 
-/// Losses in a row that are drawn; more is a cut.
+/// The most consecutive losses that are drawn. More would amount to a partition.
 const LOSSES_MAX: u32 = 4;
 
-/// All links: the weather, and what is wrong with some of them.
+/// All links: their base quality, and the ones that are cut or slow.
 #[derive(Debug)]
 pub struct Links {
     weather: Weather,
@@ -59,7 +59,7 @@ impl Links {
         }
     }
 
-    /// Makes the ways from and to a host slower.
+    /// Adds latency to the links from and to a host.
     pub fn slow(&mut self, host: Host, others: impl IntoIterator<Item = Host>, by: Duration) {
         for other in others.into_iter().filter(|other| *other != host) {
             self.slow.insert((host, other), by);
@@ -67,13 +67,13 @@ impl Links {
         }
     }
 
-    /// Nothing is wrong any more with the ways from and to a host.
+    /// Repairs the links from and to a host.
     pub fn mend(&mut self, host: Host) {
         self.cut.retain(|(from, to)| *from != host && *to != host);
         self.slow.retain(|(from, to), _| *from != host && *to != host);
     }
 
-    /// Nothing is wrong with any link, and none loses packets.
+    /// Repairs all links and stops packet loss.
     pub fn mend_all(&mut self) {
         self.cut.clear();
         self.slow.clear();

@@ -1,7 +1,7 @@
-//! The network between processes: ordered streams that are slow, cut, silent or broken, as TCP is.
+//! The network between processes: ordered streams that can be slow, cut, silent or broken, like TCP connections.
 //!
-//! A lost packet is a late one, because TCP sends it again; a duplicate is what arrives after its sender has given the
-//! connection up and said the same over the next one.
+//! A lost packet appears as a delay, because TCP retransmits it. A duplicate is a frame that arrives after its sender
+//! has dropped the connection and sent the same data on a new one.
 
 mod carry;
 mod host;
@@ -31,22 +31,23 @@ use talk::Talk;
 pub use traffic::{Count, Traffic, Window};
 pub use wire::SimulatedWire;
 
-/// A SYN that nobody answers.
+/// The timeout for an unanswered SYN.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Chunks of a client's stream on their way: a small socket buffer, so that a slow client is felt soon.
+/// The number of in-flight chunks of a client's stream. The buffer is small, so that a slow client soon causes
+/// backpressure.
 const CHUNKS_QUEUED_MAX: usize = 8;
 
-/// Takes a connection in, inside the process that listens.
+/// Accepts a connection inside the listening process.
 type Listener = Arc<dyn Fn(Host, Connection) + Send + Sync>;
 
-/// All hosts' network.
+/// The network that connects all hosts.
 #[derive(Clone)]
 pub struct Network(Arc<Shared>);
 
 struct Shared {
     inner: Mutex<Inner>,
-    /// A link or host changed.
+    /// Notified when a link or host changes.
     changed: Notify,
     talk: Talk,
 }
@@ -56,9 +57,9 @@ struct Inner {
     random: SmallRng,
     listeners: BTreeMap<(Host, Port), Listener>,
     lines: Vec<Weak<Line>>,
-    /// Since the last measurement began.
+    /// The traffic since the last measurement began.
     traffic: Traffic,
-    /// Who takes the clients that dial a machine which is not here.
+    /// The replicas behind the load balancer, which take the clients that dial any other replica.
     balanced: Vec<Slot>,
 }
 
@@ -75,17 +76,17 @@ impl Network {
         Self(Arc::new(Shared { inner: Mutex::new(inner), changed: Notify::new(), talk: Talk::default() }))
     }
 
-    /// Takes connections at a port from here on.
+    /// Starts accepting connections on a port.
     pub fn listen(&self, host: Host, port: Port, listener: impl Fn(Host, Connection) + Send + Sync + 'static) {
         self.inner().listeners.insert((host, port), Arc::new(listener));
     }
 
-    /// The process that listened is gone.
+    /// Removes a host's listeners after its process has exited.
     pub fn close(&self, host: Host) {
         self.inner().listeners.retain(|(at, _), _| *at != host);
     }
 
-    /// Replicas come and go: from here on a client that dials any other one reaches one of these, as through a balancer.
+    /// Sets the replicas behind the load balancer. A client that dials any other replica reaches one of these.
     pub fn balance(&self, among: Vec<Slot>) {
         self.inner().balanced = among;
     }
@@ -97,7 +98,7 @@ impl Network {
         other.map_or(to, |slot| Host::Replica(*slot))
     }
 
-    /// Dials; refused where nobody listens, silence where there is no way.
+    /// Dials a host. The dial is refused if nothing listens, and times out if the link is cut.
     pub async fn dial(&self, from: Host, to: Host, port: Port) -> io::Result<Connection> {
         let to = self.balanced(to, port);
         let dialled = timeout(DIAL_TIMEOUT, async {
@@ -124,7 +125,7 @@ impl Network {
         let line = Arc::new(Line::new(from, to, port));
         {
             let mut inner = self.inner();
-            // Only when the list is full: a run with many cells has a hundred thousand connections.
+            // Prunes only when the list is full, because a run with many cells has a hundred thousand connections.
             if inner.lines.len() == inner.lines.capacity() {
                 inner.lines.retain(|line| line.strong_count() > 0);
                 let open = inner.lines.len();
@@ -152,34 +153,35 @@ impl Network {
         (Window { length: began.elapsed(), traffic: self.inner().traffic.clone(), connections }, output)
     }
 
-    /// Returns when more is said than anything that processes do could need: an argument without end.
+    /// Returns when the traffic exceeds anything that processes could need, which indicates a message storm.
     pub async fn argues(&self) {
         self.0.talk.argues.notified().await;
     }
 
-    /// Changes links; what waits at them looks again.
+    /// Changes the links, and wakes the frames that are waiting for them.
     pub fn change(&self, change: impl FnOnce(&mut Links)) {
         change(&mut self.inner().links);
         self.0.changed.notify_waiters();
     }
 
-    /// Breaks every connection of a host. With `ghosts` what is on its way still arrives, later than what is said next.
+    /// Breaks every connection of a host. With `ghosts`, in-flight frames still arrive, after those of the next
+    /// connection.
     pub fn break_lines(&self, host: Host, ghosts: bool) -> usize {
         self.end_lines(host, |line| line.breaks(ghosts))
     }
 
-    /// The host is without power: its peers hear nothing, not even an end, for a while.
+    /// Simulates a host's power loss: for a while, its peers receive nothing, not even a close.
     pub fn silence(&self, host: Host) {
         self.end_lines(host, Line::falls_silent);
     }
 
-    /// Every link is as it should be, and whoever talks to a host that was without power finds out.
+    /// Repairs every link, and makes peers notice the connections that a power loss has silenced.
     pub fn heal(&self) {
         self.change(Links::mend_all);
         self.lines().iter().for_each(|line| line.ends_silence());
     }
 
-    /// Nothing is left of connections that broke.
+    /// Whether no broken or silent connection remains.
     pub fn is_clear(&self) -> bool {
         self.lines().iter().all(|line| line.carries())
     }
@@ -200,7 +202,7 @@ impl Network {
         links.delay(random, from, to)
     }
 
-    /// Waits until a link carries; says whether it had to.
+    /// Waits until a link is open. Returns whether it had to wait.
     async fn is_open(&self, from: Host, to: Host) -> bool {
         let mut waited = false;
         loop {

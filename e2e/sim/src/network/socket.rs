@@ -1,4 +1,4 @@
-//! A connection as the stream of bytes that a WebSocket wants.
+//! Adapts a connection to the byte stream that a WebSocket needs.
 
 use std::io;
 use std::pin::Pin;
@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 
-/// Bytes of one chunk: several packets.
+/// The size of one chunk, which stands for several packets.
 const CHUNK_LEN_MAX: usize = 16 << 10;
 
 /// Permission to send one chunk.
@@ -20,7 +20,7 @@ type Room = Result<mpsc::OwnedPermit<Bytes>, mpsc::error::SendError<()>>;
 pub struct Socket {
     incoming: mpsc::Receiver<Bytes>,
     unread: Bytes,
-    /// `None` after the end was said.
+    /// `None` after shutdown.
     outgoing: Option<mpsc::Sender<Bytes>>,
     reserving: Option<BoxFuture<'static, Room>>,
 }

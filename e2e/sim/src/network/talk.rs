@@ -1,4 +1,4 @@
-//! How much is said. Processes that answer news with ever more news would let a world's time stand still.
+//! Detects message storms. Processes that answer each message with more messages would stall simulated time.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -6,8 +6,8 @@ use tokio::sync::Notify;
 
 use crate::story;
 
-/// Bytes in a second: several times what the liveliest world needs. That is when clients send again all that a cell could not
-/// store for a while, five replicas take it in, groups hear of it, and one more replica gets a snapshot (seed 1265331175109).
+/// Several times the peak of the busiest run. In that run, clients resend everything that a cell could not store for a
+/// while, five replicas store it, groups receive it, and another replica gets a snapshot (seed 1265331175109).
 const BYTES_PER_SECOND_MAX: u64 = 1_000_000_000;
 
 #[derive(Default)]
@@ -18,7 +18,7 @@ pub(super) struct Talk {
 }
 
 impl Talk {
-    /// A frame of this length arrives.
+    /// Counts a delivered frame of this length.
     pub(super) fn hear(&self, len: usize) {
         let second = story::now().as_secs();
         if self.second.swap(second, Ordering::Relaxed) != second {

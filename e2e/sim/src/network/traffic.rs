@@ -47,7 +47,7 @@ impl Traffic {
 }
 
 impl Window {
-    /// Per second, divided among this many processes.
+    /// The traffic per second and process.
     pub fn rate(&self, processes: u32) -> Traffic {
         Traffic::default().plus(&self.traffic, 1.0 / (self.length.as_secs_f64() * f64::from(processes)))
     }

@@ -9,10 +9,10 @@ use tokio::sync::{Mutex, mpsc};
 
 use super::{Host, Network, Port};
 
-/// Connections that wait to be accepted, as a kernel keeps them.
+/// The length of the listen backlog.
 const BACKLOG_MAX: usize = 128;
 
-/// One start of a replica's process on the network.
+/// The network endpoint of one process.
 pub struct SimulatedWire {
     network: Network,
     own: Host,
@@ -20,11 +20,11 @@ pub struct SimulatedWire {
 }
 
 impl SimulatedWire {
-    /// Listens for peers in the place of a former process.
+    /// Listens for peers, replacing the listener of a previous process.
     pub fn new(network: Network, own: Host) -> Self {
         let (backlog, accepted) = mpsc::channel(BACKLOG_MAX);
         network.listen(own, Port::Peers, move |_, connection| {
-            // Full or closed: the connection is dropped, and the caller sees it end.
+            // If the backlog is full or closed, the connection is dropped, and the caller sees it close.
             drop(backlog.try_send(connection));
         });
         Self { network, own, accepted: Mutex::new(accepted) }

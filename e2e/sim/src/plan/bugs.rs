@@ -1,4 +1,4 @@
-//! Worlds in which a planted bug can show.
+//! Adapts plans so that a planted bug can be detected.
 
 use cell_core::stored::Setting;
 use cell_types::planted::Planted;
@@ -6,7 +6,7 @@ use cell_types::planted::Planted;
 use super::{Aim, Customs, Fault, Moves, Plan, Sizes, Step, Upon, What};
 use crate::backend::BUGS_OF_BACKENDS;
 
-/// Mistakes that a single cell cannot make.
+/// Planted bugs that need more than one cell.
 pub const BUGS_OF_MOVES: [Planted; 19] = [
     Planted::NoEpochFence,
     Planted::DedupeLeftBehind,
@@ -29,7 +29,7 @@ pub const BUGS_OF_MOVES: [Planted; 19] = [
     Planted::SubscriptionsLeftBehind,
 ];
 
-/// Mistakes that nobody notices who only writes.
+/// Planted bugs that need the optional client behaviors.
 const BUGS_OF_CUSTOMS: [Planted; 8] = [
     Planted::BlocksLeftBehind,
     Planted::DecisionBeforeConversation,
@@ -42,12 +42,12 @@ const BUGS_OF_CUSTOMS: [Planted; 8] = [
 ];
 
 impl Plan {
-    /// The same with a planted bug. One of moving ranges shows only where ranges move: so there are two cells at least. Some
-    /// need a rare moment: in their worlds it comes again and again, and nothing else goes wrong.
+    /// Adds a planted bug. A bug in range moves gets at least two cells. A bug that needs rare timing gets a plan that
+    /// repeats that timing and has no other faults.
     #[must_use]
     pub fn with_bug(mut self, bug: Planted) -> Self {
         let cells_min = match bug {
-            // Two cells both know of every move: only a third one hears of it late.
+            // With two cells, both take part in every move. Only a third cell can learn of one late.
             Planted::DirectoryTakesLowerEpoch => 3,
             _ if BUGS_OF_MOVES.contains(&bug) => 2,
             _ => 1,
@@ -72,8 +72,8 @@ impl Plan {
         self
     }
 
-    /// Ranges move between two cells while a third is down, so that something is due in them which is not on its way yet. People are
-    /// many: a further message in a conversation would bring what was lost before it.
+    /// Ranges move between two cells while a third is down, so that they have a backlog that is not in flight yet.
+    /// There are many users, because a later message in the same conversation would also deliver the lost one.
     fn with_deliveries_that_wait(self) -> Self {
         let sizes = Sizes { cells: 3, users: 40, chaos_ms: 12_000, ..busy_pair() };
         let kill = |second: u32| Fault {
@@ -87,7 +87,7 @@ impl Plan {
         Self { sizes, faults, ..self }
     }
 
-    /// The cells are far apart, and what is on its way is held up again and again.
+    /// The cells have high latency, and in-flight frames are repeatedly delayed past the end of their connection.
     fn with_pieces_that_outlive_their_attempt(self) -> Self {
         let mut sizes = busy_pair();
         sizes.weather.latency_us = (40_000, 50_000);
@@ -97,7 +97,7 @@ impl Plan {
         Self { sizes, faults, ..self }
     }
 
-    /// Disks are slow, and the power goes while the order to take a range is being written.
+    /// Disks are slow, and the power fails while the command to install a range is being written.
     fn with_installs_that_are_lost(self) -> Self {
         let sizes = Sizes { disk_us: (10_000, 20_000), chaos_ms: 20_000, ..busy_pair() };
         let upon = Some(Upon { step: Step::RangeFrozen, nth: None, after_us: 5_000 });
@@ -107,7 +107,8 @@ impl Plan {
         Self { sizes, faults: (1..6).map(lose).collect(), ..self }
     }
 
-    /// Cells are far apart and die before they hear that a delivery was taken. Until they are back, mailboxes are trimmed.
+    /// Cells have high latency and are killed before they learn that a delivery was accepted. Mailboxes are trimmed
+    /// while they are down.
     fn with_deliveries_that_come_again(self) -> Self {
         let moves = Some(Moves { wishes_ms: 1_000, rate_kib: Some(20_000) });
         let mut sizes = Sizes { moves, keep_entries: Setting::KEEP_ENTRIES_MIN, sends_ms: 200, ..busy_pair() };
@@ -124,7 +125,7 @@ impl Plan {
     }
 }
 
-/// Two cells of one replica, between which one move follows the other.
+/// Two cells of one replica each, with continuous moves between them.
 fn busy_pair() -> Sizes {
     let moves = Some(Moves { wishes_ms: 200, rate_kib: Some(20_000) });
     Sizes { cells: 2, replicas: 1, moves, users: 10, sends_ms: 1_000, ..Sizes::usual() }

@@ -1,41 +1,42 @@
-//! What people do in a world beyond writing to each other.
+//! The optional client behaviors of a run, beyond sending and reading messages.
 
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
 
-/// The shortest that messages can stay.
+/// The shortest message timer.
 pub const STAY_MS_MIN: u64 = 5_000;
 
-/// More, and people would find little left to read.
+/// Higher shares would leave users little to read.
 const PRIVATE_MAX: u32 = 300;
 const TIMERS_MAX: u32 = 50;
 
-/// Drawn for a whole world: in some nobody does any of it. Shares are of a thousand things that people do besides writing.
+/// Drawn once per run, and disabled entirely in some runs. Shares are per thousand actions other than sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Customs {
-    /// So many concern themselves alone: they block somebody, hide a message, mute a conversation or put it into their archive.
+    /// The share of actions that change user settings: block a user, hide a message, or mute or archive a conversation.
     pub private: u32,
-    /// So many are about how long messages stay.
+    /// The share of actions that change a message timer.
     pub timers: u32,
-    /// The longest that messages stay where they end by themselves.
+    /// The longest message timer.
     pub stay_ms_max: u64,
-    /// Whether devices are told by push.
+    /// Whether devices register for push.
     pub pushes: bool,
-    /// Whether people want to know who is there.
+    /// Whether users watch each other's presence.
     pub watches: bool,
-    /// Whether at last one of them goes for good, and is missed.
+    /// Whether one user finally leaves, to test offline presence and push.
     pub ends_with_farewell: bool,
-    /// Whether much is deleted in groups.
+    /// Whether users often delete messages in groups.
     #[serde(default)]
     pub regrets: bool,
-    /// Whether some answer a message that is not there: that is refused for good, with the next ones on their way behind it.
+    /// Whether users sometimes reply to a missing message. That send is rejected permanently, while later sends are in
+    /// flight behind it.
     #[serde(default)]
     pub misquotes: bool,
 }
 
 impl Customs {
-    /// Everything that there is, as often as in any world.
+    /// Every behavior, at its highest frequency.
     pub(super) const LIVELY: Self = Self {
         private: PRIVATE_MAX,
         timers: TIMERS_MAX,

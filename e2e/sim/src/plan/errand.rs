@@ -1,35 +1,36 @@
-//! What people and machines do to a cluster on Kubernetes, besides wishing for another number of cells.
+//! Administrative actions and node failures in a cluster on Kubernetes, other than changing the number of cells.
 
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 
-/// More at once keep a cluster busy without showing anything else.
+/// More actions would only keep the cluster busy, without covering anything new.
 const ERRANDS_MAX: usize = 4;
 
-/// One of them, and when it begins: since people began to chat.
+/// An action and its start time, counted from when users begin to chat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Errand {
     pub at_ms: u64,
     pub what: Task,
 }
 
-/// Those that would take a second replica wait until the cell is whole, as a disruption budget has it.
+/// The kinds of actions. Those that disrupt a replica wait until its cell is healthy, as a disruption budget would
+/// require.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Task {
-    /// Somebody wishes for another image.
+    /// An administrator changes the image.
     Upgrade,
-    /// A node is emptied: a replica's pod is evicted.
+    /// A node is drained, which evicts a replica's pod.
     Drain,
-    /// A node goes for good, and with it a replica and its volume.
+    /// A node is lost permanently, with its replica and volume.
     LoseNode,
-    /// Somebody deletes a replica's volume and its pod.
+    /// An administrator deletes a replica's volume and pod.
     LoseVolume,
     /// The operator's process is killed, and another one takes over.
     RestartOperator,
-    /// Somebody asks for a range to be moved to the first cell.
+    /// An administrator requests a range move to the first cell.
     Move,
 }
 
@@ -39,7 +40,7 @@ impl Task {
 }
 
 impl Errand {
-    /// Some for a world of this length.
+    /// Draws the actions for a run of this length.
     pub(super) fn draw(random: &mut SmallRng, chaos_ms: u64) -> Vec<Self> {
         let count = random.random_range(1..=ERRANDS_MAX);
         let mut errand = || Self {

@@ -1,18 +1,18 @@
-//! What can go wrong, as data: one line of a plan each.
+//! The faults of a plan, as data.
 
 use serde::{Deserialize, Serialize};
 
 use crate::network::Direction;
 
-/// One fault: when it begins and for how long it lasts.
+/// A fault with its start time and duration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Fault {
     pub at_ms: u64,
-    /// From `at_ms` on it waits for this, and begins then.
+    /// If set, the fault waits for this trigger from `at_ms` on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upon: Option<Upon>,
     pub for_ms: u64,
-    /// The number of the cell that it hits; where a planner founds and ends them, counted among those that there are then.
+    /// The number of the target cell. Under a control plane, it is an index into the cells that exist at that time.
     #[serde(default, skip_serializing_if = "is_first")]
     pub cell: u32,
     pub what: What,
@@ -23,47 +23,49 @@ fn is_first(cell: &u32) -> bool {
     *cell == 0
 }
 
-/// A moment that no clock tells.
+/// Starts a fault at a step in a cell's log instead of at a fixed time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Upon {
     pub step: Step,
-    /// Which time that it comes, from 1, in any cell. Without it the first, and rows that come or go are noticed up to 10 ms late.
+    /// Which occurrence of the step in any cell, counted from 1. Without it, the first one counts, and staged or
+    /// deleted rows are noticed up to 10 ms late.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nth: Option<u32>,
-    /// So many microseconds after the first replica of any cell applied it; 0 is before anybody can be told.
+    /// The delay after the first replica has applied the step, in microseconds. With 0, the fault precedes any
+    /// response.
     pub after_us: u64,
 }
 
-/// What an applied log entry may have done to its cell.
+/// An effect of an applied log entry on its cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Step {
-    /// A new volume got a node id: its replica is about to join.
+    /// A new volume got a node ID, and its replica is about to join.
     VolumeRegistered,
-    /// A node id is out of use for ever: its replica was replaced.
+    /// A node ID was retired permanently, because its replica was replaced.
     NodeRetired,
     RangeSplit,
     RangesMerged,
-    /// At the source, as the others that name no target.
+    /// The source has started a move. The steps below also happen at the source, unless they name the target.
     MoveStarted,
-    /// At the target.
+    /// The target has accepted the offer.
     RangeOffered,
-    /// At the target: more rows are there.
+    /// The target has staged more rows.
     RowsStaged,
     RangeFrozen,
-    /// At the target, which owns the range from here on.
+    /// The target has installed the range, and owns it from now on.
     RangeInstalled,
-    /// At the target, which never will by this attempt.
+    /// The target has refused this attempt permanently.
     RangeRefused,
     RangeReleased,
     RangeTakenBack,
-    /// Some of what was left of a range is gone.
+    /// Some leftover rows of a range were deleted.
     RowsForgotten,
     CellRetired,
 }
 
 impl Step {
-    /// Those that a range goes through.
+    /// The steps that affect ranges.
     pub const OF_RANGES: [Self; 11] = [
         Self::RangeSplit,
         Self::RangesMerged,
@@ -79,12 +81,12 @@ impl Step {
     ];
 }
 
-/// Whom a fault hits, decided when it begins.
+/// The replica that a fault targets, resolved when the fault begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Aim {
     Leader,
-    /// Any other one; the lowest number that does not lead.
+    /// The non-leader with the lowest number.
     Follower,
     Replica(u32),
 }
@@ -93,51 +95,52 @@ pub enum Aim {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum What {
-    /// SIGKILL; the process starts again afterwards.
+    /// SIGKILL, followed by a restart.
     Kill(Aim),
     /// SIGTERM.
     Terminate(Aim),
-    /// The machine loses its power: un-synced writes are torn, peers hear nothing.
+    /// The machine loses power. Unsynced writes are torn, and peers see no close.
     PowerLoss(Aim),
-    /// The power goes in the middle of a write, after so many more of them.
+    /// The power fails in the middle of a write, after this many further writes.
     PowerLossInWrite(Aim, u64),
-    /// Every machine of the cell at once.
+    /// All machines of the cell lose power at once.
     PowerLossOfAll,
-    /// SIGSTOP, a long collection, a frozen machine.
+    /// The process stalls, as with SIGSTOP, a long garbage collection or a frozen machine.
     Pause(Aim),
     /// The volume is lost while the process is down.
     LoseVolume(Aim),
-    /// Somebody puts a copy of the volume in its place that is older than the process' last start.
+    /// The volume is replaced with a copy from before the process's last start.
     RestoreVolume(Aim),
-    /// A bit of a file changes while the process is down.
+    /// A bit of a file flips while the process is down.
     BitRot(Aim),
-    /// No way between one replica and all others, clients included.
+    /// One replica is partitioned from all other hosts, including clients.
     Isolate(Aim, Direction),
-    /// No way between two replicas; both reach the third.
+    /// Two replicas are partitioned from each other, and both still reach the third.
     Part(Aim, Aim, Direction),
-    /// No way between the replicas of this cell and those of all others; clients reach every one.
+    /// This cell is partitioned from all other cells. Clients still reach every replica.
     CutCell(Direction),
-    /// Clients do not reach this replica; its peers do.
+    /// Clients cannot reach this replica, but its peers can.
     CutClients(Aim),
-    /// So many milliseconds more, each way.
+    /// The replica's links get this many milliseconds of extra latency in each direction.
     SlowLinks(Aim, u64),
-    /// All its connections break. With ghosts, what was on its way arrives later than what is said next.
+    /// All of the replica's connections break. With `ghosts`, in-flight frames arrive after those of the next
+    /// connection.
     BreakConnections {
         of: Aim,
         ghosts: bool,
     },
     DiskFull(Aim),
     SyncFails(Aim),
-    /// Blocking work takes this many milliseconds.
+    /// Disk operations take up to this many milliseconds.
     DiskStalls(Aim, u64),
-    /// The wall clock is off by so many milliseconds, and jumps back.
+    /// The wall clock jumps by this many milliseconds, and later jumps back.
     ClockJumps(Aim, i64),
-    /// Somebody asks the leader to hand over.
+    /// The leader is asked to transfer its leadership.
     HandOver,
 }
 
 impl What {
-    /// All kinds, as tables name them.
+    /// The names of all kinds, as printed in reports.
     pub const KINDS: [&str; 22] = [
         "kill",
         "terminate",

@@ -13,13 +13,13 @@ const CLOCK_OFF_MS_MAX: i64 = 30 * 24 * 3_600_000;
 pub struct GatewayPlan {
     /// How far its machine's clock is ahead, for the whole run.
     pub clock_off_ms: i64,
-    /// They happen one after the other.
+    /// Its faults, which happen one after the other.
     pub faults: Vec<GatewayFault>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GatewayFault {
-    /// After the end of the previous one.
+    /// The delay after the end of the previous fault.
     pub after_ms: u64,
     pub for_ms: u64,
     pub what: GatewayHarm,
@@ -32,7 +32,7 @@ pub enum GatewayHarm {
     /// Its connections stay open at the other end.
     PowerLoss,
     Pause,
-    /// It reaches its clients, and no replica.
+    /// The gateway reaches its clients, but no replica.
     CutOff,
 }
 

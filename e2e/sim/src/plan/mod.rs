@@ -1,4 +1,4 @@
-//! A world's plan: everything that makes it what it is, as data that can be kept, read and cut down.
+//! A run's plan: all data that determines the run, in a form that can be saved, read and shrunk.
 
 mod bugs;
 mod customs;
@@ -30,29 +30,29 @@ pub use rates::Rates;
 pub use scale::Scale;
 pub use sizes::{Moves, Sizes};
 
-/// Faults of one world: more, and nothing is ever up.
+/// The most faults in one run. With more, the cluster would never be up.
 const FAULTS_MAX: usize = 16;
 
-/// Kinds of faults that one world knows: so that rare combinations are met often in some worlds.
+/// The most kinds of faults in one run. The limit makes rare combinations frequent in some runs.
 const KINDS_MAX: usize = 6;
 
-/// A fault that waits for a step begins within this: some messages later.
+/// A triggered fault begins within this time after its step, which is enough for a few messages.
 const UPON_WITHIN_US: u64 = 5_000;
 
-/// The same plan makes the same run, always.
+/// The input of a run. The same plan always produces the same run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Plan {
-    /// Of everything that the plan does not say.
+    /// The seed for everything that the plan does not specify.
     pub seed: u64,
     pub sizes: Sizes,
     pub faults: Vec<Fault>,
-    /// A mistake that the processes make, by its name.
+    /// The name of a planted bug.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bug: Option<String>,
 }
 
 impl Plan {
-    /// The plan of a seed: its own mix of faults, sizes and configuration.
+    /// Generates the plan of a seed, with its own mix of faults, sizes and configuration.
     pub fn of(seed: u64) -> Self {
         let mut random = Seed(seed).fork("plan", 0).numbers();
         let sizes = Sizes::draw(&mut random);
@@ -68,7 +68,7 @@ impl Plan {
             .collect();
         faults.sort_by_key(|fault| fault.at_ms);
         let mut plan = Self { seed, sizes, faults, bug: None };
-        // Drawn apart, so that the rest of a world is what it is without them.
+        // These use separate random streams, so that they do not change the rest of the plan.
         plan.sizes.groups = Seed(seed).fork("groups", 0).numbers().random_bool(0.4);
         plan.sizes.customs = Customs::draw(&mut Seed(seed).fork("customs", 0).numbers());
         let mut random = Seed(seed).fork("big groups", 0).numbers();
@@ -89,8 +89,8 @@ impl Plan {
         }
     }
 
-    /// The same world with so many cells, of three replicas at most, between which ranges move: the faults are dealt out
-    /// among them, and many wait for a step of a move.
+    /// Adapts the plan to this many cells of at most three replicas, with ranges moving between them. The faults are
+    /// distributed among the cells, and many are triggered by a step of a move.
     #[must_use]
     pub fn over_cells(mut self, cells: u32) -> Self {
         let mut random = Seed(self.seed).fork("cells", cells.into()).numbers();
@@ -108,7 +108,7 @@ impl Plan {
                 let step = *Step::OF_RANGES.choose(&mut random).expect("there are some");
                 let after_us = if random.random_bool(0.5) { 0 } else { random.random_range(0..=UPON_WITHIN_US) };
                 fault.upon = Some(Upon { step, nth: None, after_us });
-                // Where pieces of a copy are on their way, the worst is that one comes late.
+                // While chunks of a copy are in flight, the worst fault is a chunk that arrives late.
                 if matches!(step, Step::RangeOffered | Step::RowsStaged) && random.random_bool(0.5) {
                     fault.what = What::BreakConnections { of: Aim::Leader, ghosts: true };
                 }
@@ -117,7 +117,8 @@ impl Plan {
         self
     }
 
-    /// The same world in which somebody changes the number of cells now and then, and a planner sees to it.
+    /// Adapts the plan so that the desired number of cells changes occasionally, and the planner implements the
+    /// changes.
     #[must_use]
     pub fn under_a_planner(self) -> Self {
         let mut random = Seed(self.seed).fork("scales", 0).numbers();
@@ -148,7 +149,7 @@ impl Plan {
         self
     }
 
-    /// As under a planner, during a rolling upgrade from feature level 1.
+    /// Like [`Self::with_planner`], but with a rolling upgrade from feature level 1.
     #[must_use]
     pub fn with_rollout(self) -> Self {
         let mut plan = self.under_a_planner();
@@ -156,7 +157,7 @@ impl Plan {
         plan
     }
 
-    /// As under a planner, and it is the operator on Kubernetes that founds and ends cells. More is done to it there.
+    /// Like [`Self::with_planner`], but with the operator on Kubernetes and additional administrative actions.
     #[must_use]
     pub fn under_an_operator(self) -> Self {
         let mut plan = self.under_a_planner();
@@ -165,17 +166,17 @@ impl Plan {
         plan
     }
 
-    /// The planted bug, if this version knows it.
+    /// Returns the planted bug, if the plan has one.
     ///
     /// # Errors
-    /// In words, when it does not.
+    /// If this version has no bug of that name.
     pub fn planted(&self) -> Result<Option<Planted>, String> {
         let Some(name) = &self.bug else { return Ok(None) };
         let known = Planted::ALL.iter().copied().find(|bug| bug.name() == name);
         known.map(Some).ok_or_else(|| format!("there is no planted bug called {name}"))
     }
 
-    /// By how much the times of two cells differ at most: a cell of one replica has no clock but its own.
+    /// The largest possible clock skew between two cells. A cell of one replica has only that replica's clock.
     pub fn skew_between_cells(&self) -> Duration {
         let can_differ = self.sizes.replicas == 1 && (self.sizes.cells > 1 || self.sizes.moves.is_some());
         let jump_ms = |fault: &Fault| match fault.what {
@@ -185,13 +186,13 @@ impl Plan {
         Duration::from_millis(self.faults.iter().map(jump_ms).sum())
     }
 
-    /// The same people and machines, and nothing goes wrong.
+    /// Creates a plan without faults.
     pub fn calm(seed: u64, sizes: Sizes) -> Self {
         Self { seed, sizes, faults: Vec::new(), bug: None }
     }
 }
 
-/// Ways to draw a fault.
+/// The number of fault kinds that are drawn directly.
 const KINDS: usize = 19;
 
 fn fault(random: &mut SmallRng, kind: usize, sizes: &Sizes) -> Fault {

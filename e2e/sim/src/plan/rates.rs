@@ -1,4 +1,4 @@
-//! Rate limits, low enough to be met: a burst is refused in its middle, while other sends are on their way.
+//! Rate limits that are low enough to be reached, so that part of a burst is rejected while other sends are in flight.
 
 use std::num::NonZeroU32;
 
@@ -6,12 +6,12 @@ use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
 
-/// In a second; ten times as many may come at once. At least one of the two is set.
+/// Limits per second, with bursts of ten times as many. At least one of the two is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rates {
-    /// Messages into one conversation.
+    /// The limit on messages to one conversation.
     pub conversation: Option<NonZeroU32>,
-    /// Commands of one user at one gateway.
+    /// The limit on one user's commands at one gateway.
     pub user: Option<NonZeroU32>,
 }
 

@@ -1,4 +1,4 @@
-//! How large a world is, and how its machines are set up.
+//! The size of a run and the configuration of its machines.
 
 use cell_core::stored::Setting;
 use rand::RngExt;
@@ -9,59 +9,62 @@ use serde::{Deserialize, Serialize};
 use super::{Customs, Errand, GatewayPlan, Rates, Scale};
 use crate::network::Weather;
 
-/// Everything about a world but its faults.
+/// All parameters of a run except its faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Sizes {
-    /// The first one owns everything at the beginning.
+    /// The number of cells. The first cell initially owns the whole key space.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub cells: u32,
-    /// How many cells somebody wishes for, if a planner founds and ends them; `cells` is how many there can ever be.
+    /// The desired number of cells over time, if a control plane manages them. `cells` is then the total that can ever
+    /// be created.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scales: Vec<Scale>,
-    /// If the operator founds and ends them, on a Kubernetes in memory: what else is done to it.
+    /// If set, the operator manages the cells on an in-memory Kubernetes, and these actions are performed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub errands: Option<Vec<Errand>>,
-    /// Of each cell.
+    /// The number of replicas per cell.
     pub replicas: u32,
-    /// How ranges change while people chat, if they do.
+    /// How ranges change while users chat, if they do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moves: Option<Moves>,
     pub users: u32,
-    /// Devices of one user, at most.
+    /// The most devices per user.
     pub devices_max: u32,
-    /// Whether some device is there twice, and the two replace each other.
+    /// Whether two app instances share a device ID, and so replace each other's connections.
     pub twins: bool,
-    /// Mean time between two messages of one device.
+    /// The mean time between two messages of one device.
     pub sends_ms: u64,
     pub body_len_max: usize,
-    /// Whether people make groups.
+    /// Whether users create groups.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub groups: bool,
-    /// Groups with more members than this count as big, if that is not 256 as everywhere else.
+    /// Overrides the number of members above which a group is large. The default is 256.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inline_members_max: Option<usize>,
-    /// A move is given up when so many rows have changed that its copy lacks, if that is not 1,800,000 as everywhere else.
+    /// Overrides the number of changed rows missing from a copy at which a move is aborted. The default is 1,800,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_rows_max: Option<usize>,
-    /// A frozen range stays when its last changes have more bytes, if that is not 64 MiB as everywhere else.
+    /// Overrides the size of a frozen range's last changes above which its move is aborted. The default is 64 MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_bytes_max: Option<usize>,
-    /// Bytes that a courier brings in one command, if that is not 256 KiB as everywhere else.
+    /// Overrides the size of one cross-cell delivery command. The default is 256 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pack_bytes: Option<usize>,
-    /// Mailboxes wait while so many bytes wait for their link, if that is not 16 MiB as everywhere else.
+    /// Overrides the number of bytes queued for a link at which its mailboxes wait. The default is 16 MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crowded_bytes: Option<usize>,
-    /// Before anything goes wrong, people chat a little and then do nothing for so long: what is idle ends meanwhile.
+    /// If set, users chat briefly and then stay idle for this long before the faults begin, so that idle timeouts
+    /// expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lull_ms: Option<u64>,
-    /// What people do beyond writing to each other.
+    /// The optional client behaviors.
     #[serde(default, skip_serializing_if = "Customs::are_none")]
     pub customs: Customs,
-    /// If set, every machine starts with a program of feature level 1 and is upgraded within this time, and people pin messages.
+    /// If set, every machine starts with a binary of feature level 1 and is upgraded within this time, and users pin
+    /// messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout_ms: Option<u64>,
-    /// How much the servers let through, if not everything.
+    /// The servers' rate limits, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rates: Option<Rates>,
     /// Whether every second device sends without `after`, as a simple client does.
@@ -73,44 +76,46 @@ pub struct Sizes {
     /// Gateways without storage. A third of the devices use only them, and another third use them and the replicas.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gateways: Vec<GatewayPlan>,
-    /// How long things go wrong.
+    /// The length of the period in which faults occur.
     pub chaos_ms: u64,
     pub weather: Weather,
-    /// How often a task that could run lets another one go first.
+    /// The probability that a ready task yields to another one.
     pub yields: f64,
-    /// Least and most that blocking work takes.
+    /// The minimum and maximum duration of a blocking disk operation.
     pub disk_us: (u64, u64),
     pub checkpoint_kib: u64,
     pub log_tail_kib: u64,
-    /// Mailbox entries that stay, acked or not. With fewer than [`Setting::KEEP_ENTRIES_MIN`] the world panics.
+    /// The number of mailbox entries that are retained, acknowledged or not. The run panics below
+    /// [`Setting::KEEP_ENTRIES_MIN`].
     pub keep_entries: u64,
-    /// The last replica of each cell starts so much later than the others.
+    /// How much later than the others the last replica of each cell starts.
     pub late_ms: u64,
 }
 
-/// Somebody splits, merges and moves ranges.
+/// The settings for random splits, merges and moves of ranges.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moves {
-    /// Mean time between two wishes.
+    /// The mean time between two range operations.
     pub wishes_ms: u64,
-    /// How fast a range is copied: KiB a second. None: as fast as a cell does it that was told no rate.
+    /// The copy rate in KiB per second. `None` uses a cell's default rate.
     pub rate_kib: Option<u64>,
 }
 
 impl Moves {
-    /// For a world whose messages are up to this long: a slow copy of long ones would outlast it.
+    /// Draws the settings for a run with messages up to this length. A slow copy of long messages would outlast the
+    /// run.
     pub(super) fn draw(random: &mut SmallRng, body_len_max: usize) -> Self {
         let is_slow = random.random_bool(0.5) && body_len_max <= 2_000;
         let rate_kib = if is_slow { random.random_range(20..=500) } else { 20_000 };
         let wishes_ms: u64 = random.random_range(200..=4_000);
-        // Half of the quick ones, without a draw that would change every other world.
+        // Half of the fast runs get a fixed rate. An additional random draw would change the plan of every seed.
         let is_fixed = is_slow || wishes_ms.is_multiple_of(2);
         Self { wishes_ms, rate_kib: is_fixed.then_some(rate_kib) }
     }
 }
 
 impl Sizes {
-    /// A world as most are: what the speed of the simulation is measured with.
+    /// A typical run, which is also used to measure the simulator's speed.
     pub fn usual() -> Self {
         Self {
             cells: 1,

@@ -1,4 +1,5 @@
-//! The replicated state and its checkpoints: after a power loss it stands at the last one, and the log brings the rest.
+//! Tests checkpoints of the replicated state. After a power loss, the state must be at its last checkpoint, and the log
+//! supplies the rest.
 
 use std::io;
 
@@ -18,15 +19,15 @@ use crate::disk::Disk;
 
 const CACHE_BYTES: usize = 256 << 10;
 
-/// A state that loses its power, and the same one on a disk that never does.
+/// A state that suffers power losses, and a reference copy on a disk without faults.
 pub(super) struct Checkpoints {
-    /// Replicated, so it is never lost.
+    /// The log is replicated, so it is never lost.
     log: Vec<Batch>,
     twin: State,
     past: Past<Snapshot>,
 }
 
-/// All rows of a checkpoint, as another replica would get them.
+/// All rows of a checkpoint, as another replica would receive them.
 #[derive(PartialEq)]
 struct Snapshot {
     applied: u64,
@@ -41,7 +42,7 @@ impl Checkpoints {
         Self { log: vec![founding()], twin, past }
     }
 
-    /// Applies what the log has beyond the last checkpoint, and makes a new one.
+    /// Applies the entries after the last checkpoint, and writes a new checkpoint.
     fn checkpoint(&mut self, state: &mut State) -> Result<(), Error> {
         catch_up(&mut self.twin, &self.log)?;
         write(&mut self.twin)?;
@@ -119,7 +120,7 @@ fn founding() -> Batch {
     Batch { stamp: Timestamp::from_millis(0), commands: vec![Command::Found(found)] }
 }
 
-/// Some messages between a few users.
+/// Generates messages between a few users.
 fn messages(random: &mut StdRng) -> Batch {
     let send = |_| {
         Command::Send(SendMessage {

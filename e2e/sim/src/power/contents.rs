@@ -1,4 +1,4 @@
-//! What a database holds, as a value: several tables of rows, small and large, that transactions change.
+//! A database's contents as a value: several tables of small and large rows, which transactions change.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,17 +12,17 @@ use super::past::Content;
 const TABLES: [TableDefinition<'static, u64, &[u8]>; 3] =
     [TableDefinition::new("one"), TableDefinition::new("two"), TableDefinition::new("three")];
 
-/// The row that says which creation made the database.
+/// The row that identifies which creation attempt produced the database.
 const BIRTH: (usize, u64) = (0, u64::MAX);
 
-/// Keys of a table; few, so that rows are overwritten and removed.
+/// The number of keys per table. It is small, so that rows are overwritten and removed.
 const KEYS: u64 = 60;
 
-/// Table and key -> value.
+/// The values, by table and key.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(super) struct Contents(BTreeMap<(usize, u64), Value>);
 
-/// A stamp that no other value has, repeated.
+/// A unique stamp, repeated `times` times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Value {
     stamp: u64,
@@ -30,7 +30,7 @@ struct Value {
 }
 
 impl Contents {
-    /// What a new database holds.
+    /// The contents of a new database.
     pub(super) fn fresh(birth: u64) -> Self {
         Self(BTreeMap::from([(BIRTH, Value { stamp: birth, times: 1 })]))
     }
@@ -39,9 +39,9 @@ impl Contents {
         self.0.iter().try_for_each(|(row, value)| value.insert(transaction, *row))
     }
 
-    /// Changes some rows, in the transaction and here.
+    /// Changes random rows, both in the transaction and in this value.
     pub(super) fn change(&mut self, transaction: &WriteTransaction, random: &mut StdRng) -> Result<(), redb::Error> {
-        // Now and then very many, so that the file grows, or very few are left, so that it can shrink.
+        // Occasionally inserts or removes many rows, so that the file grows or can shrink.
         let (changes, removed) = match random.random_range(0..40) {
             0 => (300, 0.0),
             1 => (300, 1.0),

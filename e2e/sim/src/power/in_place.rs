@@ -1,4 +1,4 @@
-//! A planted bug: a volume on which a database is created under its own name.
+//! A planted bug: a volume that creates a database directly under its final name.
 
 use std::io;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_raft::seams::Volume;
 use redb::StorageBackend;
 
-/// Takes the prefix of a temporary name away, so that the rename at the end of a creation has nothing to do.
+/// Strips the prefix of a temporary name, so that the rename that completes a creation does nothing.
 pub(super) struct InPlace(pub(super) Arc<dyn Volume>);
 
 fn own(name: &str) -> &str {

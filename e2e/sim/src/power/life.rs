@@ -1,4 +1,4 @@
-//! One disk's life: processes use it until the power fails, again and again.
+//! One trial: processes use a disk through repeated power losses.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -11,22 +11,22 @@ use super::in_place::InPlace;
 use super::{Bug, Report, Violation};
 use crate::disk::Disk;
 
-/// Something that is kept on a disk, and knows what it has promised.
+/// A store under test, which tracks the writes that it has acknowledged.
 pub(super) trait Kept {
-    /// One process, from its start to its end by its own will or by SIGKILL: opens what is there, checks it, goes on.
+    /// Runs one process until it exits or is killed. The process opens the store, verifies it, and continues writing.
     fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), End>;
 }
 
-/// Where the processes run.
+/// The machine on which the processes run.
 pub(super) struct Machine {
     pub(super) random: StdRng,
     pub(super) disk: Disk,
-    /// For the report.
+    /// The current activity, for the report.
     pub(super) doing: Doing,
     bug: Option<Bug>,
 }
 
-/// What the power interrupts.
+/// The activity that a power loss interrupts.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Doing {
     Creating,
@@ -35,7 +35,7 @@ pub(super) enum Doing {
     Closing,
 }
 
-/// Why a process ended against its will.
+/// Why a process failed.
 pub(super) enum End {
     PowerLost,
     Broken(String),
@@ -59,13 +59,13 @@ impl Machine {
         }
     }
 
-    /// What an error means: with power there is no excuse.
+    /// Classifies an error. It is a violation unless the power has failed.
     pub(super) fn end(&self, what: &str, error: impl Display) -> End {
         if self.disk.has_lost_power() { End::PowerLost } else { End::Broken(format!("{what}: {error}")) }
     }
 }
 
-/// Loses the power so many times, or finds a broken promise before.
+/// Cuts the power `cuts` times, or until a guarantee is violated.
 pub(super) fn live(seed: u64, mut machine: Machine, kept: &mut dyn Kept, cuts: u64, report: &mut Report) {
     for _ in 0..cuts {
         machine.disk.cut_power_after(lifetime(&mut machine.random));
@@ -92,7 +92,7 @@ pub(super) fn live(seed: u64, mut machine: Machine, kept: &mut dyn Kept, cuts: u
     report.torn_sectors += machine.disk.counts().torn_sectors;
 }
 
-/// Changes on the disk until the power fails: some for each thing that can be interrupted.
+/// Draws the number of disk changes until the power fails, from ranges that cover every activity.
 fn lifetime(random: &mut StdRng) -> u64 {
     match random.random_range(0..3) {
         0 => random.random_range(1..20),

@@ -1,7 +1,7 @@
-//! The store under power loss: a database as a cell opens it, on disks that tear what was not synced.
+//! Tests the store under power loss, with databases opened as a cell opens them, on disks that tear unsynced writes.
 //!
-//! Hundreds of databases, and cells' states with their checkpoints, lose their power again and again: while they are
-//! created, opened, repaired, written and closed. After each cut they must open, and hold all that was acknowledged, in whole.
+//! Hundreds of databases and checkpointed cell states repeatedly lose power while they are created, opened, repaired,
+//! written and closed. After each cut, they must open and contain every acknowledged write in full.
 
 mod checkpoints;
 mod contents;
@@ -17,13 +17,13 @@ use checkpoints::Checkpoints;
 use life::{Kept, Machine};
 use tables::Tables;
 
-/// Power cuts in one database's life: enough for it to grow and shrink several times.
+/// The power cuts per trial. They are enough for a database to grow and shrink several times.
 const CUTS_PER_LIFE: u64 = 50;
 
-/// One life in so many is that of a cell's whole state, which takes five times as long as a database alone.
+/// One in this many trials tests a cell's whole state, which takes five times as long as a plain database.
 const LIVES_PER_STATE: u64 = 8;
 
-/// Violations that a report spells out.
+/// The most violations that a report prints.
 const VIOLATIONS_SHOWN_MAX: usize = 10;
 
 /// How much to try.
@@ -52,7 +52,7 @@ pub enum Bug {
     CreationInPlace,
 }
 
-/// What was tried and what was found. The same options give the same report.
+/// The statistics and violations of all trials. The same options produce the same report.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Report {
     pub cuts: Cuts,
@@ -62,7 +62,7 @@ pub struct Report {
     pub violations: Vec<Violation>,
 }
 
-/// Power cuts by what they interrupted.
+/// The number of power cuts, by the activity that they interrupted.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Cuts {
     pub creating: u64,
@@ -71,14 +71,14 @@ pub struct Cuts {
     pub closing: u64,
 }
 
-/// One promise that a database broke; its life ends there.
+/// A guarantee that a database violated. It ends the trial.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Violation {
     pub seed: u64,
     pub what: String,
 }
 
-/// Lives as many lives as it takes.
+/// Runs as many trials as the requested number of cuts needs.
 pub fn run(options: &Options) -> Report {
     let seeds = options.seed..options.seed + options.cuts.div_ceil(CUTS_PER_LIFE);
     let jobs = options.jobs.max(1);

@@ -1,15 +1,15 @@
-//! What a database may hold after a power loss, by what it promised before.
+//! Tracks the contents that a database may have after a power loss, given the writes that it has acknowledged.
 
-/// All that something holds.
+/// The complete contents of a store.
 pub(super) trait Content: PartialEq {
-    /// How what was found differs from this, for a person.
+    /// Describes how the actual contents differ from these.
     fn difference(&self, found: &Self) -> String;
 }
 
-/// Everything acknowledged, with or without what was under way.
+/// The possible contents: all acknowledged changes, with or without those in progress.
 #[derive(Debug)]
 pub(super) struct Past<T> {
-    /// The last one is the newest.
+    /// The possible contents, oldest first.
     possible: Vec<T>,
     is_acknowledged: bool,
 }
@@ -21,30 +21,31 @@ impl<T> Default for Past<T> {
 }
 
 impl<T: Content> Past<T> {
-    /// Whether somebody was told that the database exists.
+    /// Whether the database's creation was acknowledged.
     pub(super) fn is_acknowledged(&self) -> bool {
         self.is_acknowledged
     }
 
-    /// A creation is under way, and an earlier one came to nothing. Once acknowledged, a database is never made anew.
+    /// Records a creation attempt, which replaces any earlier failed one. An acknowledged database is never re-created.
     pub(super) fn create(&mut self, fresh: T) {
         if !self.is_acknowledged {
             self.possible = vec![fresh];
         }
     }
 
-    /// A change is under way.
+    /// Records a change in progress.
     pub(super) fn attempt(&mut self, next: T) {
         self.possible.push(next);
     }
 
-    /// The newest change is durable: it will be there for ever.
+    /// Records that the newest change is durable.
     pub(super) fn acknowledge(&mut self) {
         self.possible.drain(..self.possible.len().saturating_sub(1));
         self.is_acknowledged = true;
     }
 
-    /// This was found, and is the truth from now on. An error says why it cannot be.
+    /// Verifies the actual contents, and makes them the new baseline. Fails if they are not among the possible
+    /// contents.
     pub(super) fn settle(&mut self, found: T) -> Result<(), String> {
         if !self.possible.contains(&found) {
             let newest = self.possible.last().map(|newest| newest.difference(&found));

@@ -1,4 +1,4 @@
-//! A database as the log uses it: transactions of all kinds, acknowledged one by one.
+//! Tests a database as the log uses it, with transactions of all kinds that are acknowledged one by one.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use super::past::Past;
 /// Small enough that redb writes pages before it commits.
 const CACHE_BYTES: usize = 64 << 10;
 
-/// What the database has promised.
+/// The expected contents of the database.
 #[derive(Default)]
 pub(super) struct Tables(Past<Contents>);
 
@@ -34,7 +34,7 @@ impl Kept for Tables {
             return Ok(());
         }
         machine.doing = Doing::Closing;
-        // Closing makes durable what was committed without a promise.
+        // Closing also persists the non-durable commits.
         self.0.attempt(now);
         database.close().map_err(|error| machine.end("does not close", error))?;
         self.0.acknowledge();
@@ -61,7 +61,7 @@ impl Tables {
         let mut transaction = database.begin_write()?;
         let is_durable = machine.random.random_bool(0.7);
         transaction.set_durability(if is_durable { Durability::Immediate } else { Durability::None })?;
-        // As checkpoints do; the log does without.
+        // Checkpoints use quick repair, and the log does not.
         transaction.set_quick_repair(is_durable && machine.random.random());
         now.change(&transaction, &mut machine.random)?;
         if is_durable {

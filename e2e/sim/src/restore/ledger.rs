@@ -1,4 +1,4 @@
-//! What clients were told, and which cell had what stored: together they say what a restore may lose.
+//! Records what clients were sent and what each cell had backed up. Together, these determine what a restore may lose.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,13 +12,13 @@ use crate::check::{Check, Seen, Violation, Who};
 use crate::cluster::Replica;
 use crate::network::Slot;
 
-/// More than the time between two looks at a replica.
+/// More than the interval between two polls of a replica.
 const SLACK: Duration = Duration::from_millis(100);
 
 /// A cell's number, and one of its incarnations.
 pub(super) type Life = (u32, Incarnation);
 
-/// Clones share it.
+/// A ledger that clones share.
 #[derive(Clone, Default)]
 pub(super) struct SharedLedger(Arc<Mutex<Ledger>>);
 
@@ -40,7 +40,7 @@ pub(super) struct Ledger {
     pub(super) revoked: Vec<UserId>,
     pub(super) quarantined: BTreeSet<Slot>,
     pub(super) orders: u32,
-    /// For the table at the end.
+    /// The events of the run, for the final table.
     pub(super) happened: Vec<&'static str>,
 }
 
@@ -53,14 +53,14 @@ pub(super) struct Acked {
     pub(super) body: Body,
 }
 
-/// Each user has one.
+/// The state of a user's only device.
 #[derive(Default)]
 pub(super) struct Device {
     /// The `ep` in its last `hello`.
     resumes: Option<String>,
-    /// Each `ep` that it was welcomed with, and since when.
+    /// Each `ep` that it received in a `welcome`, and since when.
     pub(super) eps: Vec<(String, Timestamp)>,
-    /// Under the last of them.
+    /// The messages that it received under the last `ep`.
     pub(super) told: Vec<MessageView>,
 }
 
@@ -110,7 +110,7 @@ impl Device {
             self.eps.push((welcome.ep.clone(), now()));
             self.told.clear();
         }
-        // A session that is reset gets a second welcome, for the same reason.
+        // A session that is reset gets a second `welcome`, for the same reason.
         match self.resumes.replace(welcome.ep.clone()) {
             Some(ep) if ep != welcome.ep && welcome.fresh != Some(WhyFresh::Epoch) => {
                 Err(format!("{} went from ep {ep} to {} with {:?}", welcome.user, welcome.ep, welcome.fresh))

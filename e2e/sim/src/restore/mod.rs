@@ -1,7 +1,8 @@
-//! Simulation runs in which cells are lost and restored. History goes back in them, so they have checkers of their own.
+//! Simulation runs in which cells are lost and restored. A restore rewinds history, so these runs have their own
+//! checkers.
 //!
-//! A seed gives a [`Scenario`]. `script` carries it out with the real planner, `ledger` records what clients were told and what the
-//! cells had stored, and `promises` compares that with the cells' state at the end.
+//! A seed determines a [`Scenario`]. `script` executes it with the real planner, `ledger` records what clients were
+//! sent and what the cells had backed up, and `guarantees` compares that with the cells' final state.
 
 mod ledger;
 mod promises;
@@ -27,7 +28,7 @@ use stage::Stage;
 /// Longer than all waits of a run together.
 const ENDS_WITHIN: Duration = Duration::from_secs(900);
 
-/// A promise that does not hold.
+/// A violated guarantee.
 struct Broken {
     promise: &'static str,
     what: String,
@@ -91,7 +92,7 @@ fn broken<T>(promise: &'static str, what: impl Into<String>) -> Result<T, Broken
     Err(Broken { promise, what: what.into() })
 }
 
-/// No clock is wrong in these runs.
+/// The true simulated time. These runs have no clock faults.
 fn now() -> Timestamp {
     Timestamp::from_millis(EPOCH_MS).plus(story::now())
 }

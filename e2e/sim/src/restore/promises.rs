@@ -1,4 +1,4 @@
-//! The promises about restores (docs/concepts/guarantees.md) that are checked when everything has come to rest.
+//! The guarantees about restores (docs/concepts/guarantees.md) that are checked once the cluster is idle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::check::Truth;
 /// A command takes effect within this time after it was sent, unless a cell is lost.
 const APPLIED_WITHIN: Duration = Duration::from_secs(1);
 
-/// More conversations, and more bytes of them, than a user has in a run.
+/// Limits that exceed any user's conversation list in a run.
 const LIST_LEN_MAX: usize = 10_000;
 const LIST_BYTES_MAX: usize = 1 << 24;
 
@@ -80,7 +80,7 @@ fn one_owner(truth: &Truth) -> Result<(), Broken> {
     if end == Some(1 << 64) { Ok(()) } else { broken("one owner", format!("the cells own {:?}", truth.owned)) }
 }
 
-/// Numbers have no gaps, and a message that was sent again is there once.
+/// Checks that numbers have no gaps, and that a retried message is stored once.
 fn histories_are_dense(truth: &Truth) -> Result<(), Broken> {
     for (id, conversation) in &truth.conversations {
         let mut mids = BTreeSet::new();
@@ -101,7 +101,8 @@ fn erased_stays_erased(truth: &Truth, erased: Option<&UserId>) -> Result<(), Bro
     }
 }
 
-/// This includes every message that a healthy cell has accepted.
+/// Checks that every acknowledged message exists, unless a lost cell had not backed it up. This covers every message
+/// that a healthy cell has accepted.
 fn stored_stays(truth: &Truth, ledger: &Ledger, erased: Option<&UserId>) -> Result<(), Broken> {
     for Acked { conversation, cseq, ts, sender, mid, body } in &ledger.acked {
         let found = message(truth, *conversation, *cseq);
@@ -119,7 +120,7 @@ fn stored_stays(truth: &Truth, ledger: &Ledger, erased: Option<&UserId>) -> Resu
     Ok(())
 }
 
-/// A restored user has another `ep`, and no device has a lost message under the `ep` that it has now.
+/// Checks that a restored user has a new `ep`, and that no device has a lost message under its current `ep`.
 fn restored_devices_start_over(truth: &Truth, ledger: &Ledger, erased: Option<&UserId>) -> Result<(), Broken> {
     const PROMISE: &str = "restored devices start over";
     for (user, device) in ledger.devices.iter().filter(|(user, _)| Some(*user) != erased) {
@@ -138,7 +139,7 @@ fn restored_devices_start_over(truth: &Truth, ledger: &Ledger, erased: Option<&U
     Ok(())
 }
 
-/// The list has exactly the conversations that exist and that the user is in, each with its newest message.
+/// Checks that the list has exactly the user's existing conversations, each with its newest message.
 fn list_agrees(
     truth: &Truth,
     user: &UserId,

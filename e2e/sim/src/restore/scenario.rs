@@ -1,4 +1,4 @@
-//! What happens in a run with a restore, as data that follows from a seed.
+//! The events of a run with a restore, as data derived from a seed.
 
 use cell_backup::Fault;
 use cell_types::planted::Planted;
@@ -19,7 +19,7 @@ pub const BUGS_OF_RESTORES: [Planted; 6] = [
     Planted::PieceNotChecked,
 ];
 
-/// In their order.
+/// The phases of a restore, in order.
 pub(super) const PHASES: [Phase; 5] = [Phase::Fencing, Phase::Loading, Phase::Starting, Phase::Resyncing, Phase::Done];
 
 const STEPS: [Step; 7] = [
@@ -39,13 +39,14 @@ pub struct Scenario {
     pub(super) cells: u32,
     pub(super) replicas: u32,
     pub(super) has_groups: bool,
-    /// The store `cells`, instead of a bucket.
+    /// Whether backups use the store `cells` instead of a bucket.
     pub(super) has_pieces: bool,
     pub(super) interval_s: u64,
     /// How long users chat before anything else happens.
     pub(super) chat_ms: u64,
     pub(super) lost: Vec<u32>,
-    /// Before the loss, in this order: a user is erased and tokens are revoked, the bucket fails, a range moves, pieces rot.
+    /// The events before the loss, in this order: a user is erased and tokens are revoked, the bucket fails, a range
+    /// moves, and pieces are damaged.
     pub(super) erases: bool,
     pub(super) outage: Option<Fault>,
     pub(super) during: Option<Move>,
@@ -66,11 +67,11 @@ pub struct Scenario {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loss {
-    /// All volumes. The cell is restored from its backup.
+    /// The cell loses all volumes, and is restored from its backup.
     Volumes,
-    /// All volumes. The cell is restored from nothing.
+    /// The cell loses all volumes, and is restored from nothing.
     Everything,
-    /// Two of three volumes. The cell is restored from the third.
+    /// The cell loses two of three volumes, and is restored from the third.
     Majority,
     /// Two of three replicas are cut off and continue as the old incarnation. They return after the restore.
     Partition,
@@ -78,7 +79,7 @@ pub enum Loss {
     StaleVolume,
 }
 
-/// The loss comes at this step of a move.
+/// A move, and the step of it at which the loss happens.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Move {
     pub(super) from: u32,
@@ -111,7 +112,7 @@ impl Scenario {
             if is_single { (random.random_range(2..=4), 1) } else { (random.random_range(2..=3), 3) };
         let (first, has_pieces) = (random.random_range(0..cells), random.random_bool(0.3));
         let other = (first + random.random_range(1..cells)) % cells;
-        // The store `cells` promises nothing about a second cell.
+        // The store `cells` guarantees nothing about the loss of a second cell.
         let may_lose_two = loss == Loss::Volumes && !has_pieces;
         let (from, to) = if random.random_bool(0.5) { (first, other) } else { (other, first) };
         let step = *STEPS.choose(random).expect("there are some");

@@ -1,4 +1,4 @@
-//! Carries a scenario out: users chat, cells are lost, an administrator orders a restore, and everything comes to rest.
+//! Executes a scenario: users chat, cells are lost, an administrator orders a restore, and the cluster converges.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::world::until;
 
 const RESTORED: &str = "a restore ends";
 
-/// For anything that the planner does: a bootstrap, a restore, the join of a replica.
+/// The timeout for any work of the planner: a bootstrap, a restore, or the join of a replica.
 const DONE_WITHIN: Duration = Duration::from_secs(90);
 
 /// A source keeps its copy for an interval and 10 s more.
@@ -35,13 +35,13 @@ const STEP_WITHIN: Duration = Duration::from_secs(25);
 /// Clients wait up to 30 s between two attempts.
 const SETTLED_WITHIN: Duration = Duration::from_secs(120);
 
-/// The promise for a fenced process that reaches another cell.
+/// A fenced process is guaranteed to stop within this time after it reaches another cell.
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long a fault lasts, and how long an administrator takes to react.
 const PAUSE: Duration = Duration::from_millis(700);
 
-/// Nobody has received anything for so long at the end.
+/// The run ends when no device has received anything for this long.
 const QUIET: Duration = Duration::from_secs(2);
 
 impl Stage<'_> {
@@ -112,14 +112,14 @@ impl Stage<'_> {
         .await
     }
 
-    /// Returns the user who was erased at the end of it.
+    /// Lets users chat. Returns the user who was erased afterwards, if any.
     async fn chat(&self) -> Option<UserId> {
         // The name sorts first: the final check reads a direct conversation as its last member sees it.
         let erased = self.scenario.erases.then(|| user(&format!("erased.{}", self.scenario.seed)));
         let device = erased.as_ref().map(|erased| self.bring(erased, self.scenario.sizes().users));
         sleep(Duration::from_millis(self.scenario.chat_ms)).await;
         device?.task.abort();
-        // Until the user's messages are in the store.
+        // Waits until the user's messages are in the store.
         sleep(Duration::from_secs(self.scenario.interval_s) + PAUSE).await;
         self.note("erasure and revocations");
         self.cluster.erase(erased.as_ref()?).await;
@@ -235,7 +235,7 @@ impl Stage<'_> {
         }
     }
 
-    /// What the administrator does until the last order is done.
+    /// Acts as the administrator until the last order is done.
     async fn restore(&self) -> Result<(), Broken> {
         self.order(&self.scenario.lost).await?;
         if let Some(moment) = self.scenario.second_loss {
@@ -266,7 +266,8 @@ impl Stage<'_> {
         }
     }
 
-    /// Names these cells, and those of an earlier order that has not come as far as the resync. Repeats the order until it is accepted.
+    /// Orders a restore of these cells, and of those of an earlier order that has not reached the resync. Retries until
+    /// the order is accepted.
     async fn order(&self, cells: &[u32]) -> Result<(), Broken> {
         let source = |cell: u32| match self.scenario.loss {
             Loss::Everything => Source::Nothing,
@@ -303,7 +304,7 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Also returns if the restore has failed or is stuck.
+    /// Waits for this moment of the restore. It also returns if the restore has failed or is stuck.
     async fn reach(&self, moment: Moment) {
         let has_begun = || self.cluster.restore().is_some_and(|record| !PHASES[..moment.phase].contains(&record.phase));
         if timeout(DONE_WITHIN, until(has_begun)).await.is_ok() {
@@ -367,7 +368,7 @@ impl Stage<'_> {
         self.cluster.cells.iter().all(Cell::is_whole) && self.cluster.replicas().all(|replica| replica.is_current())
     }
 
-    /// Every replica is a voter, every kept copy is deleted, and every device has everything.
+    /// Waits until every replica is a voter, every kept copy is deleted, and every device is up to date.
     async fn settle(&self, devices: &[Online]) -> Result<(), Broken> {
         sleep(QUIET).await;
         self.mood.send_replace(Mood::Calm);
@@ -387,7 +388,7 @@ impl Stage<'_> {
     }
 }
 
-/// The ranges that a cell owns and does not move.
+/// The ranges that a cell owns and is not moving.
 fn settled_ranges(cell: &Cell) -> Vec<KeyRange> {
     let settled = |state: &State| {
         let stays = |range: &KeyRange| state.transfers().outgoing.iter().all(|of| !of.range.overlaps(*range));

@@ -1,4 +1,4 @@
-//! The cluster, the store and the users of a run, and the watch that is kept over them.
+//! The fixture of a run: its cluster, store and users, and the task that monitors them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::world::{token, until};
 
 const LOOK: Duration = Duration::from_millis(50);
 
-/// A leader that does not confirm a read within this serves nobody.
+/// A leader that cannot confirm a read within this time is not serving.
 const READ_WITHIN: Duration = Duration::from_millis(40);
 
 pub(super) struct Stage<'a> {
@@ -33,13 +33,13 @@ pub(super) struct Stage<'a> {
     pub(super) bucket: MemoryStore,
     pub(super) checks: Checks,
     pub(super) ledger: SharedLedger,
-    /// They write to each other.
+    /// The users who write to each other.
     pub(super) users: Vec<UserId>,
     pub(super) mood: watch::Sender<Mood>,
     began: Instant,
 }
 
-/// A user's device while it runs.
+/// A running device.
 pub(super) struct Online {
     pub(super) state: watch::Receiver<client::State>,
     pub(super) task: JoinHandle<()>,
@@ -50,7 +50,7 @@ impl<'a> Stage<'a> {
         let (sizes, ledger, began) = (scenario.sizes(), SharedLedger::default(), Instant::now());
         let checks = Checks::only(vec![Box::new(ledger.clone())]);
         let cluster = Cluster::new(&sizes, Seed(scenario.seed), began, &checks);
-        // Other names in each run, and with them other home cells.
+        // Each run uses different user names, and thus different home cells.
         let users = (0..sizes.users).map(|number| user(&format!("user{number}.{}", scenario.seed))).collect();
         let (bucket, mood) = (MemoryStore::default(), watch::Sender::new(Mood::Lively));
         let backend =
@@ -90,14 +90,14 @@ impl<'a> Stage<'a> {
         Online { state, task: tokio::spawn(Device::new(setup, sender).run(self.mood.subscribe())) }
     }
 
-    /// Notes an event of the run.
+    /// Records an event of the run.
     pub(super) fn note(&self, what: &'static str) {
         story::mark("fault", what.as_bytes());
         story::tell(|| format!("EVENT  {what}"));
         self.ledger.lock().happened.push(what);
     }
 
-    /// Keeps the ledger up to date. Returns when a promise is broken.
+    /// Keeps the ledger up to date. Returns when a guarantee is violated.
     pub(super) async fn observe(&self) {
         while !self.checks.has_findings() {
             self.cluster.replicas().for_each(|replica| self.ledger.lock().observe(replica));
@@ -108,7 +108,7 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// At no moment may a cell admit a token from before its revocation.
+    /// Checks that the cell does not admit a token that was issued before its revocation.
     async fn look_for_revoked(&self, cell: &Cell) {
         let Some(assembly) = cell.leader().and_then(|leader| leader.assembly()) else { return };
         let (device, issued_at) = ("device".parse().expect("a name is a device id"), Timestamp::from_millis(EPOCH_MS));
@@ -131,7 +131,7 @@ pub(super) fn user(name: &str) -> UserId {
     name.parse().expect("a name is a user id")
 }
 
-/// Waits for a condition. The promise is broken if it takes longer.
+/// Waits for a condition. A timeout violates the guarantee.
 pub(super) async fn expect(
     promise: &'static str,
     within: Duration,

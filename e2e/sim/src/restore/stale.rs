@@ -1,8 +1,8 @@
-//! A replica starts on an old copy of its volume while the only peer that knows better is paused.
+//! A replica starts on an old copy of its volume while the only peer that could detect this is paused.
 //!
-//! The third replica cannot distinguish that from an ordinary restart, so the two elect a leader that lacks committed entries. The
-//! paused replica has proof of it, and must stop the cell when it returns. If the stale replica has won the same term a second
-//! time, the entry IDs are equal, and only the next comparison of digests stops the paused one.
+//! The third replica cannot distinguish that from an ordinary restart, so the two elect a leader that lacks committed
+//! entries. The paused replica has proof of it, and must stop the cell when it returns. If the stale replica has won
+//! the same term a second time, the entry IDs are equal, and only the next comparison of digests stops the paused one.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::network::Direction;
 
 const PROMISE: &str = "a lost commit stops the cell";
 
-/// For an election, a restart, the news of the stop, or a comparison of digests.
+/// The timeout for an election, a restart, the propagation of the stop, or a comparison of digests.
 const WITHIN: Duration = Duration::from_secs(20);
 
 impl Stage<'_> {
@@ -45,7 +45,7 @@ impl Stage<'_> {
         stale.hold();
         stale.damage();
         stale.disk.put_back(&copy);
-        // Or the entries would arrive after all.
+        // Otherwise the in-flight entries would still arrive.
         self.cluster.network.break_lines(behind.host(), false);
         self.cluster.network.heal();
         stale.release();

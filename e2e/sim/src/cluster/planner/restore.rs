@@ -1,4 +1,5 @@
-//! The executor's part in a restore: it accepts an order, keeps the record, restarts replicas and repeats erasures.
+//! The executor's part in a restore: it accepts an order, stores the restore record, restarts replicas and repeats
+//! erasures.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::cluster::keeper::Keeper;
 use crate::network::cell_name;
 
-/// As long as the admin client waits.
+/// The timeout of the real admin client.
 const INSPECTED_WITHIN: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
@@ -40,7 +41,7 @@ impl Cluster {
         self.planner().inner().restores.record.clone()
     }
 
-    /// What the planner last found to do.
+    /// Describes the actions of the planner's last plan.
     pub fn planned(&self) -> String {
         self.planner().says()
     }
@@ -48,7 +49,7 @@ impl Cluster {
     /// Does what `chatctl restore --no-wait` does.
     ///
     /// # Errors
-    /// The refusal.
+    /// If the order is refused.
     pub async fn order_restore(&self, order: &Order, now_s: u64) -> Result<(), String> {
         let planner = self.planner();
         let observed = self.look(planner).await;
@@ -63,7 +64,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Whether this has dealt with the verb.
+    /// Returns whether the verb was handled here.
     pub(super) async fn perform_restore(&self, planner: &Planner, verb: &Verb) -> bool {
         match verb {
             Verb::StopReplica { replica } | Verb::RestartReplica { replica, .. } | Verb::SetVolumeAside { replica }

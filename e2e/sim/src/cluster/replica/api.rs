@@ -10,16 +10,16 @@ use tokio::time::timeout;
 
 use super::Replica;
 
-/// As long as the API promises to take, with the wait of a pull.
+/// The API's guaranteed response time, plus the wait of a pull.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(17);
 
 impl Replica {
-    /// For processes that start from now on.
+    /// Configures the processes that start from now on.
     pub fn set_application(&self, application: Application) {
         self.inner().application = application;
     }
 
-    /// `None` if the process is down, is paused, or exits meanwhile.
+    /// Returns `None` if the process is down, is paused, or exits meanwhile.
     pub async fn call_api(&self, request: Request) -> Option<Outcome> {
         let (process, assembly) = self.process().zip(self.assembly()).filter(|_| self.is_managed())?;
         let (answered, answer) = oneshot::channel();

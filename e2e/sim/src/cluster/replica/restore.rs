@@ -19,7 +19,7 @@ pub(super) struct Settings {
 }
 
 impl Replica {
-    /// Of the last process that started.
+    /// The incarnation of the last process that started.
     pub fn incarnation(&self) -> Incarnation {
         Recovery::incarnation_after(self.inner().restore.started_with.as_ref())
     }
@@ -57,7 +57,7 @@ impl Replica {
         self.inner().restore.recorded = Some(recovery);
     }
 
-    /// For a process that starts now.
+    /// Returns the recovery flags for a process that starts now.
     pub(super) fn read_recovery(&self) -> Option<Recovery> {
         let settings = &mut self.inner().restore;
         if !settings.is_unmanaged {
