@@ -1,4 +1,4 @@
-//! What the models' tests ask of the checker: that every state is safe, or the shortest way to one that is not.
+//! Assertions for the models' tests: that every state is safe, or that a shortest path leads to an unsafe one.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -17,7 +17,7 @@ impl Check for Moving {}
 impl Check for Restoring {}
 impl Check for Resyncing {}
 
-/// Paths are printed: `cargo test -p e2e-model -- --nocapture` shows those that are expected, too.
+/// The assertions print their paths. `cargo test -p e2e-model -- --nocapture` also shows the expected ones.
 pub(crate) trait Check:
     Model<State: Clone + Debug + Hash + PartialEq + Send + Sync, Action: Clone + Debug + PartialEq>
     + Clone
@@ -25,8 +25,8 @@ pub(crate) trait Check:
     + Sync
     + 'static
 {
-    /// All properties hold in all states, and all that should be reached is. Fewer than `states_min` states mean that the
-    /// model has lost its interleavings.
+    /// Asserts that all invariants hold in all states, and that every `sometimes` property is reached. Fewer than
+    /// `states_min` states mean that the model has lost its interleavings.
     #[track_caller]
     fn assert_safe(&self, states_min: usize) {
         let checker = self.clone().checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
@@ -44,13 +44,13 @@ pub(crate) trait Check:
         assert!(states >= states_min, "only {states} states");
     }
 
-    /// Some state breaks this property.
+    /// Asserts that some state violates this property.
     #[track_caller]
     fn assert_breaks(&self, property: &'static str) {
         println!("broken: {property}\n{}", self.shortest_path(property));
     }
 
-    /// The properties that some state breaks, of all states.
+    /// Explores all states, and returns the violated properties.
     fn broken(&self) -> Vec<&'static str> {
         let found = self.clone().checker().spawn_bfs().join().discoveries();
         let properties = self.properties().into_iter();
@@ -58,12 +58,13 @@ pub(crate) trait Check:
         broken.map(|property| property.name).filter(|name| found.contains_key(name)).collect()
     }
 
-    /// Its first state, one action a line, and the state that breaks the property.
+    /// Formats a shortest counterexample: the initial state, one action per line, and the violating state.
     #[track_caller]
     fn shortest_path(&self, property: &'static str) -> String {
         let mut shortest = None;
         let mut states_max = usize::MAX;
-        // The checker looks at many states before it stops, and tells the last that it found.
+        // The checker visits many states before it stops, and reports the last discovery, so the depth limit is lowered
+        // until none remains.
         loop {
             let checker = self.clone().checker().target_max_depth(states_max);
             let checker = checker.finish_when(HasDiscoveries::AnyOf([property].into())).spawn_bfs().join();

@@ -1,69 +1,70 @@
-//! Founding a cell, while volumes are lost and a deposed planner goes on with what it saw long ago.
+//! Models the bootstrap of a cell, while volumes are lost and a deposed planner acts on a stale observation.
 //!
-//! Follows `record` and `tell` in `operator/plan/src/founding.rs`, the compare-and-swap of the executor, and `obey` in
-//! `cell/raft/src/lifecycle/joining.rs`. The planner stops when a founder is lost; here it goes on, and that is safe, too.
+//! It follows the bootstrap in `operator/plan`, the executor's compare-and-swap, and the replica's handling of the
+//! bootstrap call in `cell/raft/src/lifecycle`. The real planner stops when an initial member is lost. This one
+//! continues, which is also safe.
 
 use std::collections::BTreeSet;
 
 use stateright::{Model, Property};
 
-/// Random in reality, so never drawn twice; here the next number.
+/// Real volume IDs are random and never repeat. The model counts up.
 type VolumeId = u8;
 
-/// A slot's place in the cell: `c0-0`, `c0-1`, `c0-2`.
+/// The index of a slot in the cell: `c0-0`, `c0-1` or `c0-2`.
 type Slot = usize;
 
 const SLOTS: usize = 3;
 
-/// The first volumes, and two that replace lost ones: a quorum may be lost.
+/// The initial volumes and two replacements, so that a quorum can be lost.
 const VOLUMES_MAX: u8 = 5;
 
-/// What keeps a cell from being founded twice.
+/// The safeguards that prevent a cell from being bootstrapped twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fence {
-    /// The founders are recorded by compare-and-swap.
+    /// The initial members are recorded by compare-and-swap.
     CompareAndSwap,
-    /// The record lives as long as the volumes.
+    /// The record exists for as long as the volumes do.
     RecordIsKept,
-    /// A replica obeys only if its own volume is listed.
+    /// A replica accepts the call only if its own volume is listed.
     OwnVolumeIsListed,
 }
 
-/// Two planners at work on one cell of up to three replicas.
+/// Two planners that manage one cell of up to three replicas.
 #[derive(Debug, Clone)]
 pub struct Founding {
-    /// How many replicas each of them wants: one may have read an older intent.
+    /// The desired number of replicas for each planner. One of them may have read an older spec.
     pub replicas: [usize; 2],
     pub without: Option<Fence>,
 }
 
-/// The founders' volumes, in the order of their slots.
+/// The volumes of the initial members, in slot order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FoundingRecord(Vec<VolumeId>);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Volume {
     id: VolumeId,
-    /// Written down before the replica takes part.
+    /// The replica persists this before it participates.
     founding: Option<FoundingRecord>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct State {
     record: Option<FoundingRecord>,
-    /// Every record that there ever was: a planner may act on it still, and its messages may be under way.
+    /// Every record that ever existed. A planner may still act on it, and its calls may be in flight.
     known: BTreeSet<FoundingRecord>,
-    /// The volumes that each planner saw empty, since a look at which there was no record.
+    /// The volumes that each planner has observed as empty, in an observation that began without a record.
     seen: [[Option<VolumeId>; SLOTS]; 2],
     volumes: [Volume; SLOTS],
     next_volume: VolumeId,
-    /// The volumes that committed the founding.
+    /// The volumes that committed the bootstrap.
     founded_by: Option<BTreeSet<VolumeId>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// A planner asks the replicas one after the other; what it hears first may be old when it hears the last.
+    /// A planner polls the replicas one by one, so the first response may be stale when the last arrives.
     Observe {
         planner: usize,
         slot: Slot,
@@ -71,12 +72,12 @@ pub enum Action {
     RecordFounders {
         planner: usize,
     },
-    /// Arrives late, repeatedly, in any order, or never.
+    /// This call may arrive late, repeatedly, in any order, or never.
     Found {
         slot: Slot,
         record: FoundingRecord,
     },
-    /// The founding becomes the cell's first command.
+    /// The bootstrap is committed as the cell's first command.
     Commit {
         quorum: BTreeSet<VolumeId>,
     },
@@ -87,7 +88,8 @@ pub enum Action {
 }
 
 impl State {
-    /// The smallest sets of volumes that can commit. Replicas meet by slot and node id, whatever record they hold.
+    /// The minimal sets of volumes that can commit. Replicas identify each other by slot and node ID, whatever record
+    /// they hold.
     fn quorums(&self) -> Vec<BTreeSet<VolumeId>> {
         let mut quorums = Vec::new();
         for FoundingRecord(founders) in self.volumes.iter().filter_map(|volume| volume.founding.as_ref()) {
@@ -116,7 +118,7 @@ impl Founding {
 
     fn observe(&self, state: &mut State, planner: usize, slot: Slot) {
         let is_looking = state.seen[planner].iter().any(Option::is_some);
-        // A founded volume blocks the planner; a record gives it other things to do.
+        // A bootstrapped volume blocks the planner, and an existing record leads it to other actions.
         if !state.is_founded(slot) && (is_looking || state.record.is_none()) {
             state.seen[planner][slot] = Some(state.volumes[slot].id);
         }

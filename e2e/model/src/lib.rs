@@ -1,7 +1,7 @@
-//! Protocols with few but treacherous interleavings, as models that a checker explores to the end.
+//! Models of protocols with few but subtle interleavings, which a model checker explores exhaustively.
 //!
-//! A model says which code it follows, and its actions bear the names of that code: who changes the one changes the other. Its
-//! tests show that it is safe, that the interesting states are reached, and for each fence what happens without it.
+//! Each model names the code that it follows and uses that code's names for its actions, so change both together. Its
+//! tests show that it is safe, that the interesting states are reachable, and what fails without each safeguard.
 
 #[cfg(test)]
 mod check;

@@ -1,7 +1,7 @@
-//! One conversation and one member's mailbox in two cells, each of which can go back to its backup.
+//! Models one conversation and one member's mailbox in two cells, each of which can be restored from its backup.
 //!
-//! Follows `fork.rs` and `walk.rs` in `cell/core/src/command/restore`, and `take_parcels.rs`, `rewind.rs` and `settle_parcels.rs` in
-//! `cell/core/src/command/mailbox`. Every event is different from all others, so a reused number shows.
+//! It follows the fork and the walk in `cell/core/src/command/restore`, and the commands that accept, rewind and settle
+//! deliveries in `cell/core/src/command/mailbox`. Every event is unique, so a reused number is detected.
 
 use stateright::{Model, Property};
 
@@ -31,7 +31,7 @@ pub enum Safeguard {
     Fence,
     /// The walk puts the member into the outbox.
     Resync,
-    /// The resync ends only when the mailbox has taken what the walk sent.
+    /// The resync ends only when the mailbox has accepted what the walk sent.
     WaitForBacklog,
     /// The sweep forgets a conversation that no resync has confirmed.
     Sweep,
@@ -57,13 +57,13 @@ impl Safeguard {
     ];
 }
 
-/// It does not exist while it has no events.
+/// A conversation, which does not exist while it has no events.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 struct Conversation {
     events: Vec<u8>,
     /// Each era, and how many events it shares with the one before. The last one is current.
     lineages: Vec<(Era, usize)>,
-    /// How many events the mailbox is thought to have, if something is due.
+    /// How many events the mailbox is assumed to have, if there is a backlog.
     outbox: Option<usize>,
 }
 
@@ -73,7 +73,7 @@ struct Mailbox {
     events: Vec<u8>,
 }
 
-/// The event after `prev`.
+/// Delivers the event after `prev`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Parcel {
     lineages: Vec<(Era, usize)>,
@@ -95,7 +95,7 @@ pub struct State {
     conversation: Conversation,
     mailbox: Mailbox,
     backups: (Conversation, Mailbox),
-    /// Of the newest order, and of the two ranges.
+    /// The eras of the newest order and of the two ranges.
     era: Era,
     conversation_era: Era,
     mailbox_era: Era,
@@ -112,7 +112,7 @@ pub struct State {
 pub enum Action {
     Send,
     Pack,
-    /// The parcel may arrive again later.
+    /// The delivery may arrive again later.
     TakeParcel,
     SettleParcel,
     StoreConversation,

@@ -1,4 +1,4 @@
-//! The cell's replicas on their volumes: elections, replication and commits, as Raft has them.
+//! The cell's replicas and their volumes, with Raft's elections, replication and commits.
 
 use std::mem::replace;
 
@@ -8,13 +8,13 @@ use super::log::{Command, Entry, Membership, NodeId, Nodes, SLOTS, Slot, VolumeI
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Volume {
     pub id: VolumeId,
-    /// None: it is empty, and its replica asks to join.
+    /// `None` if the volume is empty, and its replica is asking to join.
     pub node: Option<NodeId>,
     pub term: u8,
-    /// As far as it knows; a later term may have another leader.
+    /// Whether it considers itself the leader. A later term may have another one.
     pub leads: bool,
     pub log: Vec<Entry>,
-    /// Entries that it knows to be committed.
+    /// The number of entries that it knows to be committed.
     committed: usize,
 }
 
@@ -31,14 +31,14 @@ impl Volume {
         self.log.push(Entry { term: self.term, command });
     }
 
-    /// Once a term: a leader that is asked again waits for its first proposal.
+    /// Proposes a command at most once per term. On a repeated request, the leader waits for its first proposal.
     pub fn propose_once(&mut self, command: Command) {
         if !self.log.contains(&Entry { term: self.term, command }) {
             self.propose(command);
         }
     }
 
-    /// Who has more of the log may lead.
+    /// How up to date the log is, for Raft's election restriction.
     fn progress(&self) -> (u8, usize) {
         (self.log.last().map_or(0, |entry| entry.term), self.log.len())
     }
@@ -55,7 +55,7 @@ pub struct Cell {
 }
 
 impl Cell {
-    /// Nodes 1 to 3, of which the one in this slot leads.
+    /// Creates a cell of nodes 1 to 3, with its leader in this slot.
     pub fn founded(leader: Slot) -> Self {
         let founders = Membership::default().uniform((1..=SLOTS as NodeId).collect());
         let log = vec![Entry { term: 1, command: Command::ChangeMembership(founders) }];
@@ -77,13 +77,13 @@ impl Cell {
         replace(&mut self.mounted[slot], empty)
     }
 
-    /// The nodes that run, of those that may be asked.
+    /// The running nodes among `nodes` that satisfy `accepts`.
     fn reachable(&self, nodes: Nodes, accepts: impl Fn(&Volume) -> bool) -> Nodes {
         let running = self.mounted.iter().filter(|volume| accepts(volume)).filter_map(|volume| volume.node);
         running.filter(|node| nodes.contains(*node)).collect()
     }
 
-    /// The smallest sets of nodes that would elect this replica.
+    /// The minimal sets of nodes that would elect this replica.
     pub fn electors(&self, slot: Slot) -> Vec<Nodes> {
         let candidate = &self.mounted[slot];
         let membership = membership(&candidate.log);
@@ -113,7 +113,7 @@ impl Cell {
         self.mounted[slot].propose(Command::Blank);
     }
 
-    /// A leader sends all that it has to another member, which obeys unless it knows a later term.
+    /// A leader sends its whole log to another member, which accepts it unless it knows a later term.
     pub fn append(&mut self, leader: Slot, to: Slot) {
         let Volume { term, log, .. } = self.mounted[leader].clone();
         let follower = &mut self.mounted[to];
@@ -125,7 +125,7 @@ impl Cell {
         }
     }
 
-    /// What a quorum has got from this leader, in its own term.
+    /// Commits the entries that a quorum has received from this leader in its own term.
     fn commit(&mut self, slot: Slot) {
         let leader = &self.mounted[slot];
         let membership = membership(&leader.log);

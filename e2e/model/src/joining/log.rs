@@ -1,4 +1,4 @@
-//! The replicated log of a cell: what the registry and the membership are follows from it.
+//! A cell's replicated log, from which the registry and the membership are derived.
 
 use std::fmt;
 
@@ -6,15 +6,15 @@ use super::Fence;
 
 pub type NodeId = u8;
 
-/// Random in reality, so never drawn twice; here the next number.
+/// Real volume IDs are random and never repeat. The model counts up.
 pub type VolumeId = u8;
 
-/// A slot's place in the cell: `c0-0`, `c0-1`, `c0-2`.
+/// The index of a slot in the cell: `c0-0`, `c0-1` or `c0-2`.
 pub type Slot = usize;
 
 pub const SLOTS: usize = 3;
 
-/// A set of node ids, small to copy and to hash.
+/// A set of node IDs that is cheap to copy and hash.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Nodes(u8);
 
@@ -59,7 +59,7 @@ impl fmt::Debug for Nodes {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Membership {
     pub voters: Nodes,
-    /// The voters before a joint change that is half done: a majority of them must agree, too.
+    /// The old voters during a joint change. A majority of them must also agree.
     pub before: Option<Nodes>,
     pub learners: Nodes,
 }
@@ -73,12 +73,12 @@ impl Membership {
         self.all_voters().and(self.learners)
     }
 
-    /// What a joint change to these voters begins with.
+    /// The joint configuration that starts a change to these voters.
     pub fn joint(&self, voters: Nodes) -> Self {
         Self { before: Some(self.voters), ..self.uniform(voters) }
     }
 
-    /// Who loses its vote stays as a learner.
+    /// The uniform configuration with these voters. Former voters become learners.
     pub fn uniform(&self, voters: Nodes) -> Self {
         let learners = self.members().iter().filter(|node| !voters.contains(*node)).collect();
         Self { voters, before: None, learners }
@@ -121,7 +121,7 @@ pub struct Registered {
     pub retired: bool,
 }
 
-/// The membership that counts: the last one in the log, committed or not. Without any, nobody votes.
+/// The effective membership: the last one in the log, committed or not. Without one, there are no voters.
 pub fn membership(log: &[Entry]) -> Membership {
     let changed = log.iter().rev().find_map(|entry| match entry.command {
         Command::ChangeMembership(membership) => Some(membership),
@@ -130,7 +130,7 @@ pub fn membership(log: &[Entry]) -> Membership {
     changed.unwrap_or_default()
 }
 
-/// What applying these entries makes of the registry, as `register_volume` and `retire_node`.
+/// Computes the registry from the applied entries, like `register_volume` and `retire_node`.
 pub fn registry(applied: &[Entry], without: Option<Fence>) -> Vec<Registered> {
     let founder = |slot| Registered { node: slot as NodeId + 1, slot, volume: slot as VolumeId, retired: false };
     let mut registry: Vec<_> = (0..SLOTS).map(founder).collect();

@@ -1,8 +1,9 @@
-//! Joining a cell on an empty volume and taking a lost replica's place, while leaders change and lost volumes are found again.
+//! Models a replica that joins on an empty volume and replaces a lost one, while leaders change and lost volumes
+//! reappear.
 //!
-//! Follows, in `cell/raft/src/lifecycle/`, `join` (`answer.rs`), `next_step` (`membership.rs`), `step` (`duties.rs`) and
-//! `is_retired` (`ticks.rs`), and the core's commands `register_volume` and `retire_node`. A registration stands for all
-//! that clients write: when it is lost, so are messages.
+//! It follows the handling of joins, membership steps and retired nodes in `cell/raft/src/lifecycle`, and the core's
+//! commands `register_volume` and `retire_node`. A registration represents all client writes: if it can be lost, so can
+//! messages.
 
 pub mod cell;
 pub mod log;
@@ -14,30 +15,30 @@ use log::{Command, Entry, Membership, Nodes, Registered, SLOTS, Slot, membership
 use stateright::{Model, Property};
 use steps::{Step, View};
 
-/// The slot that loses its volumes: a cell of three survives the loss of one at a time.
+/// The slot that loses its volumes. A cell of three survives one loss at a time.
 const UNLUCKY: Slot = 2;
 
-/// What keeps a cell whole while its members change.
+/// The safeguards that keep a cell consistent while its members change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fence {
-    /// A new volume gets a node id that was never used before.
+    /// A new volume gets a node ID that was never used before.
     FreshNodeIds,
-    /// A volume that registers again gets the same node id.
+    /// A volume that registers again gets the same node ID.
     OncePerVolume,
     /// While voters change, the old and the new ones must both agree.
     JointChange,
     /// A leader changes its members only when it has applied all of its log.
     AppliedFirst,
-    /// A volume that was put back from a copy made before it joined does not take part: the peers confirm each start, also
-    /// of a volume that has just been given its node id.
+    /// A volume that was restored from a copy made before it joined does not participate. The peers confirm each start,
+    /// even that of a volume that has just received its node ID.
     NoEarlyCopy,
 }
 
-/// A founded cell of three, and how far it is followed.
+/// A bootstrapped cell of three, and the bounds of the exploration.
 #[derive(Debug, Clone)]
 pub struct Joining {
     pub terms_max: u8,
-    /// The founders' three count.
+    /// This includes the three initial volumes.
     pub volumes_max: u8,
     pub entries_max: usize,
     pub without: Option<Fence>,
@@ -45,12 +46,12 @@ pub struct Joining {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Asked and granted at once; the candidate is among them.
+    /// Votes are requested and granted in one step. `by` includes the candidate.
     Vote {
         candidate: Slot,
         by: Nodes,
     },
-    /// Whatever is late, repeated or lost is sent late, again or never.
+    /// Sending late, repeatedly or never also models delayed, duplicated and lost messages.
     AppendEntries {
         leader: Slot,
         to: Slot,
@@ -63,12 +64,12 @@ pub enum Action {
         leader: Slot,
         step: Step,
     },
-    /// A peer answers `you_are_retired`: the replica sets its volume aside and begins anew.
+    /// A peer responds that the node is retired. The replica quarantines its volume and starts empty.
     Tick {
         slot: Slot,
     },
     LoseVolume,
-    /// The volume that was lost last is back, and the one that took its place is gone.
+    /// The most recently lost volume returns, and its replacement is lost.
     FindVolume,
     PutBackEarlyCopy,
 }
@@ -102,7 +103,7 @@ impl Joining {
         }
     }
 
-    /// An empty volume asks until it is registered, and then for its node id.
+    /// An empty volume retries until it is registered, and then obtains its node ID.
     fn join(&self, cell: &mut Cell, slot: Slot, leader: Slot) {
         let volume = cell.mounted[slot].id;
         let registry = self.registry(cell.mounted[leader].applied());
@@ -226,8 +227,8 @@ mod tests {
         without(Fence::NoEarlyCopy).assert_breaks("what was committed stays");
     }
 
-    /// A leader without a quorum looks anew after `STEP_TIMEOUT`, whatever is in its log: then a live voter may be told to
-    /// leave. That costs a copy, and nothing else.
+    /// A leader without a quorum plans again after `STEP_TIMEOUT`, whatever its log contains, and may then remove a
+    /// live voter. That only costs a copy.
     #[test]
     fn a_leader_that_has_not_applied_its_log_gives_a_retired_node_a_vote() {
         without(Fence::AppliedFirst).assert_breaks("a retired node has no vote");

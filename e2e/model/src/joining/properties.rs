@@ -1,4 +1,4 @@
-//! What must hold in every state of a cell whose members change, and what must come to pass in some.
+//! The invariants of a cell whose members change, and the states that must be reachable.
 
 use stateright::Property;
 

@@ -1,7 +1,7 @@
-//! What a leader may do next about its members, as `next_step` in `cell/raft/src/lifecycle/membership.rs`.
+//! A leader's possible next membership steps, following `next_step` in `cell/raft/src/lifecycle/membership.rs`.
 //!
-//! Any node but the leader may have been silent for any time: that is the checker's choice. So nothing that is proved here
-//! rests on how long a leader waits before it gives a replica up.
+//! The checker may treat any node except the leader as silent for any length of time. No property proved here therefore
+//! depends on how long a leader waits before it replaces a replica.
 
 use super::log::{Membership, NodeId, Nodes, Registered};
 
@@ -14,7 +14,7 @@ pub enum Step {
     Remove(NodeId),
 }
 
-/// What the leader sees: the membership of its log, the registry of what it has applied.
+/// The leader's view: the membership in its log, and the registry in its applied state.
 pub struct View {
     pub me: NodeId,
     pub membership: Membership,
@@ -22,7 +22,7 @@ pub struct View {
 }
 
 impl View {
-    /// One for each way in which the others may have been silent.
+    /// Returns one step for each combination of silent nodes.
     pub fn next_steps(&self) -> Vec<Step> {
         if self.membership.before.is_some() {
             return vec![Step::LeaveJoint];
@@ -53,7 +53,7 @@ impl View {
         self.membership.learners.iter().find(is_replaced).map(Step::Retire)
     }
 
-    /// The voter in a live volume's slot, if it may be given up.
+    /// The voter in a live volume's slot, if it can be replaced.
     fn open(&self, node: NodeId) -> Option<NodeId> {
         self.voter_of(node).filter(|voter| *voter != self.me)
     }

@@ -1,4 +1,4 @@
-//! What may happen next: clients act, leaders read and change, and cells apply the commands of their logs.
+//! The model's actions: client requests, leaders' reads and elections, and the commands that cells apply.
 
 use std::fmt;
 
@@ -33,7 +33,7 @@ pub enum Action {
         cell: CellId,
         to: CellId,
     },
-    /// The source's leader reads what changed, and sends it.
+    /// The source's leader reads the changed rows and sends them.
     CopyRows {
         cell: CellId,
     },
@@ -47,7 +47,7 @@ pub enum Action {
 }
 
 impl Command {
-    /// What the cell makes of it, and its last word about an attempt if it has one.
+    /// Applies the command. Returns the cell's final answer about an attempt, if it has one.
     pub fn apply(self, cell: &mut Cell, model: &Moving) -> Option<(Attempt, Answer)> {
         match self {
             Self::FreezeRange(attempt) => cell.freeze_range(attempt, model),

@@ -1,4 +1,4 @@
-//! A cell as one state machine: what its commands make of a range that it owns, sends, receives or deletes.
+//! A cell as a single state machine, whose commands act on a range that it owns, sends, receives or deletes.
 
 use std::fmt;
 
@@ -8,19 +8,19 @@ use super::rows::{Digest, Rows};
 
 pub type CellId = u8;
 
-/// Of the range's ownership: only grows.
+/// The range's ownership epoch, which never decreases.
 pub type Epoch = u8;
 
-/// Of the source's leader.
+/// The term of the source's leader.
 pub type Term = u8;
 
-/// One start of a move.
+/// One attempt at a move.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Attempt {
     pub source: CellId,
-    /// Where it started in the source's log: other sources have the same ones.
+    /// The index at which it started in the source's log. Other sources use the same indexes.
     pub index: u8,
-    /// At which the source owns the range.
+    /// The epoch at which the source owns the range.
     pub epoch: Epoch,
 }
 
@@ -37,13 +37,13 @@ pub struct Incoming {
     pub term: Term,
     /// The number of the next `StageRows`.
     pub next: u8,
-    /// The source's state that is copied.
+    /// The state of the source that has been copied.
     pub copied: Rows,
-    /// Of the rows that were staged.
+    /// The digest of the staged rows.
     pub digest: Digest,
 }
 
-/// Who owns the range at an epoch. Epoch 0: nobody has said so yet.
+/// The owner of the range at an epoch. Epoch 0 means unknown.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Claim {
     pub epoch: Epoch,
@@ -51,7 +51,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// As the directory does with what it hears, and a cell with what it concludes.
+    /// Merges a claim, as the directory does with gossip and a cell does with the outcome of a move.
     pub fn merge(&mut self, claim: Self, model: &Moving) {
         if claim.epoch > self.epoch || !model.has(Fence::HighestEpochCounts) {
             *self = claim;
@@ -64,12 +64,12 @@ pub struct StageRows {
     pub attempt: Attempt,
     pub term: Term,
     pub number: u8,
-    /// It holds what changed between these two states of the source.
+    /// The chunk contains the changes between these two states of the source.
     pub since: Rows,
     pub now: Rows,
 }
 
-/// A target's last word about an attempt.
+/// A target's final answer about an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Answer {
     Installed,
@@ -79,15 +79,15 @@ pub enum Answer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Cell {
     pub id: CellId,
-    /// At which it owns the range.
+    /// The epoch at which it owns the range.
     pub epoch: Option<Epoch>,
-    /// Rows lie in one place, whether they are owned, staged or being deleted.
+    /// Owned and staged rows, and those being deleted, share the same storage.
     pub rows: Rows,
     pub outgoing: Option<Outgoing>,
     pub incoming: Option<Incoming>,
-    /// The epoch at which the rows that are left were given up.
+    /// The epoch at which the leftover rows were released.
     pub deleting: Option<Epoch>,
-    /// The highest epoch of which this cell knows who owns it.
+    /// The highest epoch whose owner this cell knows.
     pub concluded: Claim,
     /// How many moves started here.
     pub moves: u8,
@@ -114,8 +114,8 @@ impl Cell {
         self.epoch.is_some() && !(is_frozen && model.has(Fence::FrozenIsNotServed))
     }
 
-    /// What follows from who owns the next epoch. A source that still asks has not taken it: so if there is a later one yet,
-    /// this cell had it.
+    /// Derives the answer from the owner of the next epoch. A source that is still asking does not own that epoch, so
+    /// if an even later one exists, this cell owned it.
     fn answer(&self, attempt: Attempt, model: &Moving) -> Option<Answer> {
         let next = attempt.epoch + 1;
         let is_installed = match model.has(Fence::InstalledIsRemembered) {
@@ -157,7 +157,7 @@ impl Cell {
         }
     }
 
-    /// Without the target's refusal only as long as nobody can have asked it to install the range.
+    /// Aborts a move. Without the target's refusal, this is only allowed while no install can have been requested.
     pub fn take_back(&mut self, attempt: Attempt, is_refused: bool, model: &Moving) {
         let Some(outgoing) = self.sent(attempt, model).copied() else { return };
         if !outgoing.is_frozen || is_refused || !model.has(Fence::RefusedFirst) {
@@ -174,7 +174,7 @@ impl Cell {
     }
 
     pub fn retire(&mut self, model: &Moving) {
-        // Nothing leaves a cell that owns nothing.
+        // A cell that owns nothing has no outgoing move.
         let is_empty = self.epoch.is_none() && self.incoming.is_none() && self.deleting.is_none();
         self.is_retired |= is_empty || !model.has(Fence::EmptyBeforeRetired);
     }
@@ -202,7 +202,7 @@ impl Cell {
             return;
         }
         if let Some(old) = self.incoming {
-            // Its source has the range at a later epoch: so it gave that attempt up.
+            // The new source owns the range at a later epoch, so the old attempt was abandoned.
             if old.attempt.epoch < attempt.epoch && model.has(Fence::LaterOfferWins) {
                 self.drop_staging(old);
                 self.concluded.merge(Claim { epoch: attempt.epoch, cell: attempt.source }, model);

@@ -1,16 +1,16 @@
-//! What keeps a range whole, and in one place: each fence with the property that some state breaks without it.
+//! The fences (safeguards) that keep a range complete and in one place, each with the property that fails without it.
 
 macro_rules! fences {
     ($($(#[doc = $what:literal])+ $name:ident => $broken:literal,)+) => {
-        /// In the order of a move: what the source, the target, the copy, and everybody else sees to.
+        /// The safeguards in the order of a move: those of the source, the target, the copy, and all other cells.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum Fence { $($(#[doc = $what])+ $name,)+ }
 
         impl Fence {
-            /// So that none is forgotten when they are taken away one by one.
+            /// All safeguards, so that the test that removes them one by one misses none.
             pub const ALL: &[Self] = &[$(Self::$name,)+];
 
-            /// The name of the property.
+            /// The name of the property that fails without this safeguard.
             pub const fn broken_without(self) -> &'static str {
                 match self { $(Self::$name => $broken,)+ }
             }
@@ -19,28 +19,29 @@ macro_rules! fences {
 }
 
 fences! {
-    /// A range that is on its way out starts no other move.
+    /// A range that is being moved cannot start another move.
     OneMoveAtATime => "one cell serves",
-    /// From a frozen range nobody is served.
+    /// A frozen range is not served.
     FrozenIsNotServed => "what was acknowledged stays",
-    /// A move is frozen, released or taken back only by commands that name its attempt.
+    /// A move is frozen, released or aborted only by commands that name its attempt.
     EndNamesAttempt => "one cell serves",
-    /// A frozen range is taken back only when the target has refused it.
+    /// The move of a frozen range is aborted only after the target has refused it.
     RefusedFirst => "one cell serves",
-    /// Who takes a range back has it at the next epoch.
+    /// Aborting a move raises the range's epoch.
     TakeBackRaisesEpoch => "the range can move on",
     /// A range is released only when the target has installed it.
     InstalledFirst => "what was acknowledged stays",
-    /// News of a later epoch releases a range only if it names another owner: a target that refuses tells of one, too.
+    /// Gossip about a later epoch releases a range only if it names another owner, because a refusal also announces a
+    /// later epoch.
     NewsNamesTheOwner => "what was acknowledged stays",
-    /// Rows are deleted under the epoch at which they were given up.
+    /// A command that deletes rows names the epoch at which they were released.
     ForgetNamesEpoch => "what was acknowledged stays",
 
-    /// An offer is void if the range has had a later owner since.
+    /// An offer is ignored if the range has had a later owner.
     Epochs => "one cell serves",
     /// Nothing is staged among rows that are being deleted.
     DeletedFirst => "what was acknowledged stays",
-    /// A range is offered anew while an attempt is staged that was given up.
+    /// A later offer replaces the staged rows of an abandoned attempt.
     LaterOfferWins => "the range can move on",
     /// A deposed leader that offers again does not get its term back.
     TermsOnlyGrow => "a whole copy can be installed",
@@ -48,28 +49,28 @@ fences! {
     Terms => "a whole copy can be installed",
     /// Rows are staged for the attempt that they were sent for.
     AttemptIsNamed => "a whole copy can be installed",
-    /// Of the numbered messages of a copy only the next one is taken.
+    /// Only the next of a copy's numbered chunks is accepted.
     StagedInTurn => "a whole copy can be installed",
     /// No rows are staged once the range is installed.
     StagedBeforeInstalled => "what was deleted stays deleted",
-    /// A range is installed only if its rows are the source's.
+    /// A range is installed only if its rows equal the source's.
     Digest => "what was acknowledged stays",
-    /// A target that refused an attempt never takes it again.
+    /// A target that refused an attempt never accepts it later.
     RefusalIsRemembered => "one cell serves",
-    /// A target answers from what it had, not from what it has: the range may have gone on since.
+    /// A target answers from its history and not from its current ranges, because the range may have moved on.
     InstalledIsRemembered => "one cell serves",
 
-    /// The message ids that a conversation knows move with it.
+    /// A conversation's known message IDs move with it.
     DedupeMoves => "what was acknowledged stays",
-    /// A delta has the rows that were removed.
+    /// A delta includes the deleted rows.
     Tombstones => "a whole copy can be installed",
-    /// A delta has all rows that changed.
+    /// A delta includes all changed rows.
     WholeDeltas => "a whole copy can be installed",
 
-    /// Of all that is heard of a range the highest epoch counts, not the last word.
+    /// Among the claims about a range, the highest epoch wins, not the latest claim.
     HighestEpochCounts => "late news hides no owner",
-    /// Only a cell that owns, sends, receives and deletes nothing retires.
+    /// A cell is decommissioned only if it owns, sends, receives and deletes nothing.
     EmptyBeforeRetired => "a retired cell owns nothing",
-    /// A retired cell takes no offer.
+    /// A decommissioned cell accepts no offer.
     RetiredForEver => "a retired cell owns nothing",
 }

@@ -1,7 +1,8 @@
-//! Moving a range between cells that serve, while leaders change, messages are late, and moves are given up half-way.
+//! Models moving a range between serving cells, while leaders change, messages are delayed, and moves are aborted.
 //!
-//! Follows `docs/concepts/sharding.md`: the core's commands in `start_move.rs`, `take_back.rs`, `offer_range.rs`, `forget_rows.rs` and
-//! `retire_cell.rs`, and what the leaders in `cell/server/src/mover` make of the answers. One range stands for all.
+//! It follows `docs/concepts/sharding.md`: the core's commands that start and abort a move, offer a range, delete
+//! leftover rows and decommission a cell, and how the leaders in `cell/server/src/mover` handle the answers. One range
+//! represents all.
 
 pub mod action;
 pub mod cell;
@@ -25,26 +26,26 @@ pub struct Moving {
     pub without: Option<Fence>,
 }
 
-/// What was said of an attempt. It may arrive late, repeatedly, or never.
+/// The messages sent for an attempt. Each may arrive late, repeatedly, or never.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Said {
     attempt: Attempt,
     to: CellId,
-    /// Of the last leader that drove it.
+    /// The term of the last leader that drove it.
     term: Term,
     /// The source's rows when it was frozen.
     frozen: Option<Rows>,
-    /// All that the target said of it, which is one thing as long as nothing is broken.
+    /// All of the target's answers. There is only one unless a safeguard is missing.
     answers: [Option<Answer>; 2],
 }
 
-/// A source's leader, as far as it has come; a successor asks the target.
+/// The progress of a source's leader. A successor asks the target for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Leader {
     term: Term,
-    /// The next number, and the rows that were sent before.
+    /// The next chunk number, and the rows that were already sent.
     sent: Option<(u8, Rows)>,
-    /// Epochs under which it deletes or its predecessors did, as bits: these commands may come late, too.
+    /// A bit set of the epochs for which it or its predecessors delete rows. These commands may also arrive late.
     forgets: u8,
 }
 
@@ -53,13 +54,13 @@ pub struct State {
     cells: Vec<Cell>,
     leaders: Vec<Leader>,
     said: Vec<Said>,
-    /// Sorted, so that it does not matter what was sent first.
+    /// The sent chunks, sorted so that their send order does not matter.
     staged: Vec<StageRows>,
     elections: u8,
-    /// The numbers that clients were told, as bits.
+    /// A bit set of the numbers that were acknowledged for each message.
     answers: [u8; MESSAGES],
     is_deleted: bool,
-    /// The cells that ever owned the range at an epoch, as bits.
+    /// A bit set of the cells that ever owned the range at each epoch.
     owners: [u8; 8],
 }
 
@@ -72,7 +73,7 @@ impl Moving {
         Lacks { dedupe: !self.has(Fence::DedupeMoves), tombstones: !self.has(Fence::Tombstones) }
     }
 
-    /// Most messages come too late to change anything: no state is made for them.
+    /// Applies a command. Most arrive too late to change anything, and produce no new state.
     fn apply(&self, last: &State, cell: CellId, command: Command) -> Option<State> {
         let place = usize::from(cell);
         let mut cell = last.cells[place];
@@ -101,7 +102,7 @@ impl Moving {
         if is_refused {
             add(attempt.source, Command::TakeBack(attempt, Some(Answer::Refused)));
         }
-        // The target tells others, too, who has the range by its answer.
+        // The target also announces the owner that results from its answer.
         let is_told = is_refused && !self.has(Fence::NewsNamesTheOwner);
         if is_installed || (said.frozen.is_some() && (is_told || !self.has(Fence::InstalledFirst))) {
             add(attempt.source, Command::ReleaseRange(attempt));
@@ -158,7 +159,7 @@ impl State {
         }
     }
 
-    /// What follows from the cells' new state.
+    /// Updates the history variables from the cells' new state.
     fn record(&mut self) {
         for (place, cell) in self.cells.iter().enumerate() {
             if let Some(epoch) = cell.epoch {
@@ -206,7 +207,7 @@ impl Model for Moving {
                 actions.push(Action::Delete { cell: id, id: 1 });
             }
             if cell.may_start(self) && state.said.len() < self.moves_max {
-                // Cells that had no part in anything are alike: one of them stands for all.
+                // Cells that have not taken part yet are symmetric, so one represents all of them.
                 let others = (0..self.cells).filter(|to| *to != id && usize::from(*to) <= state.said.len() + 1);
                 actions.extend(others.map(|to| Action::StartMove { cell: id, to }));
             }

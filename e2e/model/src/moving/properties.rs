@@ -1,4 +1,4 @@
-//! What must hold in every state while ranges move, and what must come to pass in some.
+//! The invariants of range moves, and the states that must be reachable.
 
 use stateright::Property;
 
@@ -64,7 +64,7 @@ impl State {
         self.cells.iter().filter(|cell| cell.epoch.is_some()).max_by_key(|cell| cell.epoch)
     }
 
-    /// All that cells have said of who owns the range, and the oldest last.
+    /// All ownership claims that cells have made, with the oldest last.
     fn news(&self) -> impl Iterator<Item = Claim> {
         let owners = (0..8).zip(&self.owners).rev().flat_map(|(epoch, owners)| {
             let owners = (0..8).filter(move |cell| owners & 1 << cell != 0);

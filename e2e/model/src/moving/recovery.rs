@@ -1,16 +1,17 @@
-//! What undisturbed leaders make of a state: they end what is under way, and move the range to each cell in turn.
+//! Checks that a state is recoverable: without further faults, leaders finish the open moves and then move the range to
+//! each cell in turn.
 
 use super::Moving;
 use super::cell::{Answer, Cell, CellId, StageRows, Term};
 use super::rows::Rows;
 
-/// Later than all that came before.
+/// A term later than all previous ones.
 const TERM: Term = Term::MAX;
 
-/// Each offer may void a staging, or meet rows that are being deleted, in two pieces.
+/// One offer may discard staged rows, and others may arrive while rows are deleted in two pieces.
 const OFFERS_MAX: u8 = 4;
 
-/// Whether nothing that was left behind stops them.
+/// Whether the range can still visit every live cell, despite any leftover state.
 pub fn can_move_on(model: &Moving, cells: &[Cell]) -> bool {
     let mut cells = cells.to_vec();
     for source in 0..cells.len() {

@@ -1,39 +1,39 @@
-//! The rows of a range: a conversation with its messages, and the message ids that it knows.
+//! The rows of a range: one conversation, its messages, and its known message IDs.
 
 use std::fmt;
 
-/// Made by the client, and the same when it sends again.
+/// The client chooses it, and reuses it for a retry.
 pub type MessageId = u8;
 
-/// Where a message stands in its conversation, from 1.
+/// A message's position in its conversation, from 1.
 pub type Number = u8;
 
 pub const MESSAGES: usize = 2;
 
 const ROWS: usize = 1 + 2 * MESSAGES;
 
-/// The conversation's row: its last number.
+/// The row of the conversation, which holds its last number.
 const CONVERSATION: usize = 0;
 
-/// Its messages by number.
+/// The row of the message with this number.
 const fn message(number: Number) -> usize {
     number as usize
 }
 
-/// The numbers that the message ids got, which outlive the messages.
+/// The row that maps a message ID to its number. It outlives the message.
 const fn dedupe(id: MessageId) -> usize {
     MESSAGES + id as usize
 }
 
-/// Values by row. Zero: there is no such row.
+/// The value of each row. Zero means that the row does not exist.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Rows([u8; ROWS]);
 
-/// The sum of the hashes of all rows. These never collide.
+/// The sum of the hashes of all rows. These hashes never collide.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(u16);
 
-/// What a copy may lack for want of a fence.
+/// What a copy omits when a safeguard is missing.
 #[derive(Debug, Clone, Copy)]
 pub struct Lacks {
     pub dedupe: bool,
@@ -45,7 +45,7 @@ impl Rows {
         *self == Self::default()
     }
 
-    /// Its number, the same each time; none if there is no room.
+    /// Returns the message's number, which is the same for a retry, or `None` if the conversation is full.
     pub fn send(&mut self, id: MessageId) -> Option<Number> {
         if let Some(first) = self.number(id) {
             return Some(first);
@@ -68,15 +68,15 @@ impl Rows {
         self.0[message(number)] == id
     }
 
-    /// Removes the row of a message, and keeps its id.
+    /// Removes the row of a message, and keeps its ID.
     pub fn delete(&mut self, id: MessageId) -> bool {
         let Some(number) = self.number(id) else { return false };
         std::mem::take(&mut self.0[message(number)]) != 0
     }
 
-    /// Sets the rows that differ between two states of the source, and keeps the digest's sum.
+    /// Applies the differences between two states of the source, and updates the digest.
     pub fn take(&mut self, since: &Self, now: &Self, lacks: Lacks, digest: &mut Digest) {
-        // Until everything was copied once, no row comes a second time.
+        // The first pass of a copy sends each row only once.
         let is_first = since.is_empty();
         for row in 0..ROWS {
             let is_lacking = (lacks.dedupe && row > MESSAGES) || (lacks.tombstones && now.0[row] == 0);
@@ -94,7 +94,7 @@ impl Rows {
         Digest(rows.map(|row| hash(row, self.0[row])).sum())
     }
 
-    /// Removes a piece: the conversation first, then the message ids.
+    /// Removes one piece: first the conversation, then the message IDs.
     pub fn forget_piece(&mut self) {
         let (conversation, ids) = self.0.split_at_mut(dedupe(1));
         let piece = if conversation.iter().any(|row| *row != 0) { conversation } else { ids };

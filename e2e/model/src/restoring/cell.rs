@@ -6,14 +6,14 @@ use super::{CELLS_MAX, Restoring};
 pub type Name = usize;
 pub type Era = u8;
 
-/// Epochs of one era.
+/// The number of epochs per era.
 const EPOCHS: u8 = 16;
 
 /// A whole copy of the range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Rows {
     pub epoch: u8,
-    /// As bits.
+    /// The writes, as a bit set.
     pub writes: u8,
 }
 
@@ -23,7 +23,7 @@ impl Rows {
     }
 }
 
-/// How far the source's leader has come with a move.
+/// The progress of a move at the source's leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Progress {
     Started,

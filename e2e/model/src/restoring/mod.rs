@@ -14,7 +14,7 @@ use stateright::{Model, Property};
 
 pub const CELLS_MAX: usize = 3;
 
-/// The place of the zombie: a lost cell that was only partitioned, and continues in its old incarnation.
+/// The index of the zombie: a lost cell that was only partitioned, and continues in its old incarnation.
 const ZOMBIE: usize = CELLS_MAX;
 
 /// The range begins here, so that it can move to a cell whose steps come earlier or later.
@@ -36,7 +36,7 @@ pub struct Restoring {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Health {
     Up,
-    /// Named again by a later order, and restored from its own replica.
+    /// The cell is named again by a later order, and restored from its own replica.
     Stopped,
     Lost,
 }
@@ -53,13 +53,13 @@ pub struct State {
     moves: u8,
     losses: u8,
     writes: u8,
-    /// The writes that clients were told of in each era, and those that reached the store, as bits.
+    /// Bit sets of the writes that were acknowledged in each era, and of those that reached the store.
     acknowledged: [u8; 3],
     stored: u8,
     is_copy_ignored: bool,
 }
 
-/// `at` and `target` are places in the list of cells.
+/// `at` and `target` are indexes into the list of cells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     Write {
@@ -87,7 +87,7 @@ pub enum Action {
         at: usize,
         target: usize,
     },
-    /// Releases the range or takes it back, as the target has answered.
+    /// Releases the range or aborts the move, according to the target's answer.
     EndMove {
         at: usize,
     },
@@ -164,12 +164,12 @@ impl Restoring {
 }
 
 impl State {
-    /// Of the cells that run, the zombie included.
+    /// The indexes of the running cells, including the zombie.
     fn places(&self, model: &Restoring) -> impl Iterator<Item = usize> {
         (0..model.cells).filter(|cell| self.health[*cell] == Health::Up).chain(self.has_zombie.then_some(ZOMBIE))
     }
 
-    /// Without the zombie.
+    /// The running cells, without the zombie.
     fn running(&self) -> impl Iterator<Item = &Cell> {
         self.cells.iter().zip(self.health).filter(|(_, health)| *health == Health::Up).map(|(cell, _)| cell)
     }
@@ -183,7 +183,7 @@ impl State {
         self.order.is_none() && !self.needs_order && self.running().all(|cell| cell.outgoing.is_none())
     }
 
-    /// The source asks the target, and notes the answer.
+    /// The source calls the target, and records the answer.
     fn ask(&mut self, at: usize, target: usize, ask: impl Fn(&mut Cell, Name, Rows) -> Option<Progress>) -> Option<()> {
         let source = self.cells[at];
         let answer = ask(&mut self.cells[target], source.name, source.owned?)?;

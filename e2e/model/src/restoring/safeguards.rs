@@ -11,7 +11,7 @@ pub enum Safeguard {
     Fence,
     /// A restored cell learns the fences that its backup lacks. The server learns them from the cell descriptors.
     FencesAreLearned,
-    /// The fence drops unfinished copies from the named cells: their `InstallRange` may be on its way.
+    /// The fence drops unfinished copies from the named cells, because their `InstallRange` may be in flight.
     IncomingIsDropped,
     /// The fence aborts the moves to the named cells that are not frozen.
     UnfrozenIsTakenBack,
@@ -29,7 +29,7 @@ pub enum Safeguard {
     KeptDuringRestore,
     /// A healthy cell that serves a key keeps it.
     ServerKeepsRange,
-    /// Of several whole copies, the one with the highest epoch wins.
+    /// Among several whole copies, the one with the highest epoch wins.
     HighestEpochWins,
     /// The winning copy enters the new era.
     EraIsRaised,
