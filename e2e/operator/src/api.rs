@@ -1,4 +1,4 @@
-//! An API server in memory: objects by kind and name, versions, generations, preconditions, apply. One namespace.
+//! An in-memory API server for one namespace, with resource versions, generations, preconditions and server-side apply.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -7,12 +7,12 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value, json};
 
-/// A request in its parts.
+/// A parsed request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Call {
-    /// Of HTTP.
+    /// The HTTP method.
     pub method: String,
-    /// `pods`, for example.
+    /// The resource, such as `pods`.
     pub kind: String,
     pub name: Option<String>,
     pub is_status: bool,
@@ -24,25 +24,25 @@ pub struct Call {
     pub body: Value,
 }
 
-/// Which part of a list is asked for.
+/// The requested page of a list.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Page {
-    /// Objects at most; any number if none.
+    /// The most objects to return. `None` means no limit.
     pub limit: Option<usize>,
-    /// Where the last page ended: the version of the first one, and the name of its last object.
+    /// The continuation: the resource version of the first page, and the name of the previous page's last object.
     pub after: Option<(u64, String)>,
 }
 
-/// Chooses objects by one label.
+/// A selector on one label.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Selector {
     pub label: String,
-    /// None: any.
+    /// `None` matches any value.
     pub value: Option<String>,
 }
 
 impl Selector {
-    /// Whether it has that label.
+    /// Whether the object has the label.
     pub fn chooses(&self, object: &Value) -> bool {
         let label = &object["metadata"]["labels"][&self.label];
         self.value.as_ref().map_or(!label.is_null(), |value| *label == **value)
@@ -50,16 +50,16 @@ impl Selector {
 }
 
 impl Call {
-    /// Whether it may change something.
+    /// Whether the request may change an object.
     pub fn is_write(&self) -> bool {
         self.method != "GET"
     }
 }
 
-/// A code and an object.
+/// An HTTP status code and a body.
 pub type Answer = (u16, Value);
 
-/// What a watch tells: an object as it is now, or as it was when it was deleted.
+/// A watch event, with the object's current state or its last state before deletion.
 #[derive(Debug, Clone)]
 pub struct Change {
     pub version: u64,
@@ -69,31 +69,31 @@ pub struct Change {
     pub object: Value,
 }
 
-/// Everything that was ever made and is still there.
+/// The API server's state.
 #[derive(Debug, Clone)]
 pub struct Api {
     version: u64,
-    /// Since somebody took them last.
+    /// The watch events that have not been taken yet.
     changes: Vec<Change>,
-    /// What time it is, as objects have it.
+    /// The current time, formatted as in objects.
     pub now: String,
-    /// By kind and name.
+    /// The objects, by kind and name.
     pub objects: BTreeMap<(String, String), Value>,
-    /// An operator wrote an older term than another one had written.
+    /// Whether an operator has overwritten a newer term with an older one.
     pub term_went_back: bool,
-    /// Of a cell whose replicas may not share one, no more pods start; any number if none.
+    /// The number of nodes, which limits the pods of a cell whose replicas must not share one. `None` means no limit.
     pub nodes: Option<usize>,
-    /// No volume may grow, and this is said why.
+    /// If set, volume expansion is refused with this message.
     pub growth_refused: Option<&'static str>,
-    /// No further object of this kind may be made.
+    /// If set, a quota forbids further objects of this kind.
     pub quota_used_up: Option<&'static str>,
     /// An admission rule refuses pods with this image.
     pub refused_image: Option<&'static str>,
     /// RBAC forbids these methods on pods.
     pub forbidden_on_pods: &'static [&'static str],
-    /// A finalizer keeps deleted claims, also those that no pod uses.
+    /// Whether a finalizer keeps deleted PVCs, even those that no pod uses.
     pub claims_linger: bool,
-    /// What was applied last, to remove what is not wished any more.
+    /// The last applied configuration of each object, for pruning the fields that a later apply omits.
     applied: BTreeMap<(String, String), Value>,
 }
 
@@ -120,7 +120,7 @@ impl Default for Api {
     }
 }
 
-/// A text in an object; empty if there is none.
+/// The string in a JSON value, or an empty string.
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
@@ -131,14 +131,15 @@ pub fn says(object: &Value, condition: &str, status: &str) -> bool {
     conditions.is_some_and(|all| all.iter().any(|one| one["type"] == *condition && one["status"] == *status))
 }
 
-/// What `kubectl wait` and its like go by: a `ChatCluster` is as wished, and nothing is left to do.
+/// Whether a `ChatCluster` matches its spec and has no work pending, as `kubectl wait` and similar tools would judge
+/// it.
 pub fn is_settled(cluster: &Value) -> bool {
     says(cluster, "Ready", "True")
         && says(cluster, "Progressing", "False")
         && cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
 }
 
-/// An answer that says no.
+/// An error response.
 pub fn refusal(code: u16, reason: &str) -> Answer {
     let status = json!({ "kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": reason, "message": reason, "code": code });
     (code, status)
@@ -156,14 +157,14 @@ impl Api {
         self.named(kind, "").map(|(_, object)| object.clone()).collect()
     }
 
-    /// Those objects of a kind whose names begin so.
+    /// The objects of a kind whose names have this prefix.
     pub fn named<'a>(&'a self, kind: &'a str, prefix: &'a str) -> impl Iterator<Item = (&'a String, &'a Value)> {
         let from = self.objects.range((kind.to_owned(), prefix.to_owned())..);
         from.take_while(move |((of, name), _)| of == kind && name.starts_with(prefix))
             .map(|((_, name), object)| (name, object))
     }
 
-    /// What has changed since this was called last.
+    /// Takes the watch events since the previous call.
     pub fn changes(&mut self) -> Vec<Change> {
         std::mem::take(&mut self.changes)
     }
@@ -172,12 +173,11 @@ impl Api {
         self.changes.push(Change { version: self.version, kind: kind.to_owned(), what, object });
     }
 
-    /// One object.
     pub fn get(&self, kind: &str, name: &str) -> Option<&Value> {
         self.objects.get(&(kind.to_owned(), name.to_owned()))
     }
 
-    /// Changes an object as a controller does.
+    /// Changes an object as a controller would.
     pub fn change(&mut self, kind: &str, name: &str, change: impl FnOnce(&mut Value)) {
         let Some(mut object) = self.get(kind, name).cloned() else { return };
         change(&mut object);
@@ -186,7 +186,7 @@ impl Api {
         }
     }
 
-    /// Marks an object as one that is to end, since now.
+    /// Marks an object for deletion with the current time.
     pub fn end(&mut self, kind: &str, name: &str) {
         let now = json!(self.now);
         self.change(kind, name, |object| {
@@ -196,10 +196,10 @@ impl Api {
         });
     }
 
-    /// Writes an object down as it is to be, with a new version.
+    /// Stores an object with a new resource version.
     ///
     /// # Panics
-    /// If it is no object.
+    /// If the value is not a JSON object.
     pub fn put(&mut self, kind: &str, name: &str, mut object: Value) {
         self.version += 1;
         let before = self.get(kind, name);
@@ -224,7 +224,7 @@ impl Api {
         self.objects.insert((kind.to_owned(), name.to_owned()), object);
     }
 
-    /// Nothing is left of an object.
+    /// Removes an object immediately.
     pub fn remove(&mut self, kind: &str, name: &str) {
         self.version += 1;
         if let Some(mut object) = self.objects.remove(&(kind.to_owned(), name.to_owned())) {
@@ -234,10 +234,10 @@ impl Api {
         self.applied.remove(&(kind.to_owned(), name.to_owned()));
     }
 
-    /// Does what a request asks for.
+    /// Handles a request.
     ///
     /// # Panics
-    /// If an object without a name is to be made.
+    /// If the request creates an object without a name.
     pub fn answer(&mut self, call: &Call) -> Answer {
         let Call { method, kind, name, body, .. } = call;
         let is_new =
@@ -286,7 +286,7 @@ impl Api {
         self.refused_image.is_none_or(|image| pod["containers"][0]["image"] != image)
     }
 
-    /// Of a creation. Admission comes before the check of the name.
+    /// Handles the dry run of a creation. Admission precedes the check of the name.
     fn dry_run(&self, kind: &str, body: &Value) -> Answer {
         if !self.admits(&body["spec"]) {
             return forbidden("admission webhook \"images.example\" denied the request: the image is not signed");
@@ -315,7 +315,8 @@ impl Api {
         self.stored(kind, &name, object)
     }
 
-    /// A later page is as of now, and says the version of the first: who watches from there hears of everything since.
+    /// Lists objects. A later page shows the current state with the first page's resource version, so a watch from that
+    /// version misses nothing.
     fn list(&self, Call { kind, selector, page, .. }: &Call) -> Value {
         let (version, last) = page.after.clone().unwrap_or((self.version, String::new()));
         let from = self.objects.range((Excluded((kind.clone(), last)), Unbounded));
@@ -345,7 +346,7 @@ impl Api {
         self.stored(kind, name, object)
     }
 
-    /// As far as the disruption budgets let it.
+    /// Evicts a pod if the disruption budgets allow it.
     pub fn evict(&mut self, name: &str, live: &Value, how: &Value) -> Answer {
         let healthy = |pod: &Value| says(pod, "Ready", "True") && pod["metadata"]["deletionTimestamp"].is_null();
         let forbids = |budget: &Value| {
@@ -374,7 +375,8 @@ impl Api {
         }
     }
 
-    /// A pod ends by itself, and a claim when no pod uses it: both only get a date.
+    /// Deletes an object. Pods and PVCs only get a deletion timestamp: a pod is removed when it has terminated, and a
+    /// PVC when no pod uses it.
     fn delete(&mut self, kind: &str, name: &str, live: &Value, body: &Value) -> Answer {
         let uid = &body["preconditions"]["uid"];
         if !uid.is_null() && *uid != live["metadata"]["uid"] {
@@ -390,7 +392,7 @@ impl Api {
     }
 }
 
-/// The writer has seen another version.
+/// Whether the request names a different resource version.
 fn differs(live: &Value, body: &Value) -> bool {
     let version = &body["metadata"]["resourceVersion"];
     !version.is_null() && *version != live["metadata"]["resourceVersion"]
@@ -411,7 +413,7 @@ fn merge(into: &mut Value, patch: &Value) {
     }
 }
 
-/// Takes away what was applied last time and is not this time.
+/// Removes the fields that the previous apply set and this one omits.
 fn forget(object: &mut Value, last: &Value, next: &Value) {
     let (Some(fields), Some(last)) = (object.as_object_mut(), last.as_object()) else { return };
     for (key, value) in last {

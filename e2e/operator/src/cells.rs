@@ -1,4 +1,4 @@
-//! Cells that do what they are told, and remember what must never happen.
+//! Fake cells that execute admin calls and record invariant violations.
 
 mod restore;
 
@@ -20,23 +20,23 @@ use restore::started_as;
 /// The image whose replicas support only the first feature level. All other images support the newest one.
 pub const LEVEL_1_IMAGE: &str = "level-1";
 
-/// Of one `ChatCluster`.
+/// The cells of one `ChatCluster`.
 #[derive(Debug, Clone)]
 pub struct Cells {
     cluster: ClusterId,
-    /// Those that were ever asked for something.
+    /// The cells that have ever received a call.
     pub cells: BTreeMap<CellName, Cell>,
-    /// Everything that must never happen and did.
+    /// The invariant violations so far.
     pub broken: Vec<String>,
-    /// Volumes that are lost by no fault of the operator, by their claims' uids.
+    /// The PVC UIDs of the volumes that were lost through no fault of the operator.
     pub destroyed: BTreeSet<String>,
-    /// What every replica says of its volume.
+    /// The volume usage that every replica reports.
     pub space: Option<Space>,
     /// The message rate of the whole cluster, spread evenly over the keys. None: cells report no load.
     pub messages_per_s: Option<u64>,
-    /// Replicas that run, and that their leader has not reached.
+    /// Running replicas that their leader has not reached.
     pub unreached: BTreeSet<ReplicaName>,
-    /// The kubelets have not probed any pod successfully yet.
+    /// Whether the kubelets have yet to probe any pod successfully.
     pub probes_lag: bool,
     /// Replicas that lack most of the log, and do not know it.
     pub behind: BTreeSet<ReplicaName>,
@@ -53,46 +53,46 @@ pub struct Cells {
     term: u64,
 }
 
-/// One of them, with all its replicas.
+/// One cell with all its replicas.
 #[derive(Debug, Clone, Default)]
 pub struct Cell {
-    /// Founders that were told, with their volumes.
+    /// The volumes of the initial members that have received the bootstrap call.
     told: BTreeSet<String>,
-    /// The volume of each voter, by its claim's uid. Empty: not founded.
+    /// The PVC UID of each voter's volume. The map is empty before bootstrap.
     voters: BTreeMap<ReplicaName, String>,
     wanted: u32,
     leader: Option<ReplicaName>,
-    /// What it owns.
+    /// The ranges that it owns.
     pub ranges: BTreeMap<KeyRange, Epoch>,
-    /// Moves that it says are under way, and of which their targets have not heard. Those that it is asked for are over at once.
+    /// Moves that it reports as in progress, and that their targets do not know yet. Requested moves complete at once.
     pub moves: Vec<MoveStatus>,
-    /// It has ended.
+    /// Whether it is decommissioned.
     pub retired: bool,
     /// Its feature level.
     pub level: Level,
     /// The eras in which it was restored, oldest first.
     pub eras: Vec<Era>,
     restore: Option<CellRestore>,
-    /// What each replica has loaded, with the uid of its claim.
+    /// What each replica has loaded, with the UID of its PVC.
     loads: BTreeMap<ReplicaName, (String, Load)>,
 }
 
-/// From `uid-12`.
+/// Derives a volume ID from a UID such as `uid-12`.
 fn volume_id(uid: &str) -> VolumeId {
     VolumeId::new(uid.trim_start_matches("uid-").parse().expect("the API server numbers its objects"))
 }
 
-/// A pod of a cluster, as Kubernetes calls it.
+/// The pod of a replica.
 fn pod<'a>(api: &'a Api, cluster: &ClusterId, replica: &ReplicaName) -> Option<&'a Value> {
     api.get("pods", &format!("{cluster}-{replica}"))
 }
 
-/// The uid of the claim of a replica's volume.
+/// The UID of a replica's PVC.
 fn claim<'a>(api: &'a Api, cluster: &ClusterId, replica: &ReplicaName) -> Option<&'a str> {
     api.get("persistentvolumeclaims", &format!("data-{cluster}-{replica}")).map(|claim| text(&claim["metadata"]["uid"]))
 }
 
-/// The volume of a replica that runs, by its claim's uid.
+/// The UID of a replica's PVC, if the replica is running.
 fn volume(api: &Api, cluster: &ClusterId, replica: &ReplicaName) -> Option<String> {
     let runs = pod(api, cluster, replica).is_some_and(|pod| !pod["status"]["podIP"].is_null());
     claim(api, cluster, replica).filter(|_| runs).map(str::to_owned)
@@ -119,7 +119,7 @@ impl Cell {
         self.ranges.iter().map(load).collect()
     }
 
-    /// One at a time, and only replicas that the leader was started to know.
+    /// Adds or removes one voter. Only replicas that are listed in the leader's pod spec can join.
     fn change_voters(&mut self, api: &Api, cluster: &ClusterId, name: &CellName) {
         let Some(leader) = &self.leader else { return };
         if self.voters.len() > self.wanted as usize {
@@ -146,7 +146,7 @@ impl Default for Cells {
 }
 
 impl Cells {
-    /// A cluster that is still to be founded.
+    /// Creates a cluster that is not bootstrapped yet.
     pub fn of(cluster: ClusterId) -> Self {
         Self {
             cluster,
@@ -167,7 +167,7 @@ impl Cells {
         }
     }
 
-    /// Voters come back, leaders are elected, and what must never happen is noted.
+    /// Advances time: voters rejoin, leaders are elected, and violations are recorded.
     pub fn pass_time(&mut self, api: &Api) {
         let cluster = &self.cluster;
         for (name, cell) in &mut self.cells {
@@ -178,7 +178,7 @@ impl Cells {
                     cell.voters.remove(&lost);
                     self.broken.push(format!("the volume of {lost} was deleted, and {name} needs it"));
                 } else if let Some(empty) = volume(api, cluster, &lost).filter(|_| cell.leader.is_some()) {
-                    // A cell lets the successor in by itself.
+                    // A cell admits the replacement volume by itself.
                     cell.voters.insert(lost, empty);
                 }
             }
@@ -214,7 +214,7 @@ impl Cells {
         self.check_owners();
     }
 
-    /// What Kubernetes' probes find: a replica is ready when it serves.
+    /// Simulates the readiness probes. A replica is ready when it serves.
     pub fn answer_probes(&self, api: &mut Api) {
         for name in controllers::names(api, "pods", |pod| !pod["status"]["podIP"].is_null()) {
             let replica = name.strip_prefix(&format!("{}-", self.cluster)).and_then(|replica| replica.parse().ok());
@@ -237,18 +237,18 @@ impl Cells {
         }
     }
 
-    /// None if nobody has it, for now.
+    /// Returns `None` while no cell owns that key.
     pub fn owner_of_the_first_key(&self) -> Option<&CellName> {
         let owns = |cell: &Cell| cell.ranges.keys().any(|range| range.start().get() == 0);
         self.cells.iter().find(|(_, cell)| owns(cell)).map(|(name, _)| name)
     }
 
-    /// How many are founded and have not ended.
+    /// The number of cells that are bootstrapped and not decommissioned.
     pub fn living(&self) -> usize {
         self.cells.values().filter(|cell| !cell.retired && !cell.voters.is_empty()).count()
     }
 
-    /// None if it does not run.
+    /// A replica's status, or `None` if it is not running.
     pub fn status(&self, api: &Api, replica: &ReplicaName) -> Option<Status> {
         if replica.is_gateway() {
             return self.gateway_status(api, replica);
@@ -317,13 +317,13 @@ impl Cells {
         Some(Status { replica: gateway.clone(), level_supported, ..self.status(api, leader)? })
     }
 
-    /// Does what a replica is asked for.
+    /// Executes an admin call on a replica.
     ///
     /// # Errors
-    /// As a real one refuses.
+    /// If a real replica would refuse the call.
     ///
     /// # Panics
-    /// If the replica is of no cell.
+    /// If the replica does not belong to a cell.
     pub fn obey(&mut self, api: &Api, replica: &ReplicaName, term: u64, call: &Call) -> Result<(), Refusal> {
         let status = self.status(api, replica).ok_or_else(|| Refusal::Unavailable("it does not run".into()))?;
         if term < self.term {
@@ -412,7 +412,7 @@ impl Cells {
     }
 }
 
-/// The claim of a founder's volume.
+/// The PVC UID of an initial member's volume.
 fn uid(found: &Found, replica: &ReplicaName) -> String {
     let digits = found.founders[replica].to_string();
     format!("uid-{}", u128::from_str_radix(&digits, 16).expect("a volume's id is written in hexadecimal digits"))

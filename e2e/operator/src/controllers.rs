@@ -1,4 +1,4 @@
-//! The controllers of Kubernetes as far as they matter here: StatefulSets with their pods and volumes, and the garbage collector.
+//! The relevant Kubernetes controllers: StatefulSets with their pods and volumes, and the garbage collector.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, text};
 
-/// Each controller looks once. Pods are made and given a date to end; who runs them starts and removes them.
+/// Runs each controller once. They create pods and mark them for deletion, and the caller starts and removes them.
 pub fn look(api: &mut Api) {
     tidy(api);
     crate::deployments::look(api);
@@ -16,18 +16,18 @@ pub fn look(api: &mut Api) {
     }
 }
 
-/// What nobody owns or uses any more goes.
+/// Removes orphaned objects and deleted PVCs that are unused.
 pub fn tidy(api: &mut Api) {
     collect_garbage(api);
     remove_volumes(api);
 }
 
-/// Names of the objects of a kind that are meant.
+/// The names of the objects of a kind that match a predicate.
 pub fn names(api: &Api, kind: &str, is_meant: impl Fn(&Value) -> bool) -> Vec<String> {
     api.named(kind, "").filter(|(_, object)| is_meant(object)).map(|(name, _)| name.clone()).collect()
 }
 
-/// Nodes end the pods that are to end; each still answers for a moment.
+/// Simulates the kubelets terminating deleted pods. Each pod still responds for one more tick.
 pub fn end_pods(api: &mut Api) {
     for name in names(api, "pods", |pod| is_going(pod) && pod["status"]["unheard"] != true) {
         if api.get("pods", &name).is_some_and(|pod| pod["status"]["ending"] == true) {
@@ -38,7 +38,7 @@ pub fn end_pods(api: &mut Api) {
     }
 }
 
-/// Nodes start new pods. Every start has another address.
+/// Simulates the kubelets starting new pods. Every start gets a new address.
 pub fn start_pods(api: &mut Api, mut address: impl FnMut() -> String) {
     for name in names(api, "pods", |pod| text(&pod["status"]["podIP"]).is_empty() && !is_going(pod)) {
         if !has_node(api, &name) {
@@ -53,7 +53,7 @@ pub fn start_pods(api: &mut Api, mut address: impl FnMut() -> String) {
     }
 }
 
-/// Whether the scheduler finds one for a pod.
+/// Whether the scheduler has a node for this pod.
 fn has_node(api: &Api, pod: &str) -> bool {
     let (Some(nodes), Some(pod)) = (api.nodes, api.get("pods", pod)) else { return true };
     let constraints = pod["spec"]["topologySpreadConstraints"].as_array();
@@ -65,12 +65,12 @@ fn has_node(api: &Api, pod: &str) -> bool {
     !is_strict || names(api, "pods", is_beside).len() < nodes
 }
 
-/// Whether an object is to end.
+/// Whether an object has a deletion timestamp.
 pub fn is_going(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }
 
-/// What has owners, and none of them is there any more.
+/// Removes the objects whose owners have all been deleted.
 fn collect_garbage(api: &mut Api) {
     let uids: BTreeSet<&str> = api.objects.values().map(|object| text(&object["metadata"]["uid"])).collect();
     let is_orphan = |object: &Value| {
@@ -84,7 +84,7 @@ fn collect_garbage(api: &mut Api) {
     }
 }
 
-/// A volume goes when no pod uses it any more.
+/// Removes deleted PVCs that no pod uses.
 fn remove_volumes(api: &mut Api) {
     for claim in names(api, "persistentvolumeclaims", is_going) {
         if !api.claims_linger && api.get("pods", claim.trim_start_matches("data-")).is_none() {
@@ -93,7 +93,7 @@ fn remove_volumes(api: &mut Api) {
     }
 }
 
-/// Makes the pods and volumes of one StatefulSet.
+/// Reconciles the pods and PVCs of one StatefulSet.
 pub fn look_after(api: &mut Api, name: &str) {
     let Some(set) = api.get("statefulsets", name).cloned() else { return };
     let spec = &set["spec"];

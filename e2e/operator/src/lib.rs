@@ -1,7 +1,7 @@
-//! A Kubernetes in memory, as far as the operator looks: an API server, and the controllers of StatefulSets, Deployments, volumes and
-//! garbage. And cells that do what they are told.
+//! An in-memory Kubernetes with the parts that the operator uses: an API server, the controllers for StatefulSets,
+//! Deployments and volumes, and the garbage collector. It also provides fake cells.
 //!
-//! Who uses it runs the pods, and decides when time passes.
+//! The caller runs the pods and advances time.
 
 pub mod api;
 pub mod cells;

@@ -1,19 +1,19 @@
-//! What the operator hears by its watches.
+//! Delivers watch events to the operator.
 
 use operator_controller::cluster::{CLUSTER_LABEL, Memory};
 use serde_json::Value;
 
 use crate::api::Api;
 
-/// Tells all that has changed since the last time.
+/// Delivers all changes since the previous call.
 ///
 /// # Panics
-/// If an object's metadata are none.
+/// If an object has no valid metadata.
 pub fn tell(api: &mut Api, memory: &Memory) {
     for change in api.changes() {
         let Value::Object(mut object) = change.object else { continue };
         let metadata = object.remove("metadata").unwrap_or_default();
-        // A RangeMove is made by people, who give it no label.
+        // Administrators create RangeMoves without the cluster label.
         let named = object.get("spec").map_or(&Value::Null, |spec| &spec["cluster"]);
         let cluster = metadata["labels"][CLUSTER_LABEL].as_str().or(named.as_str()).map(str::to_owned);
         let metadata = serde_json::from_value(metadata).expect("every object has metadata");

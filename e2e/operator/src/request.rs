@@ -1,4 +1,4 @@
-//! Requests and answers as a client of the API server sends and takes them.
+//! Converts between HTTP messages and the in-memory API server's calls and responses.
 
 use http::{Request, Response};
 use http_body_util::BodyExt;
@@ -9,7 +9,7 @@ pub use tower::BoxError;
 
 use crate::api::{Answer, Call, Page, Selector};
 
-/// A client whose calls are answered here.
+/// Creates a Kubernetes client whose requests go to `handler`.
 pub fn client<F, A>(answer: F) -> Client
 where
     F: Fn(Call) -> A + Clone + Send + Sync + 'static,
@@ -22,10 +22,10 @@ where
     Client::new(tower::service_fn(serve), "chat")
 }
 
-/// Reads a request.
+/// Parses a request.
 ///
 /// # Panics
-/// If it is none about objects of a namespace.
+/// If it does not address a namespaced resource.
 pub async fn read<B: BodyExt>(request: Request<B>) -> Call
 where
     B::Error: std::fmt::Debug,
@@ -62,10 +62,10 @@ where
     }
 }
 
-/// What the client gets.
+/// Builds the HTTP response.
 ///
 /// # Panics
-/// Never: a code and JSON make an answer.
+/// If the status code is invalid.
 pub fn respond<B: From<Vec<u8>>>((code, body): Answer) -> Response<B> {
     let response = Response::builder().status(code).header("content-type", "application/json");
     response.body(B::from(body.to_string().into_bytes())).expect("a code and JSON make an answer")

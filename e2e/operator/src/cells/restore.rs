@@ -28,7 +28,7 @@ impl Cell {
         self.eras.last().map_or(Incarnation::FIRST, |era| era.incarnation())
     }
 
-    /// A restored cell serves nobody until it has entered its era.
+    /// A restored cell does not serve until it has entered its era.
     pub(super) fn awaits_enter(&self) -> bool {
         let restore = self.restore.as_ref();
         restore.is_some_and(|restore| self.eras.last() == Some(&restore.era) && restore.stage == RestoreStage::Fenced)

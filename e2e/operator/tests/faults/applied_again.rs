@@ -1,4 +1,4 @@
-//! A cluster that went with all it had is applied again, while something of its second cell is still there.
+//! A deleted cluster is applied again while objects of its second cell still exist.
 
 use e2e_operator::api::says;
 use serde_json::json;

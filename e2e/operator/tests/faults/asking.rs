@@ -1,4 +1,4 @@
-//! What people ask for beside the cluster's wish: several moves at once, a way back, a recovery.
+//! Requests outside the cluster's spec: concurrent moves, reverting a move, and recovery.
 
 use cell_types::{KeyRange, MovePhase, MoveStatus, Space};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::fault::{Fault, Mode};
 use crate::life::{Operator, in_its_time};
 
-/// c1 has the first keys, and nothing moves unless it is asked for.
+/// Creates two cells with manual balancing, of which c1 owns the first keys.
 async fn two_cells() -> Operator {
     let operator = Operator::settled(r#"{"cells":2}"#).await;
     operator.wish(r#"{"cells":2,"balance":"manual"}"#);
@@ -93,7 +93,7 @@ fn one_order_to_recover_does_not_stand_for_several() {
     });
 }
 
-/// The last write of the look that follows `ask` is held back, and arrives after `correct`.
+/// Delays the last write of the reconciliation that follows `request`, so that it arrives after `correct`.
 async fn corrected_meanwhile(ask: impl Fn(&Operator), correct: impl Fn(&Operator)) -> Operator {
     let looked = async |fault: Option<Fault>| {
         let mut operator = two_cells().await;

@@ -14,7 +14,7 @@ fn autoscaled() -> Value {
     spec(&json!({ "maxCells": 3, "scaleUpAfterS": 100, "scaleDownAfterS": 400 }))
 }
 
-/// Returns the number of cells.
+/// Lets the operator converge at this time and load. Returns the number of cells.
 async fn settle_at(operator: &mut Operator, second: i64, messages_per_s: u64) -> usize {
     NOW.set(Timestamp::from_second(second).unwrap());
     operator.server.way().kubernetes.cells.messages_per_s = Some(messages_per_s);

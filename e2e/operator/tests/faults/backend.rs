@@ -11,7 +11,7 @@ fn get(operator: &Operator, kind: &str, name: &str) -> Option<Value> {
     operator.server.way().kubernetes.api.get(kind, name).cloned()
 }
 
-/// For example `True NameInUse: ...`.
+/// Formats a condition, such as `True NameInUse: ...`.
 fn condition(operator: &Operator, kind: &str) -> String {
     let cluster = get(operator, "chatclusters", "demo").unwrap();
     let found = cluster["status"]["conditions"].as_array().unwrap().iter().find(|one| one["type"] == *kind).unwrap();

@@ -1,4 +1,4 @@
-//! Fences that a careless operator would not have: each is taken out of its requests, and somebody must notice.
+//! Planted operator bugs. Each removes a safeguard from the operator's requests, and a check must detect it.
 
 use e2e_operator::Call;
 use serde_json::Value;
@@ -7,27 +7,27 @@ use serde_json::Value;
 pub(crate) enum Bug {
     /// An object is deleted by its name alone.
     DeleteWithoutUid,
-    /// What the operator remembers is written over whatever is there.
+    /// The cluster-state ConfigMap is written without a resource version.
     RecordWithoutVersion,
-    /// Volumes go with their StatefulSet, although they are to stay.
+    /// Volumes are deleted with their StatefulSet, although they should be retained.
     VolumesGoWithSet,
-    /// The status is written from an old look.
+    /// The status is written from a stale observation.
     StatusWithoutVersion,
-    /// The founders of a cell are not written down.
+    /// A cell's initial members are not recorded.
     FoundersForgotten,
-    /// The number of the next cell is not written down.
+    /// The next cell number is not recorded.
     NextCellForgotten,
-    /// That a cell has ended is not written down.
+    /// A cell's decommissioning is not recorded.
     EndForgotten,
     /// A volume is deleted with its pod.
     VolumeGoesWithPod,
-    /// The keys are made anew at each look.
+    /// The keys are regenerated in every reconciliation.
     KeysMadeAnew,
-    /// The record goes with its `ChatCluster`, and the volumes stay.
+    /// The cluster-state ConfigMap is deleted with its `ChatCluster`, while the volumes remain.
     RecordGoesWithCluster,
-    /// Pods are restarted whoever else of their cell is away.
+    /// Pods are restarted even if other replicas of their cell are down.
     RestartPastBudget,
-    /// A replica of a cell that is to leave is deleted with its volume before the cell is empty.
+    /// A replica of a departing cell is deleted with its volume before the cell is drained.
     DeleteBeforeDrain,
 }
 
@@ -47,7 +47,7 @@ impl Bug {
         Self::DeleteBeforeDrain,
     ];
 
-    /// The request as the careless operator sends it, and what it sends besides.
+    /// Changes a request as the buggy operator would send it. Returns any additional requests.
     pub(crate) fn spoil(self, call: &mut Call) -> Vec<Call> {
         let is = |kind: &str| call.kind == kind && call.is_write();
         let without_version =

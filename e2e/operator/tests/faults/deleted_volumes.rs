@@ -13,7 +13,7 @@ pub(crate) fn volumes(operator: &Operator) -> BTreeSet<String> {
     claims.iter().map(|claim| text(&claim["metadata"]["uid"]).to_owned()).collect()
 }
 
-/// As `kubectl delete pvc --all` did a while ago. Returns their UIDs.
+/// Marks all PVCs as deleted a while ago, like `kubectl delete pvc --all`. Returns their UIDs.
 pub(crate) fn delete_all_volumes(operator: &Operator) -> BTreeSet<String> {
     let old = volumes(operator);
     let kubernetes = &mut operator.server.way().kubernetes;

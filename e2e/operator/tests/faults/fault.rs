@@ -1,4 +1,4 @@
-//! What can go wrong with one call to the API server, and the way that calls take here.
+//! The faults that can hit one API call, and the server that injects them.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -23,24 +23,24 @@ use crate::life::NOW;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// From here on the operator's clock is five minutes ahead, or behind.
+    /// From this call on, the operator's clock is five minutes ahead or behind.
     ClockSkew,
-    /// The process ends, and the call was never made.
+    /// The process crashes before the call takes effect.
     CrashBefore,
-    /// The process ends, and the call was made.
+    /// The process crashes after the call has taken effect.
     CrashAfter,
-    /// The call was made, and nobody hears the answer.
+    /// The call takes effect, but its response is lost.
     LostReply,
     ServerError,
     TooManyRequests,
     Conflict,
-    /// An answer from an earlier time.
+    /// A read returns an outdated response.
     Stale,
     /// The process was deposed, and its call arrives much later.
     Late,
-    /// The watches break off, and tell what happened later.
+    /// The watches disconnect, and deliver their events late.
     Deaf,
-    /// Just before, somebody who empties a node evicts another replica of the same cell.
+    /// Just before the call, a node drain evicts another replica of the same cell.
     Drain,
 }
 
@@ -59,7 +59,7 @@ impl Mode {
         Self::Late,
     ];
 
-    /// Some leave a read as it is, or a write.
+    /// Whether this fault has any effect on a read or a write.
     pub(crate) fn can_hit(self, is_write: bool) -> bool {
         match self {
             Self::Late | Self::Conflict => is_write,
@@ -69,10 +69,10 @@ impl Mode {
     }
 }
 
-/// Looks of the operator until broken watches are up again.
+/// The number of reconciliations until disconnected watches recover.
 const DEAF_FOR: usize = 12;
 
-/// At one call of a life, counted from 1.
+/// A fault at one call of a run, counted from 1.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fault {
     pub(crate) at: usize,
@@ -85,22 +85,22 @@ pub(crate) struct Way {
     pub(crate) fault: Option<Fault>,
     pub(crate) bug: Option<Bug>,
     pub(crate) calls: usize,
-    /// Which of the calls changed something.
+    /// The numbers of the calls that were writes.
     pub(crate) writes: Vec<usize>,
-    /// Which of them are other than a careful operator's.
+    /// The numbers of the calls that the planted bug changed.
     pub(crate) spoiled: Vec<usize>,
     /// The call that the fault hit.
     pub(crate) hit: Option<Asked>,
-    /// The process must not go on.
+    /// Whether the operator's process has crashed.
     pub(crate) has_crashed: bool,
     pub(crate) late: Option<Asked>,
-    /// Looks of the operator until its watches tell something again.
+    /// The remaining reconciliations until the watches deliver events again.
     pub(crate) deaf_for: usize,
-    /// First answers to each question.
+    /// The first response to each read.
     early: Vec<(String, Answer)>,
 }
 
-/// The API server as a client sees it; clones are the same one.
+/// The API server as a client sees it. Clones share its state.
 #[derive(Clone, Default)]
 pub(crate) struct Server(Arc<Mutex<Way>>);
 
@@ -109,7 +109,7 @@ impl Server {
         self.0.lock().unwrap()
     }
 
-    /// For an operator.
+    /// A Kubernetes client for an operator process.
     pub(crate) fn client(&self) -> Client {
         let server = self.clone();
         request::client(move |call| {
@@ -123,7 +123,7 @@ impl Server {
         })
     }
 
-    /// None if the pod with this address is not this replica's any more, or refuses the connection.
+    /// Calls a replica. Returns `None` if its pod has another address, or refuses the connection.
     fn reach<T>(&self, at: &Address, ask: impl FnOnce(&mut Cells, &Api) -> T) -> Option<T> {
         let kubernetes = &mut self.way().kubernetes;
         let name = format!("demo-{}", at.replica);
@@ -134,7 +134,7 @@ impl Server {
 }
 
 impl Way {
-    /// None: no answer ever comes.
+    /// Handles a call. Returns `None` if no response will ever arrive.
     fn take(&mut self, mut call: Asked) -> Option<Result<Answer, BoxError>> {
         self.calls += 1;
         if call.is_write() {

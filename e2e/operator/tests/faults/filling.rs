@@ -1,4 +1,4 @@
-//! Volumes fill up, and grow as far as they may.
+//! Volumes fill up, and are expanded up to their limit.
 
 use cell_types::Space;
 use e2e_operator::api::says;
@@ -8,7 +8,7 @@ use crate::fault::Server;
 use crate::life::{Operator, in_its_time};
 use crate::pairs::{Operation, destroy};
 
-/// What the claims ask for in the end, when replicas say that so many GiB of so many are used.
+/// Returns the final PVC sizes when the replicas report `used` of `size` GiB in use.
 async fn sizes_at(operator: &mut Operator, used: u64, size: u64) -> Vec<String> {
     operator.server.way().kubernetes.cells.space = Some(Space { used_bytes: used << 30, size_bytes: size << 30 });
     operator.settle().await.unwrap();

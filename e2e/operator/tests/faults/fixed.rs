@@ -1,16 +1,17 @@
-//! A wish for larger volumes where no volume can grow: a person has to decide, and everything else goes on.
+//! The spec requests larger volumes, but they cannot be expanded. An administrator must decide, and all other work
+//! continues.
 
 use e2e_operator::text;
 use serde_json::json;
 
 use crate::life::{Operator, in_its_time};
 
-/// Looks in which a cell begins and is filled.
+/// Enough reconciliations to bootstrap and fill a cell.
 const LOOKS: usize = 60;
 
 #[test]
 fn volumes_that_cannot_grow_hold_up_nothing_else() {
-    // What a real API server says, word for word.
+    // This is the exact message of a real API server.
     let why = "persistentvolumeclaims is forbidden: only dynamically provisioned pvc can be resized and the storageclass that \
                provisions the pvc must support resize";
     hold_up_nothing_else(why, "allowVolumeExpansion: true");

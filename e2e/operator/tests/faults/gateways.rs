@@ -1,4 +1,4 @@
-//! Gateways come, change and go with the spec, and the client Service always has a ready pod.
+//! Gateways are created, updated and removed with the spec, and the client Service always has a ready pod.
 
 use cell_types::Level;
 use e2e_operator::api::{is_settled, says};

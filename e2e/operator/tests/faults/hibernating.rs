@@ -10,7 +10,7 @@ use crate::life::{Operator, in_its_time};
 const AWAKE: &str = r#"{"cells":2,"backup":{"store":"cells"}}"#;
 const ASLEEP: &str = r#"{"cells":2,"backup":{"store":"cells"},"hibernate":true}"#;
 
-/// Reconciliations within which the pods are gone.
+/// Enough reconciliations to remove all pods.
 const LOOKS: usize = 20;
 
 fn pods(operator: &Operator) -> usize {

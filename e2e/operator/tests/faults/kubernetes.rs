@@ -1,4 +1,4 @@
-//! The world of these tests: Kubernetes, its nodes, and the cells on them.
+//! The fixture of these tests: Kubernetes, its nodes, and the cells on them.
 
 use e2e_operator::{Api, Cells, controllers};
 
@@ -13,10 +13,10 @@ pub(crate) struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// A moment passes: each controller looks once.
+    /// Advances time by one tick, in which each controller runs once.
     pub(crate) fn pass_time(&mut self) {
         controllers::end_pods(&mut self.api);
-        // New ones take until the next moment.
+        // Pods that are created in this tick start in the next one.
         controllers::start_pods(&mut self.api, || {
             self.addresses += 1;
             format!("10.0.{}.{}", self.addresses / 250, self.addresses % 250)

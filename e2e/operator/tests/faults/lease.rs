@@ -1,4 +1,4 @@
-//! One process acts at a time, and the next one soon after its death.
+//! Leader election: only one process acts at a time, and a successor takes over soon after it dies.
 
 use std::time::Duration;
 
@@ -10,16 +10,16 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::fault::Server;
 use crate::life::in_its_time;
 
-/// To the API server: so that two can read before either writes.
+/// The latency to the API server, so that two candidates can read before either writes.
 const WAY: Duration = Duration::from_millis(10);
 
-/// Of five seconds, the rest is for its first look at the clusters.
+/// The rest of the five seconds is left for the first reconciliation of the clusters.
 const TAKEOVER_MAX: Duration = Duration::from_millis(4_500);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Writes {
     CompareAndSwap,
-    /// A planted bug: over whatever is there, as a merge patch does.
+    /// A planted bug: writes ignore the resource version, like a merge patch.
     Blindly,
 }
 

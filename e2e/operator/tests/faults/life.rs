@@ -1,4 +1,4 @@
-//! A `ChatCluster`'s life: what people wish, step by step, and the operator that follows, whatever happens to it.
+//! A `ChatCluster`'s lifecycle: a sequence of changes, and the operator that reconciles them under faults.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -16,19 +16,19 @@ use crate::bug::Bug;
 use crate::fault::{Fault, Mode, Server};
 
 thread_local! {
-    /// What operators take for the time, which stands still.
+    /// The operator's clock, which only advances when a test sets it.
     pub(crate) static NOW: Cell<Timestamp> = const { Cell::new(Timestamp::UNIX_EPOCH) };
-    /// How many secrets were made. They also name events.
+    /// The number of generated secrets. They are also used to name events.
     static SECRETS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// What is wished next.
+/// The next change to the cluster.
 pub(crate) enum Step {
     Spec(&'static str),
-    /// And changed again before the operator is done.
+    /// A spec that is replaced before the operator has converged.
     HalfWay(&'static str),
     DeleteAndApply,
-    /// The state of a `RangeMove`, and the phase in which it is to end.
+    /// The state of a `RangeMove`, and its expected final phase.
     Move(&'static str, &'static str),
     /// c1 loses all volumes, and is restored from the backup.
     Restore,
@@ -52,30 +52,30 @@ pub(crate) const STEPS: [Step; 11] = [
     Step::Spec(r#"{"cells":1}"#),
 ];
 
-/// Looks until the operator must be done.
+/// The number of reconciliations within which the operator must converge.
 const LOOKS_MAX: usize = 400;
 
-/// Looks at a wish that changes half-way.
+/// The number of reconciliations before a spec is replaced half-way.
 const HALF_WAY: usize = 12;
 
-/// Looks in which a calm operator writes nothing.
+/// The operator has converged after this many reconciliations without a write.
 const CALM: usize = 3;
 
-/// How it went.
+/// The result of running a sequence of steps.
 pub(crate) struct Life {
     pub(crate) calls: usize,
-    /// Which of the calls changed something.
+    /// The numbers of the calls that were writes.
     pub(crate) writes: Vec<usize>,
-    /// Which of them the bug made other than they should be.
+    /// The numbers of the calls that the planted bug changed.
     pub(crate) spoiled: Vec<usize>,
-    /// What the fault hit.
+    /// The call that the fault hit.
     pub(crate) hit: String,
     pub(crate) broken: Vec<String>,
-    /// Every reason that the `ChatCluster`'s conditions ever gave.
+    /// Every reason that ever appeared in the `ChatCluster`'s conditions.
     pub(crate) reasons: BTreeSet<String>,
 }
 
-/// Runs an operator whose clock goes on whenever it waits.
+/// Runs a future with paused time, which advances whenever the future waits.
 pub(crate) fn in_its_time<T>(life: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     NOW.set(Timestamp::UNIX_EPOCH);
@@ -89,7 +89,7 @@ impl Life {
         Self::through(&server, &STEPS)
     }
 
-    /// A part of it, with a new process of the operator.
+    /// Runs some of the steps with a new operator process.
     pub(crate) fn through(server: &Server, steps: &[Step]) -> Self {
         in_its_time(async {
             let mut operator = Operator::start(server);
@@ -114,7 +114,7 @@ pub(crate) struct Operator {
     pub(crate) server: Server,
     context: Arc<Context>,
     processes: i64,
-    /// That were ever given.
+    /// All condition reasons observed so far.
     reasons: BTreeSet<String>,
 }
 
@@ -140,7 +140,7 @@ impl Operator {
         Self { server: server.clone(), context: context(server, 1), processes: 1, reasons: BTreeSet::new() }
     }
 
-    /// With a cluster that is as `spec` wishes.
+    /// Starts an operator, and lets it converge to `spec`.
     pub(crate) async fn settled(spec: &str) -> Self {
         let mut operator = Self::start(&Server::default());
         operator.wish(spec);
@@ -148,7 +148,7 @@ impl Operator {
         operator
     }
 
-    /// Another process takes over.
+    /// Replaces the operator's process.
     pub(crate) fn restart(&mut self) {
         self.processes += 1;
         self.context = context(&self.server, self.processes);
@@ -180,7 +180,7 @@ impl Operator {
         if let Some(what) = self.arrive_late() {
             return Err(format!("a call of a deposed process destroyed {what}"));
         }
-        // No news follow an old answer, so the operator believes it for as long as it remembers anything.
+        // No watch event follows a stale response, so the operator trusts it until its cache expires.
         if self.server.way().fault.is_some_and(|fault| fault.mode == Mode::Stale) {
             NOW.set(NOW.get() + KNOWN_FOR);
         }
@@ -197,7 +197,7 @@ impl Operator {
         self.check().await
     }
 
-    /// Makes a `RangeMove` of the first keys, unless there is one of this name.
+    /// Creates a `RangeMove` for the first keys, unless one with this name exists.
     pub(crate) fn ask_for_move(&self, name: &str, to: &str) {
         let api = &mut self.server.way().kubernetes.api;
         if api.get("rangemoves", name).is_none() {
@@ -213,7 +213,8 @@ impl Operator {
         api.change("rangemoves", "wanted", |wanted| wanted["spec"]["state"] = json!(state));
     }
 
-    /// What a deposed process asked for long ago arrives now. Returns a pod, a volume or a set that ends by it, or a record that it replaces.
+    /// Delivers the delayed call of a deposed process. Returns a description if it deletes a pod, PVC or StatefulSet,
+    /// or overwrites the cluster state.
     fn arrive_late(&self) -> Option<String> {
         let mut way = self.server.way();
         let late = way.late.take()?;
@@ -246,7 +247,7 @@ impl Operator {
         api.change("chatclusters", "demo", |cluster| cluster["spec"] = spec);
     }
 
-    /// One look of the operator, then a moment passes.
+    /// Runs one reconciliation, and then advances time by one tick.
     pub(crate) async fn look(&mut self) {
         let seen = {
             let way = &mut *self.server.way();
@@ -256,10 +257,10 @@ impl Operator {
             way.deaf_for = way.deaf_for.saturating_sub(1);
             way.kubernetes.api.get("chatclusters", "demo").cloned()
         };
-        // One that has just been deleted is still looked at once.
+        // A cluster that was just deleted is still reconciled once.
         let gone = || json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "metadata": { "name": "demo", "namespace": "chat" }, "spec": {} });
         let seen: Guarded = serde_json::from_value(seen.unwrap_or_else(gone)).unwrap();
-        // What fails is tried again.
+        // The next reconciliation retries whatever fails.
         let looked = Box::pin(reconcile(Arc::new(seen), self.context.clone()));
         drop(timeout(Duration::from_secs(60), looked).await);
         if std::mem::take(&mut self.server.way().has_crashed) {
@@ -282,7 +283,7 @@ impl Operator {
         let mut calm = 0;
         for _ in 0..LOOKS_MAX {
             let before = self.server.way().writes.len();
-            // One that hears nothing is calm whatever there is to do.
+            // An operator without watch events is quiet even if there is work to do.
             let hears = self.server.way().deaf_for == 0;
             Box::pin(self.look()).await;
             calm = if hears && self.server.way().writes.len() == before && self.is_ready() { calm + 1 } else { 0 };
@@ -317,7 +318,7 @@ impl Operator {
         let spec = &api.get("chatclusters", "demo").unwrap()["spec"];
         let size = spec["storage"]["size"].as_str().unwrap_or("10Gi");
         let asked = |claim: &Value| text(&claim["spec"]["resources"]["requests"]["storage"]).to_owned();
-        // What has grown once stays so.
+        // A volume never shrinks, so it may be larger than the spec.
         if let Some(small) = api.all("persistentvolumeclaims").iter().map(asked).find(|asked| asked.as_str() < size) {
             return Err(format!("a volume has {small}, and {size} are wished"));
         }

@@ -1,4 +1,4 @@
-//! Nodes that go for good, and replicas that must share one or may not.
+//! Permanently lost nodes, and replicas that share a node or must not.
 
 use e2e_operator::api::says;
 use e2e_operator::text;
@@ -7,7 +7,7 @@ use crate::fault::{Fault, Mode, Server};
 use crate::life::{Operator, in_its_time};
 use crate::pairs::{Operation, destroy};
 
-/// Looks in which a lost replica is given up, and its successor asks for a node.
+/// Enough reconciliations to replace a lost replica and try to schedule its successor.
 const LOOKS: usize = 20;
 
 #[test]
@@ -54,7 +54,7 @@ fn a_cell_that_would_stop_with_one_node_is_told_of_and_ready() {
     });
 }
 
-/// A new pod on the old claim would wait for the lost node for ever, and not count as lost.
+/// A new pod on the old PVC would wait for the lost node forever, and not count as lost.
 #[test]
 fn a_lost_replica_gets_a_new_volume_whichever_write_fails() {
     let replace = |fault: Option<usize>| {

@@ -1,6 +1,9 @@
-//! The real reconciler against an API server, controllers and cells in this process, with a fault at every single call:
-//! whatever happens, it comes to what is wished, gives no key to two cells, deletes no volume that is needed, and is quiet afterwards.
-//! These are thousands of looks, so they are compiled as the simulated world is: `cargo sim-test --package e2e-operator`.
+//! Runs the real reconciler against an in-process API server, controllers and cells, with a fault at each call. The
+//! operator must always converge to the spec, never give a key to two cells, never delete a needed volume, and stop
+//! writing afterwards.
+//!
+//! The tests run thousands of reconciliations, so they use the simulator's build:
+//! `cargo sim-test --package e2e-operator`.
 #![cfg(simulation)]
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
@@ -35,26 +38,26 @@ use bug::Bug;
 use fault::{Fault, Mode};
 use life::{Life, STEPS};
 
-/// Every so many reads one is hit, and every so many writes, in every way; `FAULTS_EVERY=1` hits them all.
+/// Each fault mode hits one in this many reads, and one in this many writes. `FAULTS_EVERY=1` hits all of them.
 const EVERY: (usize, usize) = (397, 19);
 
 fn every() -> Option<usize> {
     std::env::var("FAULTS_EVERY").ok()?.parse().ok()
 }
 
-/// What went wrong in lives with one fault each.
+/// Runs the lifecycle once per fault, and yields the first violation of each run.
 fn lives(bug: Option<Bug>) -> impl Iterator<Item = Option<String>> {
     let Life { calls, writes, spoiled, .. } = Life::live(bug, None);
     let (reads_every, writes_every) = every().map_or(EVERY, |every| (every, every));
-    // Each way begins elsewhere, so that together they hit more different calls.
+    // Each mode starts at a different offset, so that together they hit more calls.
     let places = move |(number, mode): (usize, Mode)| {
         let reads = (1 + number * 11 % reads_every..=calls).step_by(reads_every).filter(|at| !writes.contains(at));
         let writes = writes.iter().copied().skip(number % writes_every).step_by(writes_every);
-        // A bug is looked for where it is.
+        // With a planted bug, faults only hit the calls that the bug changed.
         let places: Vec<usize> = if bug.is_some() { spoiled.clone() } else { reads.chain(writes).collect() };
         places.into_iter().map(move |at| Fault { at, mode })
     };
-    // A call that comes late does the worst.
+    // The order is reversed, because a late call is the most harmful fault.
     Mode::ALL.into_iter().rev().enumerate().flat_map(places).map(move |fault| {
         let life = Life::live(bug, Some(fault));
         life.broken.first().map(|what| format!("{fault:?}, {}: {what}", life.hit))
@@ -88,7 +91,8 @@ fn any_two_operations_go_together() {
     assert!(broken.is_empty(), "{} of {count} pairs broken: {:#?}", broken.len(), &broken[..broken.len().min(5)]);
 }
 
-/// A drain at the moment of a restart: the second replica stays until the first one is back, and people are told.
+/// If a drain coincides with a restart, the second replica keeps running until the first is back, and the status
+/// reports the wait.
 #[test]
 fn a_restart_waits_while_a_drain_has_another_replica_of_the_cell() {
     let restarts = Life::live(Some(Bug::RestartPastBudget), None).spoiled;
@@ -100,7 +104,7 @@ fn a_restart_waits_while_a_drain_has_another_replica_of_the_cell() {
     assert!(life.reasons.contains("WaitsForBudget"), "{:?}", life.reasons);
 }
 
-/// What a check is worth that never failed.
+/// Proves that the checks can fail.
 #[test]
 fn every_planted_bug_is_found() {
     let mut unnoticed = Vec::new();

@@ -1,4 +1,4 @@
-//! What people and other programs do to a cluster's objects, and wishes that the nodes cannot meet.
+//! Changes to a cluster's objects by administrators and other programs, and specs that the nodes cannot satisfy.
 
 use e2e_operator::api::says;
 use e2e_operator::controllers::{is_going, names};
@@ -27,7 +27,7 @@ fn a_record_that_is_deleted_is_written_anew_and_no_name_is_used_twice() {
         operator.wish(r#"{"cells":1}"#);
         operator.settle().await.unwrap();
         operator.server.way().kubernetes.api.remove("configmaps", "demo-cells");
-        // No news tell of it.
+        // No watch event reports this deletion.
         operator.restart();
         operator.wish(r#"{"cells":2}"#);
         assert_settles_unharmed(&mut operator).await;
@@ -143,7 +143,7 @@ fn whatever_a_quota_refuses_the_cluster_says_so_and_is_not_ready() {
     }
 }
 
-/// From a backup, or by the late write of a deposed process.
+/// Such objects can return from a backup, or through the late write of a deposed process.
 #[test]
 fn objects_of_a_forgotten_cell_that_come_back_take_no_other_cells_place() {
     for (kind, name) in [("statefulsets", "demo-c1"), ("persistentvolumeclaims", "data-demo-c1-0")] {

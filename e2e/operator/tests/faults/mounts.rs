@@ -14,7 +14,7 @@ use crate::life::NOW;
 
 #[derive(Clone, Default)]
 pub(crate) struct Mounts {
-    /// By pod name. A pod with [`LEVEL_1_IMAGE`] loads nothing.
+    /// The mounts, by pod name. A pod with [`LEVEL_1_IMAGE`] loads nothing.
     pods: BTreeMap<String, Mount>,
     /// Pods whose kubelet refreshes nothing for now.
     pub(crate) frozen: BTreeSet<String>,
@@ -47,7 +47,7 @@ impl Mounts {
         is_split.then(|| "two replicas cannot connect with their TLS files".to_owned())
     }
 
-    /// What a replica reports.
+    /// The loaded keys that a replica reports.
     pub(crate) fn loaded(&self, pod: &str) -> Option<LoadedKeys> {
         let files = self.pods.get(pod)?.files.0.iter().map(|(name, bytes)| ((*name).to_owned(), fingerprint(bytes)));
         Some(LoadedKeys { files: files.collect(), ..LoadedKeys::default() })

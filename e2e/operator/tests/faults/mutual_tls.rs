@@ -1,4 +1,4 @@
-//! Mutual TLS over a cluster's life. `mounts.rs` checks at every moment that all replicas can connect.
+//! Mutual TLS over a cluster's lifetime. `mounts.rs` checks at every moment that all replicas can connect.
 
 use cell_admin::tls::Mode as TlsMode;
 use e2e_operator::cells::LEVEL_1_IMAGE;

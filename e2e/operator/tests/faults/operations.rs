@@ -1,4 +1,5 @@
-//! Each operation by itself, from a copy of the world as it was before: so there is time for a fault at every one of its calls.
+//! Runs each operation separately from a copy of the preceding state, which is fast enough to inject a fault at each of
+//! its calls.
 
 use std::num::NonZeroUsize;
 use std::thread;
@@ -7,7 +8,7 @@ use crate::fault::{Fault, Mode, Server, Way};
 use crate::life::{Life, STEPS, Step};
 use crate::restoring;
 
-/// One of so many faults is tried; `FAULTS_EVERY=1` tries all, in 13 minutes on two slow cores.
+/// One in this many faults is tried. `FAULTS_EVERY=1` tries all of them, which takes 13 minutes on two slow cores.
 const EVERY: usize = 101;
 
 #[test]
@@ -45,7 +46,7 @@ fn with_faults(operations: &[Step]) {
     assert!(broken.is_empty(), "{} broken: {:#?}", broken.len(), &broken[..broken.len().min(5)]);
 }
 
-/// `FAULTS=Stale,Late` tries only these.
+/// The fault modes to try. `FAULTS=Stale,Late` selects only those two.
 fn wanted_modes() -> Vec<Mode> {
     let Ok(names) = std::env::var("FAULTS") else { return Mode::ALL.to_vec() };
     let named = |name: &str| Mode::ALL.into_iter().find(|mode| format!("{mode:?}") == name);
@@ -55,7 +56,7 @@ fn wanted_modes() -> Vec<Mode> {
         .collect()
 }
 
-/// Its calls are counted anew.
+/// Copies a server's state, and resets its call count.
 fn copy(way: &Way, fault: Option<Fault>) -> Server {
     let (server, mut way) = (Server::default(), way.clone());
     (way.calls, way.writes, way.fault) = (0, Vec::new(), fault);

@@ -1,4 +1,4 @@
-//! Two things at once: each operation, and at several moments of it each other one.
+//! Runs all pairs of operations, with the second starting at several moments during the first.
 
 use e2e_operator::text;
 use serde_json::json;
@@ -6,17 +6,17 @@ use serde_json::json;
 use crate::fault::Server;
 use crate::life::{Operator, in_its_time};
 
-/// What people, machines and time do to a cluster of two cells.
+/// An operation on a cluster of two cells, or a failure in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
     ScaleOut,
     ScaleIn,
-    /// Out, and back before the new cell is done.
+    /// Scales out, and back in before the new cell is ready.
     Reverse,
     Upgrade,
-    /// A node is emptied as far as the disruption budget lets it.
+    /// A node is drained as far as the disruption budget allows.
     Drain,
-    /// A node goes for good, and with it a replica and its volume.
+    /// A node is lost permanently, with its replica and volume.
     NodeLoss,
     VolumeLoss,
     OperatorRestart,
@@ -35,13 +35,13 @@ const ALL: [Operation; 9] = [
     Operation::Move,
 ];
 
-/// Looks of the operator between the first and the second.
+/// The numbers of reconciliations between the two operations.
 const MOMENTS: [usize; 4] = [0, 2, 5, 11];
 
-/// The replica that disasters hit.
+/// The replica that disruptions target.
 const VICTIM: &str = "demo-c0-1";
 
-/// How many pairs there were, and what went wrong. Each has one moment, or all of them.
+/// Runs each pair at one moment or at all of them. Returns the number of runs, and the failures.
 pub(crate) fn live_all(every_moment: bool) -> (usize, Vec<String>) {
     let pairs = ALL.into_iter().flat_map(|one| ALL.map(|other| (one, other))).enumerate();
     let moments = |place: usize| if every_moment { &MOMENTS[..] } else { &MOMENTS[place % MOMENTS.len()..][..1] };
@@ -103,7 +103,8 @@ fn change(operator: &Operator, field: &str, value: serde_json::Value) {
     api.change("chatclusters", "demo", |cluster| cluster["spec"][field] = value);
 }
 
-/// Until every replica of the victim's cell is there: a disruption budget asks for it, and two disasters at once are too many.
+/// Waits until every replica of the victim's cell is running. A disruption budget requires that, and a cell cannot
+/// survive two losses at once.
 async fn until_whole(operator: &mut Operator) {
     loop {
         let is_whole = {
@@ -120,7 +121,7 @@ async fn until_whole(operator: &mut Operator) {
     }
 }
 
-/// A disaster is nobody's fault, and what was lost is never needed again.
+/// Destroys the victim's node or volume, and records that the operator did not cause the loss.
 pub(crate) fn destroy(operator: &Operator, operation: Operation) {
     let claim = format!("data-{VICTIM}");
     {
@@ -132,7 +133,7 @@ pub(crate) fn destroy(operator: &Operator, operation: Operation) {
         end(operator, "persistentvolumeclaims", &claim, "2026-01-01T00:00:00Z");
         return end(operator, "pods", VICTIM, "2026-01-01T00:00:00Z");
     }
-    // Long ago, and its node does not say that it has ended.
+    // The pod was deleted long ago, and its node never confirms the termination.
     end(operator, "pods", VICTIM, "1969-01-01T00:00:00Z");
     let api = &mut operator.server.way().kubernetes.api;
     api.change("pods", VICTIM, |pod| pod["status"] = json!({ "unheard": true }));

@@ -1,4 +1,4 @@
-//! What a `ChatCluster` says of its pods and their volumes.
+//! How a `ChatCluster` configures and manages its pods and their volumes.
 
 use e2e_operator::controllers::names;
 use serde_json::json;
@@ -40,7 +40,8 @@ fn retained_volumes_of_a_cell_that_has_ended_stay_and_are_never_used_again() {
     });
 }
 
-/// From three replicas to five, restarts do not ask the disruption budget. The one that is missing anyway may be restarted.
+/// When scaling from three replicas to five, restarts bypass the disruption budget. Only the replica that is already
+/// unavailable may be restarted.
 #[test]
 fn none_is_restarted_while_another_one_has_not_caught_up() {
     in_its_time(async {
@@ -67,7 +68,7 @@ fn none_is_restarted_while_another_one_has_not_caught_up() {
     });
 }
 
-/// For one look the new cell is not wanted: its claims are deleted, and its pods still answer.
+/// The new cell is removed from the spec for one reconciliation, so its PVCs are deleted while its pods still respond.
 #[test]
 fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
     for looks in 1..10 {
@@ -83,7 +84,7 @@ fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
     }
 }
 
-/// Kubernetes removes a claim some time after its pod. Nothing can read it meanwhile, so nobody is started to ask it.
+/// Kubernetes removes a PVC some time after its pod. Nothing can read it meanwhile, so no pod is started to inspect it.
 #[test]
 fn a_cell_that_was_taken_back_is_not_started_again_for_its_deleted_claims() {
     for looks in 1..5 {
@@ -119,7 +120,7 @@ fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
     });
 }
 
-/// Where nodes have no zone, nothing else keeps them apart.
+/// On nodes without zones, nothing else keeps the replicas apart.
 #[test]
 fn replicas_avoid_the_nodes_of_their_own_cell_only() {
     in_its_time(async {
@@ -134,7 +135,7 @@ fn replicas_avoid_the_nodes_of_their_own_cell_only() {
     });
 }
 
-/// A kubelet tells of a probe some time after the process has begun to answer.
+/// A kubelet reports a probe some time after the process has begun to respond.
 #[test]
 fn replicas_that_answer_are_not_taken_for_hanging() {
     in_its_time(async {

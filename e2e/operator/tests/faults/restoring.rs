@@ -27,7 +27,7 @@ impl Operator {
         self.object("chatclusters", "demo")["status"].take()
     }
 
-    /// The reason and the message.
+    /// The reason and the message of a condition.
     fn condition(&self, kind: &str) -> [String; 2] {
         let status = self.cluster_status();
         let condition = status["conditions"].as_array().into_iter().flatten().find(|one| one["type"] == kind);
@@ -127,7 +127,7 @@ impl Operator {
         self.server.way().kubernetes.api.put("secrets", "store", secret);
     }
 
-    /// Changes when a pod is replaced.
+    /// The UIDs of the pods with this prefix. A UID changes when its pod is replaced.
     fn pod_uids(&self, prefix: &str) -> Vec<Value> {
         let way = self.server.way();
         way.kubernetes.api.named("pods", prefix).map(|(_, pod)| pod["metadata"]["uid"].clone()).collect()

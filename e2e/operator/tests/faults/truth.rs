@@ -21,7 +21,7 @@ fn condition(operator: &Operator, kind: &str) -> Value {
     status(operator)["conditions"].as_array().unwrap().iter().find(|one| one["type"] == *kind).unwrap().clone()
 }
 
-/// For example `True PodRefused`.
+/// The status and reason of a condition, such as `True PodRefused`.
 fn state(operator: &Operator, kind: &str) -> String {
     let condition = condition(operator, kind);
     format!("{} {}", text(&condition["status"]), text(&condition["reason"]))

@@ -1,11 +1,11 @@
-//! Restarts that can wait do so until a window opens.
+//! Restarts that are not urgent wait for a maintenance window.
 
 use e2e_operator::text;
 use k8s_openapi::jiff::Timestamp;
 
 use crate::life::{NOW, Operator, in_its_time};
 
-/// Looks in which every pod would have been renewed.
+/// Enough reconciliations to update every pod.
 const LOOKS: usize = 40;
 
 #[test]
