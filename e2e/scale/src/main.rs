@@ -1,7 +1,8 @@
-//! The real operator before many `ChatCluster`s, or before one of many cells: what it needs, how fast it is, how much it asks for.
+//! Measures the real operator's resource use, latency and API traffic with many `ChatCluster`s, or with one cluster of
+//! many cells.
 //!
-//! The API server and its controllers are in this process, and so is what answers for all cells (`e2e/operator`). Everything runs
-//! on this machine's loopback.
+//! The API server, its controllers and the fake cells (`e2e/operator`) run in this process. All traffic uses the
+//! loopback interface.
 
 mod process;
 mod replicas;
@@ -42,19 +43,19 @@ struct Cli {
     operator: Option<PathBuf>,
 }
 
-/// Between two looks of the controllers, nodes and cells.
+/// The interval between ticks of the controllers, nodes and cells.
 const PACE: Duration = Duration::from_millis(250);
 
-/// Changes whose way to the operator is measured.
+/// The number of spec changes whose latency is measured.
 const CHANGES: u32 = 200;
 
-/// A look at ten thousand cells takes half a minute where everything runs on two cores.
+/// Reconciling ten thousand cells takes half a minute when everything runs on two cores.
 const LOOKED_AT_WITHIN: Duration = Duration::from_secs(180);
 
-/// Fewer are enough when each takes long.
+/// The time limit for those changes. Fewer samples suffice when each takes long.
 const CHANGES_WITHIN: Duration = Duration::from_secs(30);
 
-// More than there are processors: one that serializes a long list keeps others waiting.
+// There are more threads than cores, because a thread that serializes a long list would block the others.
 #[tokio::main(worker_threads = 8)]
 async fn main() -> Result<()> {
     let cli = Cli::parse();
@@ -62,14 +63,14 @@ async fn main() -> Result<()> {
     let replicas = Replicas::new(server.clone());
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
-    // Each in a task of its own, so that all cores have something to do.
+    // Each runs in its own task, so that all cores are used.
     let serving = tokio::spawn(server::serve(listener, server.clone()));
     let answering = tokio::spawn(replicas.clone().serve());
     let time = tokio::spawn(async move {
         loop {
             let began = Instant::now();
             replicas.pass_time().await;
-            // With thousands of cells this takes a while, and the operator is to come to its turn.
+            // With thousands of cells a tick takes a while, so this leaves time for the operator.
             sleep(PACE.max(3 * began.elapsed())).await;
         }
     });
@@ -108,7 +109,7 @@ async fn measure(cli: &Cli, server: &Server, port: u16) -> Result<()> {
         sizes.max().unwrap_or_default()
     });
     println!("the largest object is {largest}: {} KiB", size / 1024);
-    // What was begun meanwhile ends.
+    // Waits for the remaining work to finish.
     sleep(Duration::from_secs(15)).await;
 
     let (calls, busy) = (server.calls(), operator.busy()?);
@@ -132,7 +133,7 @@ fn name(number: u32) -> String {
     format!("chat{number}")
 }
 
-/// Calls to the API server in a time, the most frequent first.
+/// Prints the rates of API calls in a period, with the most frequent first.
 fn tell(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>, seconds: u64) {
     let mut new: Vec<(u64, &String)> =
         after.iter().map(|(what, count)| (count - before.get(what).copied().unwrap_or_default(), what)).collect();
@@ -144,7 +145,7 @@ fn tell(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>, seconds: 
     }
 }
 
-/// Changes a wish; returns after what time the operator begins to look after it.
+/// Changes a cluster's spec. Returns the time until the operator begins to reconcile it.
 async fn change_one(server: &Server, cluster: &str, change: u32) -> Result<Duration> {
     let changed = Instant::now();
     server.with(|api| {

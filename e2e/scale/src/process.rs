@@ -1,4 +1,4 @@
-//! The operator's process, and what it costs.
+//! The operator's process and its resource use.
 
 use std::path::Path;
 use std::process::{Child, Command};
@@ -10,14 +10,14 @@ use e2e_load::measure::process::peak_rss_kib;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-/// Ends with its owner.
+/// The operator's process, which is terminated on drop.
 pub(crate) struct Operator {
     child: Child,
     _folder: TempDir,
 }
 
 impl Operator {
-    /// Starts it with an API server on this port of this machine.
+    /// Starts the operator against an API server on this local port.
     pub(crate) fn start(binary: &Path, port: u16) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let config = folder.path().join("kubeconfig");
@@ -30,7 +30,7 @@ impl Operator {
         )?;
         let child = Command::new(binary)
             .env("KUBECONFIG", &config)
-            // As the chart has it.
+            // This matches the Helm chart.
             .env("MALLOC_ARENA_MAX", "1")
             .args(["--watch-namespace", "chat", "--cell-image", "cell", "--metrics", "127.0.0.1:0", "--log", "warn"])
             .spawn()
@@ -38,13 +38,13 @@ impl Operator {
         Ok(Self { child, _folder: folder })
     }
 
-    /// Memory that it uses now, and the most that it has used, in MiB.
+    /// The current and peak resident memory, in MiB.
     pub(crate) fn memory(&self) -> Result<(u64, u64)> {
         let pid = self.child.id();
         Ok((ProcessSample::take(pid)?.rss_kib / 1024, peak_rss_kib(pid)? / 1024))
     }
 
-    /// Processor time since its start.
+    /// The CPU time since its start.
     pub(crate) fn busy(&self) -> Result<Duration> {
         Ok(Duration::from_millis(ProcessSample::take(self.child.id())?.cpu_ms))
     }

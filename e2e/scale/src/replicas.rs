@@ -1,4 +1,4 @@
-//! One process that answers for all replicas. Each pod has an address of its own in 127.0.0.0/8.
+//! Serves the admin ports of all replicas from one process. Each pod has its own address in 127.0.0.0/8.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -23,16 +23,16 @@ use tokio::time::sleep;
 
 use crate::server::Server;
 
-/// Where the operator reaches replicas.
+/// The admin port of every replica.
 const PORT: u16 = 7001;
 
-/// StatefulSets that are looked after in one moment: meanwhile the API server answers nobody.
+/// The number of StatefulSets that are reconciled under one lock, during which the API server is blocked.
 const SETS_AT_ONCE: usize = 100;
 
-/// The operator asks hundreds in one moment, and here they have one ear.
+/// The operator dials hundreds of replicas at once, and they all share one listener.
 const BACKLOG: u32 = 4_096;
 
-/// The cells of all clusters, and where each pod is.
+/// The cells of all clusters, and the address of each pod.
 #[derive(Clone)]
 pub(crate) struct Replicas {
     server: Arc<Server>,
@@ -53,7 +53,7 @@ struct Pod {
 }
 
 impl Pod {
-    /// With its address. None if it has none.
+    /// Returns the pod with its address, or `None` if it has no address.
     fn of(name: &str, pod: &Value) -> Option<(IpAddr, Self)> {
         let cluster = text(&pod["metadata"]["labels"]["chatcells.dev/cluster"]);
         let replica = name.strip_prefix(cluster)?.strip_prefix('-')?.parse().ok()?;
@@ -61,7 +61,7 @@ impl Pod {
     }
 }
 
-/// Of the pod that was started as this one.
+/// The address of the nth started pod.
 fn address(number: u32) -> IpAddr {
     let [_, high, middle, low] = (256 + number).to_be_bytes();
     [127, high + 1, middle, low].into()
@@ -76,9 +76,9 @@ impl Replicas {
         self.inner.lock().expect("no panic happens under this lock")
     }
 
-    /// A moment passes for nodes, controllers and cells.
+    /// Advances the nodes, controllers and cells by one tick.
     pub(crate) async fn pass_time(&self) {
-        // One after the other: with thousands of cells each takes a while, and others ask for something.
+        // Each step locks separately, because it takes a while with thousands of cells, and requests are waiting.
         self.server.with(controllers::end_pods);
         {
             let inner = &mut *self.inner();
@@ -109,7 +109,7 @@ impl Replicas {
         self.server.with(|api| inner.clusters.values_mut().for_each(|cells| cells.pass_time(api)));
     }
 
-    /// Answers until the process ends.
+    /// Serves until the process exits.
     pub(crate) async fn serve(self) -> Result<()> {
         let socket = TcpSocket::new_v4()?;
         socket.set_reuseaddr(true)?;
@@ -118,7 +118,7 @@ impl Replicas {
         loop {
             let (connection, peer) = listener.accept().await?;
             if peer.ip().is_loopback() {
-                // Whoever asks for a pod that is gone gets no answer.
+                // A connection to a deleted pod gets no response.
                 tokio::spawn(self.clone().answer(connection));
             }
         }
@@ -132,7 +132,7 @@ impl Replicas {
         router.serve_with_incoming(stream::iter([Ok::<_, std::io::Error>(connection)])).await.ok()
     }
 
-    /// The pod that has this address, and the token that its cluster was given.
+    /// The pod that has this address, and its cluster's peer token.
     fn find(&self, ip: IpAddr) -> Option<(Pod, Token)> {
         let pod = self.inner().pods.get(&ip).cloned()?;
         let token = self.server.with(|api| {
@@ -143,7 +143,7 @@ impl Replicas {
     }
 }
 
-/// One replica.
+/// The admin service of one replica.
 struct One {
     replicas: Replicas,
     pod: Pod,
@@ -174,7 +174,7 @@ impl Admin for One {
     async fn status(&self) -> Status {
         match self.told() {
             Some(status) => status,
-            // It has ended meanwhile.
+            // The replica has stopped meanwhile.
             None => std::future::pending().await,
         }
     }

@@ -1,4 +1,4 @@
-//! The API server on a socket: what a client asks for is done in memory, and watches are told of it.
+//! Serves the in-memory API server on a socket, including watches.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -15,10 +15,10 @@ use tokio::net::TcpListener;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 
-/// Changes that a watch may be behind. One that is further behind lists again.
+/// The number of changes that a watch may lag behind. A watch that lags further must list again.
 const PAST: usize = 50_000;
 
-/// Shared by the API server, its controllers and the cells.
+/// The state that the API server, its controllers and the cells share.
 pub(crate) struct Server {
     inner: Mutex<Inner>,
     changed: broadcast::Sender<Arc<Change>>,
@@ -28,9 +28,9 @@ pub(crate) struct Server {
 struct Inner {
     api: Api,
     past: VecDeque<Arc<Change>>,
-    /// What was asked for, by method and kind.
+    /// The number of requests, by method and kind.
     calls: BTreeMap<String, u64>,
-    /// When each ChatCluster was read last.
+    /// When each ChatCluster was last read.
     looked_at: HashMap<String, Instant>,
 }
 
@@ -43,7 +43,7 @@ impl Server {
         self.inner.lock().expect("no panic happens under this lock")
     }
 
-    /// Does something to the objects, and tells those who watch.
+    /// Accesses the objects, and notifies the watches of any changes.
     pub(crate) fn with<T>(&self, change: impl FnOnce(&mut Api) -> T) -> T {
         let mut inner = self.inner();
         let result = change(&mut inner.api);
@@ -55,14 +55,14 @@ impl Server {
         for change in inner.api.changes() {
             let change = Arc::new(change);
             inner.past.push_back(change.clone());
-            // Nobody may be watching yet.
+            // There may be no watch yet.
             drop(self.changed.send(change));
         }
         let too_many = inner.past.len().saturating_sub(PAST);
         inner.past.drain(..too_many);
     }
 
-    /// Calls so far.
+    /// The request counts so far.
     pub(crate) fn calls(&self) -> BTreeMap<String, u64> {
         self.inner().calls.clone()
     }
@@ -82,18 +82,18 @@ impl Server {
         answer
     }
 
-    /// What happened after a version, and from now on.
+    /// Streams all changes after a resource version, including future ones.
     fn watch(&self, call: Call, after: u64) -> Response {
         let inner = self.inner();
         let oldest = inner.past.front().map_or(0, |change| change.version);
         if after + 1 < oldest {
-            // As an event, like a real one: only then does its reader list anew.
+            // A real server also sends this as an event. Only then does the client list again.
             return request::respond((200, json!({ "type": "ERROR", "object": refusal(410, "Expired").1 })));
         }
         let past: Vec<_> = inner.past.iter().filter(|change| change.version > after).cloned().collect();
         let new = self.changed.subscribe();
         drop(inner);
-        // One that falls behind ends, and is begun again.
+        // A watch that lags too far is closed, and the client restarts it.
         let new = stream::unfold(new, async |mut new| new.recv().await.ok().map(|change| (change, new)));
         let lines = stream::iter(past).chain(new).filter_map(move |change| {
             let is_meant = change.kind == call.kind && call.selector.as_ref().is_none_or(|s| s.chooses(&change.object));
@@ -104,7 +104,7 @@ impl Server {
     }
 }
 
-/// Answers until the process ends.
+/// Serves until the process exits.
 pub(crate) async fn serve(listener: TcpListener, server: Arc<Server>) -> std::io::Result<()> {
     axum::serve(listener, Router::new().fallback(answer).with_state(server)).await
 }
