@@ -1,6 +1,6 @@
-//! `chatctl`: a whole chat cluster on one machine, and the commands that look at it and talk through it.
+//! `chatctl`: runs a whole chat cluster on one machine, with commands to inspect it and to chat through it.
 
-// `println!` panics on a closed pipe: `operator_show::output::say` does not.
+// `println!` panics on a closed pipe, and `operator_show::output::print_line` does not.
 #![warn(clippy::print_stdout)]
 
 mod chat;
@@ -17,7 +17,7 @@ use clap::Parser;
 
 use cli::{Cli, Command};
 
-/// The same as in the binary `cell`: replicas run in this one too.
+/// The same allocator as in the `cell` binary, because replicas run in this binary too.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -39,7 +39,7 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> anyhow::Result<ExitCode> {
     match command {
-        // A replica builds its own runtime, and ties its life to its parent's from the main thread.
+        // A replica builds its own runtime, and ties its lifetime to its parent's from the main thread.
         Command::Cell(options) => cell_server::run(*options).map(|()| ExitCode::SUCCESS),
         Command::Gateway(options) => cell_server::run_gateway(*options).map(|()| ExitCode::SUCCESS),
         Command::Up(args) => command::up::run(args),
@@ -69,7 +69,7 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// The error and its causes; a cause that was told already is not told again.
+/// Formats an error with its causes, and omits a cause that the message already ends with.
 fn in_words(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).fold(String::new(), |told, cause| match &*told {
         "" => cause,

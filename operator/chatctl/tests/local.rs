@@ -1,4 +1,4 @@
-//! `chatctl` with real processes: what a person on one machine does.
+//! Tests `chatctl` with real processes, as a user runs it on one machine.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -86,7 +86,7 @@ async fn being_asked_to_stop_twice_is_no_reason_for_force() {
     let folder = Folder::new();
     let mut up = folder.up(ONE_REPLICA).await;
     let replica = pid_of(&replicas(&folder.status().await.1)[0]);
-    // So that the stop lasts until both have asked.
+    // Pauses the replica, so that the stop lasts until both signals have arrived.
     signal(replica, Signal::STOP);
     signal(up.pid(), Signal::TERM);
     up.line_with("stopping").await;
@@ -314,7 +314,7 @@ async fn a_cell_comes_takes_half_of_the_users_and_goes_while_they_chat() {
     bob.types("still there?").await;
     alice.hears("bob: still there?").await;
 
-    // The name of a cell that has ended is never used again.
+    // The name of a decommissioned cell is never reused.
     assert!(folder.run(&["scale", "2"]).await.status.success());
     assert_eq!(names(&folder.status().await.1), ["c0", "c2"]);
 }
@@ -328,13 +328,13 @@ async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_member
     let names = |count| (0..count).map(|n| format!("u{n}")).collect::<Vec<_>>().join(" ");
     alice.types(&format!("/make team bob {}\nsecret\n/members\n/help", names(210))).await;
     bob.hears("[team] alice: secret").await;
-    // They take two pages, and the next line waits for both.
+    // The members fill two pages, and the next line waits for both.
     assert!(!alice.hears("— 212 members —").await.join("\n").contains("/help shows this"));
     alice.types(&format!("/invite {}", names(300))).await;
     alice.hears("! the server rejected the request with too_large: `users` must contain at most 256 items").await;
     alice.types(&format!("/invite {}", names(30_000))).await;
     alice.hears("! the request is too large for this server; split it into smaller requests").await;
-    // Beyond 256 members no event tells her.
+    // With more than 256 members, no event notifies her.
     alice.types(&format!("/invite {}\n/remove u8", names(256))).await;
     alice.hears("— invited —").await;
     alice.hears("— removed —").await;
@@ -374,7 +374,7 @@ async fn a_script_changes_a_group_between_its_messages_and_says_when_it_fails() 
     alice.hears("— 1 member —").await;
 }
 
-/// Two cells that both own something, and between which nothing moves by itself.
+/// Starts two cells that both own ranges, with automatic rebalancing off.
 async fn balanced_by_hand(folder: &Folder) -> Up {
     let file = tempfile::NamedTempFile::new().unwrap();
     let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
@@ -403,7 +403,7 @@ async fn a_dry_run_changes_nothing_and_a_rebalance_evens_out_once() {
     unbalance().await;
     let rests = async || {
         let status = folder.status_until("nothing moves", |_, status| status["moves"] == serde_json::json!([])).await;
-        // It waits until nothing is planned.
+        // This command waits until nothing is planned.
         folder.says(&["scale", "2"]).await;
         assert_eq!((share(&status), share(&folder.status().await.1)), (1, 1), "sixteenths of all keys in c1");
     };

@@ -1,4 +1,4 @@
-//! Commands that cannot be carried out say so, and leave nothing behind that nobody expects.
+//! Commands that cannot be carried out report that, and have no unexpected effect later.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;
@@ -31,10 +31,10 @@ async fn what_was_asked_of_a_suspended_up_and_given_up_is_not_done_later() {
     signal(up.pid(), Signal::STOP);
     let mut gives_up = UnixStream::connect(folder.path().join("up.sock")).unwrap();
     gives_up.write_all(b"{\"request\":\"scale\",\"cells\":2}\n").unwrap();
-    // A child that another test is starting may have it open too.
+    // Shuts the socket down explicitly, because a child that another test is spawning may have it open too.
     gives_up.shutdown(std::net::Shutdown::Both).unwrap();
     signal(up.pid(), Signal::CONT);
-    // Requests are answered in their order.
+    // Requests are handled in order.
     folder.says(&["rebalance", "--cancel"]).await;
     let wish: serde_json::Value =
         serde_json::from_slice(&std::fs::read(folder.path().join("cluster.json")).unwrap()).unwrap();

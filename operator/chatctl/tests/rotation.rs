@@ -1,4 +1,4 @@
-//! The token key and the peer token of a local cluster are replaced while people chat, and no replica restarts.
+//! The token key and the peer token of a local cluster are replaced while users chat, and no replica restarts.
 #![expect(clippy::unwrap_used, reason = "a failed arrangement is a failed test")]
 
 mod support;

@@ -1,4 +1,4 @@
-//! What a chat asks of the cluster besides sending, each with its answer.
+//! The requests that a chat makes besides sending messages. Each resolves to a [`Response`].
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use super::{Answered, lines};
 
 const HISTORY_LEN: u64 = 20;
 
-/// How often a change is asked for before the person is told that it failed; longer than an election takes.
+/// Attempts of a request before it is reported as failed. Together they outlast an election.
 const ATTEMPTS: u32 = 5;
 
-/// Before a change is asked for again.
+/// The minimum delay before a retry.
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) async fn read(client: Client, conversation: ConversationId, upto: Cseq) -> Answered {
@@ -57,7 +57,7 @@ async fn all_members(client: &Client, group: ConversationId) -> Result<Vec<Membe
     all_pages(async |cursor| client.members(group, cursor).await.map(|page| (page.members, page.next))).await
 }
 
-/// `page` gives what comes after a cursor, and the next one.
+/// Collects all pages. `page` returns the items after a cursor, and the next cursor.
 async fn all_pages<T>(
     page: impl AsyncFn(Option<String>) -> Result<(Vec<T>, Option<String>), Error>,
 ) -> Result<Vec<T>, Error> {
@@ -83,7 +83,7 @@ pub(super) async fn add(client: Client, group: ConversationId, users: Vec<UserId
 
 pub(super) async fn remove(client: Client, group: ConversationId, users: Vec<UserId>) -> Answered {
     let removed = async {
-        // The server takes a name that is not there for somebody who has left.
+        // The server treats an unknown user as one who has already left, so a typo has to be detected here.
         let members = all_members(&client, group).await?;
         if let Some(wrong) = users.iter().find(|user| members.iter().all(|member| member.user != **user)) {
             return Ok(Answered::NoMember(wrong.clone()));
@@ -105,7 +105,7 @@ pub(super) async fn hide(client: Client, conversation: ConversationId, cseq: Cse
     Answered::Changed(insist(async || client.hide(conversation, cseq).await).await)
 }
 
-/// Insists with one `mid`, so the change is made once.
+/// Retries with the same `mid`, so that the change is applied once.
 async fn once<T, F>(client: &Client, ask: impl Fn(MessageId) -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
@@ -114,7 +114,7 @@ where
     insist(async || ask(mid).await).await
 }
 
-/// Asks again while it may help.
+/// Retries a request while it fails with a temporary error.
 async fn insist<T>(ask: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     for _ in 1..ATTEMPTS {
         match ask().await {

@@ -1,4 +1,4 @@
-//! One line of typing on a raw terminal: bytes in, the line out. Enough to type, correct and send.
+//! A minimal line editor for a terminal in raw mode. It consumes bytes and produces lines.
 
 const BACKSPACE: u8 = 0x7f;
 const CTRL_C: u8 = 0x03;
@@ -8,18 +8,18 @@ const CTRL_U: u8 = 0x15;
 const CTRL_W: u8 = 0x17;
 const ESCAPE: u8 = 0x1b;
 
-/// Longer than any message that the server takes.
+/// Longer than any message that the server accepts.
 const LINE_LEN_MAX: usize = 64 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Editor {
     line: String,
-    /// The first bytes of a character.
+    /// The bytes of an incomplete UTF-8 character.
     partial: Vec<u8>,
     escape: Escape,
 }
 
-/// Where in an escape sequence the input is. Arrows and the like are read over.
+/// The parser's position in an escape sequence. Escape sequences, such as arrow keys, are ignored.
 #[derive(Debug, Default, PartialEq, Eq)]
 enum Escape {
     #[default]
@@ -28,7 +28,7 @@ enum Escape {
     Inside,
 }
 
-/// What a byte completed.
+/// The result of feeding one byte.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Edit {
     None,
@@ -45,7 +45,7 @@ impl Editor {
     pub(super) fn feed(&mut self, byte: u8) -> Edit {
         match (&self.escape, byte) {
             (Escape::Begun, b'[' | b'O') => self.escape = Escape::Inside,
-            // The key by itself: the next one counts.
+            // A lone Escape key: the next byte is ordinary input.
             (Escape::Begun, _) | (Escape::Inside, 0..=0x1f) => {
                 self.escape = Escape::None;
                 return self.feed(byte);

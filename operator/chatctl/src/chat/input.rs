@@ -1,4 +1,4 @@
-//! Where lines come from: a terminal, byte by byte through the editor, or a pipe, line by line.
+//! Reads input lines: from a terminal through the line editor, or from a pipe.
 
 use std::collections::VecDeque;
 use std::io;
@@ -7,10 +7,10 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, Stdin};
 
 use super::editor::{Edit, Editor};
 
-/// A few keys, or a pasted paragraph.
+/// Enough for a few keys or a pasted paragraph.
 const READ_LEN: usize = 1024;
 
-/// Far above the longest message, which is refused without ending the chat.
+/// Far above the longest message, so that a message that is merely too long is refused without ending the chat.
 const LINE_LEN_MAX: u64 = 1 << 20;
 
 pub(super) enum Input {
@@ -18,13 +18,13 @@ pub(super) enum Input {
     Pipe { stdin: BufReader<Stdin>, line: Vec<u8> },
 }
 
-/// What the person did.
+/// An event from standard input.
 pub(super) enum Typed {
     /// The line being typed has changed.
     Editing,
     Line(String),
     Leave,
-    /// There will be no more.
+    /// The end of the input.
     End,
 }
 
@@ -45,7 +45,7 @@ impl Input {
         }
     }
 
-    /// Cancel-safe: what was read and not returned is kept.
+    /// Cancel-safe: input that was read but not returned stays buffered.
     pub(super) async fn next(&mut self) -> io::Result<Typed> {
         match self {
             Self::Terminal { stdin, editor, ready } => {

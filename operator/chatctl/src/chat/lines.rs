@@ -1,4 +1,4 @@
-//! What a chat's lines look like.
+//! Formats the lines that a chat prints.
 
 use cell_client::{
     Body, Conversation, ConversationKind, Cseq, MemberChange, MemberRole, MemberView, Message, Reaction, Ttl, UserId,
@@ -6,7 +6,7 @@ use cell_client::{
 };
 use operator_show::amount::counted;
 
-/// How far an own message has come.
+/// The delivery status of one of the user's own messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Ticks {
     Sent,
@@ -14,7 +14,7 @@ pub(super) enum Ticks {
     Read,
 }
 
-/// A line about an own message.
+/// The status line of one of the user's own messages.
 pub(super) fn tick_line(ticks: Ticks, text: &str) -> String {
     match ticks {
         Ticks::Sent => format!("  ✓ {text}"),
@@ -29,12 +29,12 @@ pub(super) fn message_line(message: &Message) -> String {
     if message.system { format!("— {text} —") } else { format!("{}: {text}", message.from) }
 }
 
-/// A line of a group.
+/// Prefixes a line with its group's name.
 pub(super) fn in_group(name: &str, line: &str) -> String {
     format!("[{name}] {line}")
 }
 
-/// Who did what to whom.
+/// Describes a membership change.
 pub(super) fn member_line(user: &UserId, change: MemberChange, role: Option<MemberRole>, by: &UserId) -> String {
     match change {
         MemberChange::Add => format!("{by} added {user}"),
@@ -75,12 +75,12 @@ fn heading(count: usize, thing: &str) -> String {
     format!("— {} —", counted(count, thing))
 }
 
-/// What others wrote must not steer the reader's terminal.
+/// Replaces control characters, so that other users cannot send escape sequences to the terminal.
 pub(super) fn printable(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
-/// A text is shown as it is, anything else as its JSON.
+/// Formats a text body as it is, and any other body as JSON.
 fn body_text(body: Option<&Body>) -> String {
     let text = match body {
         None => "(deleted)".to_owned(),
@@ -91,7 +91,7 @@ fn body_text(body: Option<&Body>) -> String {
     printable(&text)
 }
 
-/// What became of a message that was shown before.
+/// Reports an edit or deletion of a message that was already printed.
 pub(super) fn amended_line(cseq: Cseq, body: Option<&Body>) -> String {
     format!("  ~ message {cseq}: {}", body_text(body))
 }
@@ -105,7 +105,7 @@ pub(super) fn block_line(user: &UserId, on: bool) -> String {
     format!("  ~ {user} is {}", if on { "blocked" } else { "unblocked" })
 }
 
-/// A terminal forgets nothing: what is on it stays there.
+/// Reports a timer change. Messages that were already printed stay on the terminal when they expire.
 pub(super) fn timer_line(by: &UserId, ttl: Option<Ttl>) -> String {
     match ttl {
         Some(ttl) => format!("  ~ {by} set new messages to expire after {} s", ttl.as_millis() / 1_000),
@@ -119,7 +119,7 @@ pub(super) fn history_lines(messages: &[Message]) -> Vec<String> {
     lines
 }
 
-/// Groups are numbered, so that one can turn to them without typing their names.
+/// Groups are numbered, so that the user can select one without typing its name.
 pub(super) fn list_lines(conversations: &[Conversation]) -> Vec<String> {
     let mut groups = 0;
     let line = |conversation: &Conversation| {

@@ -1,5 +1,5 @@
-//! A chat in lines of text: what the person types and what the client hears go into [`talk::Talk`], what it wants done is
-//! done here.
+//! A line-based chat client. This shell feeds user input and client updates into [`state::ChatState`], and performs the
+//! effects that it returns.
 
 mod asks;
 mod editor;
@@ -26,35 +26,36 @@ use input::{Input, Typed};
 use screen::Screen;
 use talk::{Do, Talk};
 
-/// When the input has ended, or a change is next: how long to wait for the answers to what was sent. What is unanswered stays in the outbox.
+/// How long to wait for outstanding acknowledgements, at the end of the input or before a change. Unacknowledged
+/// messages stay in the outbox.
 const FINISH_MAX: Duration = Duration::from_secs(30);
 
-/// Something that was asked of the cluster, answered.
+/// The result of a request to the cluster.
 enum Answered {
     Sent(MessageId, Result<Sent, Error>),
     Lines(Result<Vec<String>, Error>),
     List(Result<Vec<Conversation>, Error>),
-    /// The same, for a group of this name.
+    /// The conversation list, fetched to find the group with this name.
     LookedFor(String, Result<Vec<Conversation>, Error>),
-    /// The same, for the names of groups alone.
+    /// The conversation list, fetched only for the names of the groups.
     Names(Result<Vec<Conversation>, Error>),
     Read(Result<(), Error>),
-    /// A group of this name.
+    /// The result of creating a group with this name.
     Made(String, Result<ConversationId, Error>),
     Left(ConversationId, Result<(), Error>),
-    /// The event that follows says it to everybody.
+    /// Prints nothing on success, because an event reports the change.
     Changed(Result<(), Error>),
-    /// In a large group no event says it.
+    /// Prints a confirmation, because a large group has no event for it.
     Added(Result<(), Error>),
-    /// The same; who is still there must not get what comes next.
+    /// Prints a confirmation too. After a failure the next lines are not sent, because the user is still a member.
     Removed(Result<(), Error>),
-    /// Nobody was removed: this name is wrong, and whoever was meant is still there.
+    /// No one was removed, because this user is not a member. The user who was meant is still in the group.
     NoMember(UserId),
 }
 
 type Asked = Pin<Box<dyn Future<Output = Answered>>>;
 
-/// Until the person leaves, the input ends, or the client stops for good.
+/// Runs until the user quits, the input ends, or the client stops permanently.
 pub(crate) async fn run(client: Client, mut updates: Updates, me: UserId, to: Option<UserId>) -> anyhow::Result<()> {
     let mut endings = Endings::listen(Screen::is_there())?;
     let mut screen = Screen::open()?;
@@ -71,7 +72,7 @@ pub(crate) async fn run(client: Client, mut updates: Updates, me: UserId, to: Op
             break Ok(());
         }
         let deadline = finish.or(shell.change.as_ref().map(|change| change.until).filter(|_| !is_person));
-        // A terminal's Ctrl-C comes as input.
+        // On a terminal, Ctrl-C arrives as input, so input is read even while lines are held back.
         let reads_on = lines.is_empty() || (shell.holds_lines && is_person);
         let wants = tokio::select! {
             () = ready(()), if !lines.is_empty() && !shell.holds_lines => {
@@ -113,7 +114,7 @@ pub(crate) async fn run(client: Client, mut updates: Updates, me: UserId, to: Op
     if let Err(why) = ended {
         bail!("the chat session stopped: {why}");
     }
-    // A person has read them; a script has only this.
+    // An interactive user has read the errors. A script has only the exit code.
     let is_broken_off = !lines.is_empty() || shell.change.is_some() || !shell.talk.is_all_sent(None);
     if (shell.has_failed || is_broken_off) && !is_person {
         bail!("the chat was interrupted, or some input failed (see the lines that start with `!`)");
@@ -133,24 +134,26 @@ struct Shell {
     is_person: bool,
     asked: FuturesUnordered<Asked>,
     reads: Reads,
-    /// Piped or pasted, the next lines come before a group is made, found or changed, and are meant for afterwards.
+    /// Whether input lines are held back. Piped or pasted lines arrive before a group has been created, looked up or
+    /// changed, but are meant for afterwards.
     holds_lines: bool,
     change: Option<Change>,
-    /// No more input is taken, and answers are waited for until then.
+    /// Once set, no more input is accepted, and responses are awaited until this deadline.
     finish: Option<Instant>,
     has_failed: bool,
 }
 
-/// It is asked for when the messages before it are answered.
+/// A request that starts once the messages before it are acknowledged.
 struct Change {
     asked: Asked,
-    /// Only those to this conversation: a person does not wait for a cell that is down elsewhere.
+    /// Waits only for messages to this conversation, so that an outage of an unrelated cell does not block an
+    /// interactive user.
     after: Option<ConversationId>,
-    /// In a script they have until then.
+    /// How long a script waits for those acknowledgements.
     until: Instant,
 }
 
-/// What the person has seen and the cluster was not told yet: one request at a time, each for the latest.
+/// Read receipts that are not sent yet. One request is in flight at a time, with its conversation's latest position.
 #[derive(Default)]
 struct Reads {
     due: BTreeMap<ConversationId, Cseq>,
@@ -183,7 +186,7 @@ impl Shell {
                 }
                 Do::Print(line) => {
                     if screen.line(&line).is_err() {
-                        // Nobody reads any more, and there may be lines to come.
+                        // Standard output is closed. That is a failure if more input may follow.
                         self.has_failed |= self.finish.is_none();
                         return Next::Leave;
                     }
@@ -231,7 +234,7 @@ impl Shell {
         self.asked.push(Box::pin(ask(self.client.clone())));
     }
 
-    /// Takes its place among the lines: after the messages before it, and before those after it.
+    /// Orders a request among the input lines: after the messages before it, and before those after it.
     fn change<Asking: Future<Output = Answered> + 'static>(
         &mut self,
         of: Option<ConversationId>,
@@ -242,12 +245,12 @@ impl Shell {
         self.change = Some(Change { asked, after, until: Instant::now() + FINISH_MAX });
     }
 
-    /// A script sees things as they are at this line. A person goes on typing meanwhile.
+    /// In a script, the query sees the state as of its line. An interactive user can keep typing meanwhile.
     fn show<Asking: Future<Output = Answered> + 'static>(&mut self, ask: impl FnOnce(Client) -> Asking) {
         if self.is_person { self.ask(ask) } else { self.change(None, ask) }
     }
 
-    /// Puts it into the outbox, or says why not.
+    /// Puts a message into the outbox, or returns the error to print.
     async fn send(&mut self, to: SendTarget, text: String) -> Option<Do> {
         let conversation = self.talk.conversation_with(&to);
         match self.client.send(to, text.as_str()).await {
@@ -297,7 +300,7 @@ impl Shell {
             Answered::Read(result) => {
                 self.reads.asking = false;
                 self.ask_next_read();
-                // A mark that failed is made up for by the next one.
+                // The next read receipt supersedes one that failed.
                 result.err().map(|error| Do::Print(format!("! failed to mark as read: {error}"))).into_iter().collect()
             }
         }

@@ -1,20 +1,20 @@
-//! Where lines go: a terminal, above the line being typed, or a pipe.
+//! Prints lines: on a terminal above the line being typed, or to a pipe.
 
 use std::io::{self, IsTerminal, Write};
 
 use operator_show::terminal::{ERASE, width};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-/// Gives the terminal back as it was, however it is left.
+/// The chat's output. Dropping it restores the terminal's modes.
 pub(super) struct Screen {
-    /// The terminal's modes before; none on a pipe.
+    /// The terminal's original modes. `None` on a pipe.
     before: Option<Termios>,
-    /// What stands on the terminal's last line.
+    /// The current contents of the terminal's last line.
     prompted: String,
 }
 
 impl Screen {
-    /// Whether it will be a terminal.
+    /// Whether both standard input and standard output are terminals.
     pub(super) fn is_there() -> bool {
         io::stdin().is_terminal() && io::stdout().is_terminal()
     }
@@ -44,7 +44,7 @@ impl Screen {
         out.flush()
     }
 
-    /// Shows the line being typed; nothing on a pipe.
+    /// Draws the prompt and the line being typed. Does nothing on a pipe.
     pub(super) fn prompt(&mut self, prompt: &str, typed: &str) -> io::Result<()> {
         if !self.is_terminal() {
             return Ok(());
@@ -59,7 +59,7 @@ impl Screen {
         Ok(())
     }
 
-    /// Leaves the terminal on a fresh line.
+    /// Erases the prompt and restores the terminal's modes.
     pub(super) fn close(&mut self) -> io::Result<()> {
         let Some(before) = self.before.take() else { return Ok(()) };
         let mut out = io::stdout();
@@ -77,7 +77,8 @@ impl Drop for Screen {
     }
 }
 
-/// The prompt gets half of the columns at most, and the cursor the last one: a line that wraps could not be erased.
+/// Fits the prompt and the input into one line, because a wrapped line could not be erased. The prompt gets at most
+/// half of the columns, and the cursor the last one.
 fn last_line(prompt: &str, typed: &str, columns: usize) -> String {
     let end = tail(prompt, columns / 2);
     let prompt = if end == prompt { end.to_owned() } else { format!("…{end}") };
@@ -85,12 +86,12 @@ fn last_line(prompt: &str, typed: &str, columns: usize) -> String {
     prompt + tail(typed, left)
 }
 
-/// At most.
+/// An upper bound of the character's width.
 fn columns_of(c: char) -> usize {
     if c.is_ascii() { 1 } else { 2 }
 }
 
-/// The end of a text that fits.
+/// The longest suffix of `text` that fits into `columns`.
 fn tail(text: &str, columns: usize) -> &str {
     let mut left = columns;
     let mut start = text.len();

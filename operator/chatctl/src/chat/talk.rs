@@ -1,4 +1,4 @@
-//! A chat without a terminal or a network: what was typed, heard and answered goes in, what is to be done comes out.
+//! The chat's state machine, without I/O. It takes input lines, client updates and responses, and returns effects.
 
 mod groups;
 #[cfg(test)]
@@ -15,10 +15,11 @@ use cell_client::{
 use self::groups::Groups;
 use super::lines::{Ticks, amended_line, block_line, in_group, message_line, reaction_line, tick_line, timer_line};
 
-/// Own messages whose ticks may still change, and revisions that are remembered; a person does not look further back.
+/// How many own messages are tracked for receipts, and how many revisions are remembered. Users do not read further
+/// back.
 const FOLLOWED_MAX: usize = 256;
 
-/// Of what was said before, as much as one glance takes in.
+/// How many earlier messages of the selected conversation are printed from a snapshot.
 const RECENT_LEN: usize = 10;
 
 const HELP: [&str; 5] = [
@@ -29,8 +30,8 @@ const HELP: [&str; 5] = [
     "/help shows this help, /quit exits",
 ];
 
-/// What is to be done, in order. `Complain`: something that was asked for was not done. `Quit`: the person says so. `Finish`: the input
-/// has ended.
+/// An effect for the shell to perform, in order. `Error` reports a command that failed, `Quit` is the user's `/quit`,
+/// and `Finish` is the end of the input.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Do {
     Print(String),
@@ -56,29 +57,30 @@ pub(super) enum Do {
 
 pub(super) struct Talk {
     me: UserId,
-    /// Where plain lines go.
+    /// The selected conversation, to which plain lines are sent.
     peer: Option<SendTarget>,
     groups: Groups,
-    /// In the outbox, not answered.
+    /// Messages that are in the outbox and not acknowledged yet.
     waiting: BTreeMap<MessageId, (ConversationId, String)>,
-    /// Those of them that were refused: the client tells of each once more.
+    /// Messages that were refused. The client reports each of them a second time, as an update.
     refused: BTreeSet<MessageId>,
-    /// Typed here, and not come back as an event yet.
+    /// Messages that were typed here and have not come back as events yet.
     unechoed: BTreeSet<MessageId>,
-    /// Revisions that were shown, the newest last.
+    /// Revisions that were printed, oldest first.
     revised: VecDeque<(ConversationId, Cseq, u32)>,
-    /// Answered; the newest last.
+    /// Acknowledged messages whose receipts are tracked, oldest first.
     followed: VecDeque<Own>,
-    /// Marks that came while messages waited: an answer can be heard after the ticks of its message.
+    /// Receipts that arrived while messages were unacknowledged. A receipt can overtake the acknowledgement of its
+    /// message.
     early: BTreeMap<(ConversationId, Ticks), Cseq>,
-    /// Up to where each conversation was shown.
+    /// The last printed position of each conversation.
     shown: BTreeMap<ConversationId, Cseq>,
-    /// Where there were unread messages that were only counted, and up to where.
+    /// The head of each conversation for which only the unread count was printed.
     counted: BTreeMap<ConversationId, Cseq>,
     connection: Connection,
 }
 
-/// A message of one's own, typed here.
+/// A message that the user typed in this chat.
 struct Own {
     conversation: ConversationId,
     cseq: Cseq,
@@ -129,7 +131,7 @@ impl Talk {
         })
     }
 
-    /// The conversation that the person looks at.
+    /// The selected conversation.
     fn here(&self) -> Option<ConversationId> {
         self.peer.as_ref().map(|peer| self.conversation_with(peer))
     }
@@ -141,7 +143,7 @@ impl Talk {
         }
     }
 
-    /// From now on plain lines go there, and what was shown of it counts as read.
+    /// Selects a conversation, and marks its printed messages as read.
     fn turn_to(&mut self, peer: SendTarget) -> Vec<Do> {
         self.peer = Some(peer);
         let mut wants = vec![print(format!("talking to {}", self.peer_name().unwrap_or_default()))];
@@ -154,7 +156,7 @@ impl Talk {
         wants
     }
 
-    /// The message is durable here; its handle will tell more.
+    /// Records a message that is durable in the local outbox. Its send handle reports the outcome later.
     pub(super) fn in_outbox(&mut self, mid: MessageId, to: ConversationId, text: String) {
         if self.waiting.is_empty() {
             self.early.clear();
@@ -163,17 +165,17 @@ impl Talk {
         self.unechoed.insert(mid);
     }
 
-    /// What stands for a message whose tick cannot come soon: else it would seem lost, and be typed again.
+    /// A notice for a message that is queued while offline. Without it the message would seem lost, and be typed again.
     pub(super) fn without_connection(&self, text: &str) -> Option<Do> {
         (self.connection != Connection::Live).then(|| print(format!("  … (queued until connected) {text}")))
     }
 
-    /// No message that was typed here waits for its answer: none to this conversation, or none at all.
+    /// Whether all typed messages are acknowledged: those to `to`, or all of them if it is `None`.
     pub(super) fn is_all_sent(&self, to: Option<ConversationId>) -> bool {
         self.waiting.values().all(|(waits_for, _)| to.is_some_and(|to| to != *waits_for))
     }
 
-    /// The cluster has it.
+    /// Handles the cluster's acknowledgement of a message.
     pub(super) fn sent(&mut self, mid: MessageId, sent: Sent) -> Vec<Do> {
         let Some((_, text)) = self.waiting.remove(&mid) else { return Vec::new() };
         if self.followed.len() == FOLLOWED_MAX {
@@ -197,12 +199,12 @@ impl Talk {
         text.map(|(_, text)| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
     }
 
-    /// Something that the client heard.
+    /// Handles an update from the client.
     pub(super) fn heard(&mut self, update: Update) -> Vec<Do> {
         match update {
-            // The messages that a head tells of come by themselves.
+            // The messages that a head announces arrive as separate updates.
             Update::Connected { .. } | Update::Head { .. } => Vec::new(),
-            // A terminal has no place for what is true for a moment.
+            // A line-based terminal cannot show transient state.
             Update::Typing { .. } | Update::Presence { .. } => Vec::new(),
             Update::Live => self.live(),
             Update::Reconnecting { why, .. } => self.lost(&why),
@@ -214,7 +216,7 @@ impl Talk {
             }
             Update::Edited { conversation, cseq, rev, body, .. } => self.revision(conversation, cseq, rev, Some(&body)),
             Update::Deleted { conversation, cseq, rev, .. } => self.revision(conversation, cseq, rev, None),
-            // What has changed is not said, so of reactions nothing is shown.
+            // The update does not specify what changed, so reactions are not shown.
             Update::Changed(message) => {
                 self.revision(message.conversation, message.cseq, message.rev, message.body.as_ref())
             }
@@ -229,7 +231,7 @@ impl Talk {
                 self.ticked(conversation, &user, upto, Ticks::Delivered)
             }
             Update::Read { conversation, user, upto, .. } => self.ticked(conversation, &user, upto, Ticks::Read),
-            // The handle of the send says so too, unless it was sent in an earlier run.
+            // The send handle reports the failure too, unless the message was queued in an earlier run.
             Update::SendFailed { mid, why, .. } if !self.waiting.contains_key(&mid) && !self.refused.contains(&mid) => {
                 vec![print(format!("! failed to send a message queued in an earlier run: {why}"))]
             }
@@ -260,9 +262,9 @@ impl Talk {
         vec![print(format!("reconnecting… ({why})"))]
     }
 
-    /// Shows what was not shown before: all of it to one who has just come, nothing twice to one who was here.
+    /// Handles a snapshot. It prints only messages that were not printed before.
     fn reset(&mut self, why: WhyFresh, conversations: &[Conversation], next: Option<&str>) -> Vec<Do> {
-        // A cell that was recovered gives numbers again (ADR 0059).
+        // A restored cell reuses sequence numbers (ADR 0059).
         if matches!(why, WhyFresh::Epoch | WhyFresh::Ahead) {
             self.shown.clear();
             self.followed.clear();
@@ -277,7 +279,7 @@ impl Talk {
         let mut wants = Vec::from_iter(self.groups.are_some_unheard.then_some(Do::LearnNames));
         for conversation in conversations {
             self.groups.note(conversation);
-            // A big group comes without messages.
+            // A large group's snapshot contains no messages.
             if self.here() == Some(conversation.id) && !conversation.last.is_empty() {
                 let recent = conversation.last.len().saturating_sub(RECENT_LEN);
                 for message in &conversation.last[recent..] {
@@ -319,7 +321,7 @@ impl Talk {
         wants
     }
 
-    /// A message was edited or deleted. A large group tells of that again with each reaction to it.
+    /// Handles an edit or deletion. A large group reports it again with each reaction to the message.
     fn revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32, body: Option<&Body>) -> Vec<Do> {
         if rev == 0 || self.revised.contains(&(conversation, cseq, rev)) {
             return Vec::new();
@@ -337,7 +339,7 @@ impl Talk {
         }
     }
 
-    /// Of another conversation it would mean nothing here.
+    /// Prints the line only for the selected conversation, because it does not name its conversation.
     fn amended(&self, conversation: ConversationId, line: String) -> Vec<Do> {
         if self.here() == Some(conversation) { vec![print(line)] } else { Vec::new() }
     }
@@ -353,7 +355,7 @@ impl Talk {
         self.tick(conversation, upto, ticks)
     }
 
-    /// A line for each own message that has not had these ticks yet.
+    /// Prints a line for each own message that reaches this status for the first time.
     fn tick(&mut self, conversation: ConversationId, upto: Cseq, ticks: Ticks) -> Vec<Do> {
         let news = self
             .followed

@@ -13,7 +13,7 @@ pub(crate) fn version() -> anyhow::Result<ExitCode> {
 }
 
 pub(crate) fn completion(args: &CompletionArgs) -> anyhow::Result<ExitCode> {
-    // Into a buffer, because the generator panics on a closed pipe.
+    // Generates into a buffer, because the generator panics on a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "chatctl", &mut script);
     say(String::from_utf8(script)?.trim_end())?;

@@ -1,4 +1,4 @@
-//! Asking the `up` of a folder for a change, and what people are told when that cannot be.
+//! Submits a request to the `up` process of a data directory, and reports failures.
 
 use anyhow::{Context, bail};
 
@@ -6,7 +6,8 @@ use crate::cli::Data;
 use crate::local::control::{self, Answer, Request, call};
 use crate::local::data_dir::DataDir;
 
-/// What is done at once, in words. None, after saying so, if nothing runs there; `instead` ends that sentence.
+/// Returns descriptions of the actions that start immediately. If no cluster is running, prints an error that ends with
+/// `hint` and returns `None`.
 pub(super) async fn ask(data: &Data, request: &Request, instead: &str) -> anyhow::Result<Option<Vec<String>>> {
     let answer = match DataDir::open(&data.data)? {
         None => Err(control::Error::NothingRuns),

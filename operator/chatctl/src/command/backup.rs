@@ -1,4 +1,4 @@
-//! `chatctl backup`: asks the leaders of the running cluster, or reads a store directly.
+//! `chatctl backup`: calls the leaders of the running cluster, or reads a store directly.
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -36,7 +36,8 @@ async fn in_cluster(command: BackupCommand, data: &Data) -> anyhow::Result<ExitC
         say_that_nothing_runs(data);
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
     };
-    // The store also knows the cells that have no leader. If this shell lacks the credentials, the leaders are asked.
+    // Prefers the store, which also lists cells that have no leader. Without credentials in this shell, it queries the
+    // leaders.
     if let BackupCommand::List(args) = &command
         && let Some(Ok(source)) = crate::local::backup::open(&view.desired)
     {

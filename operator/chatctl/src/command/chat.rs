@@ -1,4 +1,4 @@
-//! `chatctl chat`: a person at a terminal, or a pipe, as a client of the local cluster.
+//! `chatctl chat`: a client of the local cluster, for a terminal or a pipe.
 
 use std::process::ExitCode;
 
@@ -8,13 +8,13 @@ use crate::chat;
 use crate::cli::ChatArgs;
 use crate::local::user_token;
 
-/// One device for each user of a folder: their outbox is there.
+/// A fixed device ID, because each user has one outbox in the data directory.
 const DEVICE: &str = "chatctl";
 
 pub(crate) fn run(args: ChatArgs) -> anyhow::Result<ExitCode> {
     let runtime = super::runtime()?;
     let ended = runtime.block_on(run_chat(args));
-    // A read of the terminal cannot be taken back; it must not keep the process.
+    // A blocking read of the terminal cannot be cancelled, and must not keep the process alive.
     runtime.shutdown_background();
     ended.map(|()| ExitCode::SUCCESS)
 }

@@ -1,4 +1,4 @@
-//! `chatctl down`: asks the `up` of a folder to stop everything, and waits until it has.
+//! `chatctl down`: signals the `up` process of a data directory to stop, and waits until it has exited.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::local::data_dir::DataDir;
 use crate::local::lock::{Holder, holder_of};
 use crate::local::processes::STOP_MAX;
 
-/// `up` may be in the middle of stopping one replica when it is asked to stop all.
+/// Allows for two stops in a row, because `up` may be stopping one replica when the signal arrives.
 const WAIT_MAX: Duration = Duration::from_secs(2 * STOP_MAX.as_secs() + 3);
 
-/// The pid is written a moment after the lock is taken.
+/// How long to wait for the PID, which is written shortly after the lock is taken.
 const APPEAR_MAX: Duration = Duration::from_secs(2);
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
@@ -46,7 +46,7 @@ async fn down(args: &Data) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// None if nothing runs there.
+/// The PID of `up`, or `None` if no cluster is running.
 async fn find(dir: &DataDir) -> anyhow::Result<Option<u32>> {
     let deadline = Instant::now() + APPEAR_MAX;
     loop {

@@ -1,4 +1,4 @@
-//! `chatctl drain`: a cell gives its ranges away and then does nothing, until that is undone.
+//! `chatctl drain`: moves all ranges off a cell, and keeps it empty until that is undone.
 
 use std::process::ExitCode;
 
@@ -24,12 +24,13 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
     if args.no_wait {
         return goes_on();
     }
-    // To be allowed ranges again takes no other cell.
+    // Undoing a drain does not depend on any other cell.
     let is_elsewhere = |view: &View, action: &Action| args.undo || is_elsewhere(action, &args.cell, view);
     wait_despite(&args.data, is_elsewhere, |view, actions| judge(args, view, actions)).await
 }
 
-/// Whether it is a block at another cell, in spite of which this one gives its ranges away or has done so.
+/// Whether the action is a block at another cell that does not stop this drain: the cell is empty, or is moving ranges
+/// elsewhere.
 fn is_elsewhere(action: &Action, cell: &CellName, view: &View) -> bool {
     let Verb::Blocked { object, .. } = &action.verb else { return false };
     let Some(other) = object.cell().filter(|other| other != cell) else { return false };
@@ -37,7 +38,7 @@ fn is_elsewhere(action: &Action, cell: &CellName, view: &View) -> bool {
     is_empty(cell, view) || leader.is_some_and(|(_, status)| status.moves.iter().any(|one| one.to != other))
 }
 
-/// And nothing is on its way there, which a source knows first.
+/// Whether the cell owns no range and is not the target of a move. A move's source knows of it first.
 fn is_empty(cell: &CellName, view: &View) -> bool {
     let leader = view.observed.cells.get(cell).and_then(|seen| seen.serving_leader());
     let is_target =
@@ -62,7 +63,7 @@ fn judge(args: &DrainArgs, view: &View, actions: &[Action]) -> State {
             State::GivenUp(format!("another request changed the drain state of {}", args.cell))
         }
         State::Done(cells) if !args.undo => State::Done(format!("{} is offline and drained; {cells}", args.cell)),
-        // The planner would wait for that for as long as it takes.
+        // The planner would wait indefinitely for the unhealthy cell.
         State::GoesOn { .. } if (args.undo || is_empty(&args.cell, view)) && is_any_in_trouble(view, actions) => {
             let done = if args.undo { "accepts ranges again" } else { "is offline and drained" };
             State::Done(format!(

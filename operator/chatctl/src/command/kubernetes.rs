@@ -1,4 +1,4 @@
-//! Any command with `-n` or `--context`: it is about a cluster on Kubernetes, and `kubectl-chat` takes this process over (ADR 0014).
+//! Delegates any command with `-n` or `--context` to `kubectl-chat`, which replaces this process (ADR 0014).
 
 use std::ffi::OsString;
 use std::io;
@@ -17,7 +17,7 @@ pub(crate) fn is_meant(arguments: &[OsString]) -> bool {
     })
 }
 
-/// Returns only if the plugin cannot be run. One that lies beside this program goes before that of the `PATH`.
+/// Returns only if the plugin cannot be executed. A plugin next to this executable takes precedence over one in `PATH`.
 pub(crate) fn run(arguments: &[OsString]) -> anyhow::Result<ExitCode> {
     let beside = std::env::current_exe().context("failed to locate the chatctl executable")?.with_file_name(PLUGIN);
     let plugin = if beside.exists() { beside } else { PLUGIN.into() };

@@ -1,4 +1,4 @@
-//! One file per command, and what several of them share.
+//! One module per command, and the helpers that they share.
 
 pub(crate) mod about;
 mod asking;
@@ -42,24 +42,24 @@ use crate::local::cluster_file::ClusterFile;
 use crate::local::data_dir::DataDir;
 use crate::local::view::View;
 
-/// Nothing runs there.
+/// The exit code if no cluster is running.
 pub(crate) const EXIT_NOTHING_RUNS: u8 = 4;
 
-/// As for arguments that do not parse.
+/// The exit code for invalid usage, the same as for arguments that do not parse.
 const EXIT_USAGE: u8 = 2;
 
-/// The main thread does everything: children are tied to the thread that starts them (`local::processes`).
+/// A single-threaded runtime, because child processes are tied to the thread that starts them (`local::processes`).
 pub(crate) fn runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-/// Where a local cluster was started before.
+/// Opens the data directory and its cluster file. `None` if no cluster was ever started there.
 pub(crate) fn existing(data: &Data) -> anyhow::Result<Option<(DataDir, ClusterFile)>> {
     let Some(dir) = DataDir::open(&data.data)? else { return Ok(None) };
     Ok(ClusterFile::read(&dir)?.map(|cluster| (dir, cluster)))
 }
 
-/// None if nothing runs there.
+/// Observes the cluster. `None` if it is not running.
 pub(crate) async fn look(data: &Data) -> anyhow::Result<Option<View>> {
     match existing(data)? {
         Some((dir, cluster)) => Box::pin(View::look(&dir, cluster)).await,
@@ -80,7 +80,7 @@ fn wrong_usage(why: impl std::fmt::Display) -> ExitCode {
     ExitCode::from(EXIT_USAGE)
 }
 
-/// Of a command that does not wait.
+/// Reports that a request was accepted, for a command that does not wait.
 fn goes_on() -> anyhow::Result<ExitCode> {
     say("accepted; follow the progress with `chatctl status --watch`")?;
     Ok(ExitCode::SUCCESS)
@@ -92,7 +92,7 @@ pub(crate) fn websocket_urls(cluster: &ClusterFile) -> Vec<(ReplicaName, String)
     client_addresses(cluster).into_iter().map(url).collect()
 }
 
-/// Where clients connect, in the order of the slots.
+/// The client addresses, in the order of the slots.
 fn client_addresses(cluster: &ClusterFile) -> Vec<(ReplicaName, SocketAddr)> {
     cluster.replicas.iter().map(|(replica, addresses)| (replica.clone(), reachable(addresses.client))).collect()
 }

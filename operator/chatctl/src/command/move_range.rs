@@ -1,4 +1,4 @@
-//! `chatctl move`: a range of users goes to another cell, while they chat.
+//! `chatctl move`: moves a range of users to another cell, without downtime.
 
 use std::process::ExitCode;
 
@@ -22,7 +22,7 @@ pub(crate) fn run(args: &MoveArgs) -> anyhow::Result<ExitCode> {
 async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
     let wanted = WantedMove { range: args.range, to: args.to.clone() };
     let request = Request::Move { range: args.range, to: args.to.clone() };
-    // Before it is asked for: a small range is there within moments.
+    // Observes before submitting the request, because a small range moves within moments.
     let before = super::look(&args.data).await?;
     if asking::ask(&args.data, &request, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
@@ -45,14 +45,14 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
         }
         state => state,
     };
-    // A source without a leader did not say then what it owns.
+    // The earlier observation is unusable if a source had no leader to report its ranges.
     let before = before.filter(|view| owners(&view.observed, wanted.range).is_some());
     let is_elsewhere =
         |now: &View, action: &Action| is_elsewhere(action, &wanted, &before.as_ref().unwrap_or(now).observed);
     wait_despite(&args.data, is_elsewhere, |view, _| judge(view)).await
 }
 
-/// Whether it is a block at a cell that neither gives nor takes any of the range.
+/// Whether the action is a block at a cell that is neither a source nor the target of the move.
 fn is_elsewhere(action: &Action, wanted: &WantedMove, observed: &Observed) -> bool {
     let (Verb::Blocked { object, .. }, Some(owners)) = (&action.verb, owners(observed, wanted.range)) else {
         return false;
@@ -60,7 +60,7 @@ fn is_elsewhere(action: &Action, wanted: &WantedMove, observed: &Observed) -> bo
     object.cell().is_some_and(|cell| cell != wanted.to && owners.iter().all(|owner| owner.to != cell))
 }
 
-/// `moves` were read before the cells were asked.
+/// Evaluates the move's progress. `moves` must have been read before the cells were observed.
 fn judge(wanted: &WantedMove, moves: &MoveList, (desired, observed): (&Desired, &Observed)) -> State {
     let WantedMove { range, to } = wanted;
     let next = wanted.next(observed);
@@ -102,7 +102,7 @@ mod tests {
 
     const ALL: &str = "0-10000000000000000";
 
-    /// While two cells are wished.
+    /// Evaluates with two desired cells.
     fn judge(wanted: &WantedMove, moves: &MoveList, seen: &Observed) -> State {
         judge_for(2, wanted, moves, seen)
     }

@@ -1,4 +1,4 @@
-//! `chatctl rebalance`: evens out the load once, shows what that would do, or ends it.
+//! `chatctl rebalance`: starts, previews or cancels a one-time rebalance.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,5 @@
-//! `chatctl restore CELL...`: checks an order against the running cluster, hands it to `up`, and follows it until it is done.
+//! `chatctl restore CELL...`: checks a restore request against the running cluster, submits it to `up`, and waits until
+//! it is done.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -21,12 +22,12 @@ use crate::local::view::View;
 /// A refusal is final after this time. It outlasts an election, and a leader that has not yet noticed the loss of its majority.
 const REFUSED_FOR: Duration = Duration::from_secs(3);
 
-/// The same while replicas are starting, as they are right after their directories were removed.
+/// The longer limit that applies while replicas are starting, as they are right after their directories were removed.
 const REFUSED_WHILE_STARTING_FOR: Duration = Duration::from_secs(20);
 
 const BETWEEN_CHECKS: Duration = Duration::from_millis(300);
 
-/// How far a command takes its order.
+/// The stage after which the command returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Extent {
     DryRun,
@@ -53,7 +54,7 @@ pub(crate) fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(restore(&args.data, extent, |_| Ok(order.clone())))
 }
 
-/// `order_of` is called for each new look at the cluster, until its order passes the checks.
+/// Calls `build_request` for each new observation of the cluster, until its request passes the checks.
 pub(super) async fn restore(
     data: &Data,
     extent: Extent,
@@ -102,7 +103,7 @@ pub(super) async fn restore(
     wait_despite(data, is_being_resolved, |view, _| state(view, era)).await
 }
 
-/// Whether a replica does not respond yet, or still runs although its directory is gone.
+/// Whether a replica does not respond yet, or is still running although its directory was removed.
 fn is_starting(view: &View) -> bool {
     let mut slots = view.observed.cells.values().flat_map(|cell| cell.slots.values());
     view.observed.cells.is_empty() || slots.any(|slot| slot.status.is_none() || !slot.volume_exists)

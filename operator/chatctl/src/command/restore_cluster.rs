@@ -66,7 +66,7 @@ pub(super) async fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
 
 fn is_empty(folder: &Path) -> anyhow::Result<bool> {
     match std::fs::read_dir(folder) {
-        // A refused `up` leaves its lock, and the token key may have been put back already.
+        // A refused `up` leaves its lock file behind, and the administrator may have restored the token key already.
         Ok(mut entries) => Ok(entries
             .all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lock" || entry.file_name() == "token.key"))),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(true),

@@ -1,4 +1,4 @@
-//! `chatctl scale`: another number of cells.
+//! `chatctl scale`: changes the number of cells.
 
 use std::process::ExitCode;
 

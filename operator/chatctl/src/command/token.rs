@@ -1,4 +1,4 @@
-//! `chatctl token`: a JWT for a user of the local cluster, alone on standard output.
+//! `chatctl token`: prints a JWT for a user of the local cluster, and nothing else, to standard output.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `chatctl top`: the load of each cell, drawn anew every second; through a pipe, once.
+//! `chatctl top`: shows the load of each cell. It refreshes every second on a terminal, and prints once to a pipe.
 
 use std::io::{self, IsTerminal};
 use std::process::ExitCode;
@@ -24,19 +24,19 @@ const HEADS: [&str; 7] = ["CELL", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SES
 
 type Row = [String; HEADS.len()];
 
-/// Only its leader says what a cell carries.
+/// Shown for a cell without a leader, because only the leader reports the load.
 const UNKNOWN: &str = "unknown";
 
 pub(crate) fn run(args: &Data) -> anyhow::Result<ExitCode> {
     let runtime = super::runtime()?;
     let ended =
         runtime.block_on(async { if io::stdout().is_terminal() { live(args).await } else { draw(args, None).await } });
-    // A read of the terminal cannot be taken back; it must not keep the process.
+    // A blocking read of the terminal cannot be cancelled, and must not keep the process alive.
     runtime.shutdown_background();
     ended
 }
 
-/// Once, or again after each period.
+/// Draws once, or repeatedly if `period` is set.
 async fn draw(args: &Data, period: Option<Duration>) -> anyhow::Result<ExitCode> {
     let mut screen = Screen::default();
     while let Some(view) = super::look(args).await? {
@@ -77,7 +77,7 @@ fn parts(view: &View) -> [Vec<String>; 3] {
     [head, fit(&rows(&view.observed), columns), moves::lines(view).collect()]
 }
 
-/// Only the load where there is no room for more: a table whose lines wrap cannot be read.
+/// Keeps only the load columns if the terminal is too narrow, because a table with wrapped lines is unreadable.
 fn fit(rows: &[Row], columns: usize) -> Vec<String> {
     let whole = align(rows);
     if whole.iter().all(|line| line.chars().count() < columns) {
@@ -86,7 +86,8 @@ fn fit(rows: &[Row], columns: usize) -> Vec<String> {
     align(&Vec::from_iter(rows.iter().cloned().map(|[cell, _, _, messages, _, _, share]| [cell, messages, share])))
 }
 
-/// Heads first. Shares are of the messages, and of the users while nobody sends any, or some cell does not say how many.
+/// The header and one row per cell. A cell's share is its fraction of the messages. If there are no messages, or a cell
+/// does not report them, it is its fraction of the key space.
 fn rows(observed: &Observed) -> Vec<Row> {
     let owned = owned(observed);
     let load = |cell| -> Load {

@@ -1,4 +1,4 @@
-//! `chatctl up`: a cluster in the foreground, until it is asked to stop.
+//! `chatctl up`: runs a cluster in the foreground until it receives a stop signal.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -28,17 +28,17 @@ use crate::local::run_file::RunFile;
 use crate::local::{addresses, api, leftovers, whole_cluster};
 
 pub(crate) fn run(args: UpArgs) -> anyhow::Result<ExitCode> {
-    // Two for each replica.
+    // `up` holds two file descriptors for each replica.
     cell_server::os::process::raise_open_files().context("failed to raise the open file limit")?;
     let runtime = super::runtime()?;
     let ended = LocalSet::new().block_on(&runtime, up(args));
-    // A complaint may still wait for its reader.
+    // A write of an error message may still be blocked on its reader.
     runtime.shutdown_background();
     ended
 }
 
 async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
-    // Heard from the first moment, so that nothing is half done when they come.
+    // Installs the signal handlers first, so that a signal cannot interrupt a step halfway.
     let mut asked = AskedToStop::new()?;
     let mut child_ended = signal(SignalKind::child())?;
     let file = args.file.as_deref().map(read_file).transpose()?;
@@ -98,7 +98,8 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         }
         tokio::select! {
             name = asked.next() => break Ok(name),
-            // Answered after the next look, which sees all that its caller has seen.
+            // The call is answered after the next reconcile pass, whose observation is at least as recent as the
+            // caller's.
             Some(next) = control.next() => call = Some(next),
             _ = child_ended.recv() => {}
             () = tokio::time::sleep(step.next_in) => {}
@@ -116,7 +117,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
     Ok(if forced { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// Of a file that the spec names: the next `up` may be started elsewhere.
+/// The absolute path of a file that the spec refers to, because the next `up` may run in another directory.
 pub(super) fn absolute(file: &Path) -> anyhow::Result<String> {
     let file = file.canonicalize().with_context(|| format!("failed to find {}", file.display()))?;
     Ok(file.to_str().with_context(|| format!("the path {} is not valid UTF-8", file.display()))?.to_owned())
@@ -137,7 +138,7 @@ fn read_file(path: &Path) -> anyhow::Result<ChatCluster> {
     for file in push.into_iter().chain(backup.as_mut().and_then(|backup| backup.key_file.as_mut())) {
         *file = absolute(Path::new(file))?;
     }
-    // This one need not exist once the cluster is restored.
+    // This file need not exist once the cluster is restored.
     if let Some(file) = restore.as_mut().and_then(|restore| restore.key_file.as_mut()) {
         let path = std::path::absolute(&file).context("invalid spec.restore.keyFile")?;
         *file = path.to_str().context("the path of spec.restore.keyFile is not valid UTF-8")?.to_owned();
@@ -145,7 +146,7 @@ fn read_file(path: &Path) -> anyhow::Result<ChatCluster> {
     Ok(cluster)
 }
 
-/// True if somebody lost patience.
+/// Stops all processes. Returns true if a Ctrl-C forced the stop.
 async fn stop<W: std::io::Write>(processes: &mut Processes, asked: &mut AskedToStop, report: &mut Report<W>) -> bool {
     let stopped = tokio::select! {
         stopped = processes.stop_all() => Some(stopped),
@@ -187,7 +188,7 @@ fn tell_how_to_chat<W: std::io::Write>(report: &mut Report<W>, executor: &Execut
     let program = std::env::args_os().next().map_or_else(|| "chatctl".to_owned(), |path| quote(Path::new(&path)));
     let data = data_option(data);
     report.line("ready");
-    // Slots that are about to leave are no place to connect to.
+    // Omits slots that are about to be removed.
     let stays = |replica: &ReplicaName| replica.ordinal().is_some_and(|n| n < executor.desired.replicas.get());
     for (replica, url) in super::websocket_urls(&executor.cluster).into_iter().filter(|(replica, _)| stays(replica)) {
         report.line(&format!("  {replica}  {url}"));
@@ -216,17 +217,17 @@ fn tell_how_to_chat<W: std::io::Write>(report: &mut Report<W>, executor: &Execut
     report.line(&format!("stop with Ctrl-C or `{program} down{data}`"));
 }
 
-/// What a printed command needs to find this data directory.
+/// The option that a printed command needs to find this data directory.
 pub(super) fn data_option(data: &Path) -> String {
     if data == Path::new("./.chatcells") { String::new() } else { format!(" --data {}", quote(data)) }
 }
 
-/// A path as one word of a shell command.
+/// Quotes a path as one word of a shell command.
 fn quote(path: &Path) -> String {
     shlex::try_quote(&path.to_string_lossy()).expect("an argument contains no NUL").into_owned()
 }
 
-/// The ways in which a person or a supervisor asks a program to stop.
+/// The signals by which a user or a supervisor stops the program.
 struct AskedToStop {
     interrupt: Signal,
     terminate: Signal,
@@ -252,13 +253,14 @@ impl AskedToStop {
         }
     }
 
-    /// Only Ctrl-C means haste. A terminal that closes may say so twice, and a script may ask for `down` after its SIGTERM.
+    /// Only Ctrl-C forces the stop. A closing terminal may send SIGHUP twice, and a script may run `down` after its
+    /// SIGTERM.
     async fn again(&mut self) {
         self.interrupt.recv().await;
     }
 }
 
-/// Whether whoever started this process wants it to outlive its terminal. SIGHUP is the lowest bit of that mask (`proc_pid_status(5)`).
+/// Whether SIGHUP is ignored, as under `nohup`. It is the lowest bit of the `SigIgn` mask (`proc_pid_status(5)`).
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());

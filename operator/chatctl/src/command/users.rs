@@ -1,4 +1,4 @@
-//! `chatctl users`: what an administrator does to one user.
+//! `chatctl users`: administrative operations on one user.
 
 use std::process::ExitCode;
 

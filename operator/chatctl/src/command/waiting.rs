@@ -1,4 +1,4 @@
-//! Waiting until what was asked for is there, with a look now and then that shows what is done, and why.
+//! Waits for a request to complete. It polls the cluster, and prints each action with its reason.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -18,37 +18,40 @@ use crate::show::moves;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(300);
 
-/// A long wait looks less often, down to this: each look dials every replica, on cores that people's messages need.
+/// A long wait backs off to this interval, because each poll connects to every replica and competes with messages for
+/// CPU.
 const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(1);
 
-/// Between two steps nothing may seem to be left to do; replicas are asked one moment after the other.
+/// Consecutive polls that must report a final state. Replicas are not observed atomically, so one poll between two
+/// steps can show no remaining work.
 const LOOKS_TO_BE_SURE: u32 = 2;
 
-/// A block that passes by itself, for example at an election, is none.
+/// How long a block must last to count. Some clear by themselves, for example after an election.
 const BLOCKED_MAX: Duration = Duration::from_secs(10);
 
-/// Ended by Ctrl-C, as shells have it.
+/// The shell's conventional exit code for Ctrl-C.
 const EXIT_INTERRUPTED: u8 = 130;
 
-/// How far it is.
+/// The state of the awaited operation.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum State {
     Done(String),
     GoesOn {
         line: String,
-        /// Changes when the line is worth repeating where it cannot be drawn anew.
+        /// If the output cannot be redrawn, the line is printed again whenever this value changes.
         milestone: String,
     },
-    /// It will not come any more.
+    /// The operation cannot complete any more.
     GivenUp(String),
 }
 
-/// Waits until `judge` says that it is done. Meanwhile it says what the planner does, and what `up` fails to do.
+/// Waits until `evaluate` reports a final state. Meanwhile it prints the planner's actions, and those that `up` failed
+/// to perform.
 pub(super) async fn wait(data: &Data, judge: impl Fn(&View, &[Action]) -> State) -> anyhow::Result<ExitCode> {
     wait_despite(data, |_, _| false, judge).await
 }
 
-/// The same, and what is blocked does not end the waiting if it `is_beside_the_point`.
+/// Like [`wait`], but a blocked action for which `is_ignored` returns true does not end the wait.
 pub(super) async fn wait_despite(
     data: &Data,
     is_beside_the_point: impl Fn(&View, &Action) -> bool,
@@ -73,7 +76,7 @@ pub(super) async fn wait_despite(
     Ok(ExitCode::SUCCESS)
 }
 
-/// None if the cluster was stopped.
+/// Polls until the operation is done. Returns `None` if the cluster was stopped.
 async fn follow(
     data: &Data,
     is_beside_the_point: impl Fn(&View, &Action) -> bool,
@@ -116,12 +119,12 @@ async fn follow(
     }
 }
 
-/// Why a command gives up, though `up` does not.
+/// The error of a command that stops waiting for a blocked action. `up` keeps the request.
 pub(super) fn stuck(blocked: &Action) -> String {
     format!("manual action required: {blocked}. The request is saved and resumes once this is resolved")
 }
 
-/// What waits for a person says more than whatever else is waited for.
+/// Shows a block in place of the progress line, because it needs an administrator.
 fn shown(state: State, blocked: Option<&Action>) -> State {
     match (state, blocked) {
         (State::GoesOn { .. }, Some(action)) => {
@@ -131,14 +134,14 @@ fn shown(state: State, blocked: Option<&Action>) -> State {
     }
 }
 
-/// Something that is done, as opposed to what is waited for. Which processes run is known to `up` a moment earlier, and the steps
-/// of a restore are shown as its phases.
+/// Whether the action is printed as a step. Waits and blocks are not steps. Replica starts are omitted because `up`
+/// learns earlier which processes are running, and restore steps because they are shown as phases.
 fn is_step(verb: &Verb) -> bool {
     let is_of_restore = matches!(verb, Verb::RecordRestore(_) | Verb::RestoreStep { .. } | Verb::Load { .. });
     !is_of_restore && !matches!(verb, Verb::Wait { .. } | Verb::Blocked { .. } | Verb::StartReplica { .. })
 }
 
-/// The planner has nothing left to do with cells and ranges.
+/// Reports `Done` once the planner has no work left on cells and ranges.
 pub(super) fn converged(view: &View, actions: &[Action]) -> State {
     let mut under_way = view.moves();
     if let Some((from, first)) = under_way.next() {
@@ -155,7 +158,8 @@ pub(super) fn converged(view: &View, actions: &[Action]) -> State {
     }
 }
 
-/// A replica that is down or catches up in a cell that serves: that may take as long as it likes.
+/// Whether the action concerns only a replica that is down or catching up in a serving cell. Commands do not wait for
+/// that.
 fn is_of_one_replica(verb: &Verb, observed: &Observed) -> bool {
     let cell = match verb {
         Verb::Wait { object: Object::Replica(replica) } | Verb::StartReplica { replica } => replica.cell(),
@@ -164,7 +168,7 @@ fn is_of_one_replica(verb: &Verb, observed: &Observed) -> bool {
     cell.is_some_and(|cell| observed.serves(&cell))
 }
 
-/// `2 cells: c0 owns 1 range, c1 owns 3 ranges`
+/// Summarizes the cells, as in `2 cells: c0 owns 1 range, c1 owns 3 ranges`.
 pub(super) fn in_words(view: &View) -> String {
     let owns = |(cell, seen): (&CellName, &ObservedCell)| match seen.leader() {
         Some((_, status)) => format!("{cell} owns {}", counted(status.ranges.len(), "range")),

@@ -1,4 +1,4 @@
-//! Choosing addresses: remembered ones where they are free, else the next free ones.
+//! Chooses listen addresses: the previous ones if they are free, and otherwise the next free ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
@@ -9,11 +9,11 @@ use cell_types::ReplicaName;
 use super::cluster_file::Addresses;
 use super::port_blocks::PortBlocks;
 
-/// Below the range from which the kernel takes ports for outgoing connections: a replica that is restarted must find its
-/// port free, though its peers have dialled a thousand times meanwhile.
+/// Ports that are assigned automatically. They are below the kernel's ephemeral range, so that outgoing connections
+/// cannot take the port of a restarting replica.
 const OWN_PORTS: Range<u16> = 20_000..32_000;
 
-/// How far above the first client port the others are looked for.
+/// How many ports above the first client port are searched for the others.
 const NEXT_PORTS: u16 = 1_000;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,40 +26,40 @@ pub(crate) enum Error {
     NoneFree,
 }
 
-/// The addresses of this start.
+/// The addresses for this start.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Chosen {
     pub(crate) replicas: BTreeMap<ReplicaName, Addresses>,
-    /// Client addresses that were remembered and are taken: old and new.
+    /// The replicas whose previous client address is in use, each with its old and new address.
     pub(crate) moved: Vec<(ReplicaName, SocketAddr, SocketAddr)>,
 }
 
-/// What the choice depends on.
+/// The inputs to [`choose`].
 pub(crate) struct Wish<'a> {
-    /// In order: the first gets `listen`.
+    /// The slots in order. The first one gets `listen`.
     pub(crate) slots: &'a [ReplicaName],
     pub(crate) listen: SocketAddr,
-    /// A port that is taken is an error, not a reason to take another: the person asked for it just now.
+    /// Fail if `listen` is in use, instead of choosing another port, because the user has just requested it.
     pub(crate) insist: bool,
-    /// Addresses of the last start.
+    /// The addresses of the previous start.
     pub(crate) remembered: &'a BTreeMap<ReplicaName, Addresses>,
-    /// `listen` is what it was at the last start, so the client addresses may be those of then.
+    /// `listen` is unchanged since the previous start, so the previous client addresses may be reused.
     pub(crate) keep_client: bool,
-    /// Where in the range of own ports to begin.
+    /// The offset in [`AUTO_PORTS`] at which the search starts.
     pub(crate) seed: u16,
 }
 
-/// Whether an address can be listened on now.
+/// Whether the address can be bound now.
 pub(crate) fn is_free(address: SocketAddr) -> bool {
     TcpListener::bind(address).is_ok()
 }
 
-/// One that another program has taken since it was chosen.
+/// The first address that another program has bound since it was chosen.
 pub(crate) fn first_taken(addresses: &Addresses) -> Option<SocketAddr> {
     addresses.all().find(|address| !is_free(*address))
 }
 
-/// Where to connect to a listener. One on all of this machine's addresses is reached at loopback.
+/// The address at which to connect to a listener. A wildcard address is reached through loopback.
 pub(crate) fn reachable(mut address: SocketAddr) -> SocketAddr {
     if address.ip().is_unspecified() {
         address.set_ip(if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
@@ -67,7 +67,8 @@ pub(crate) fn reachable(mut address: SocketAddr) -> SocketAddr {
     address
 }
 
-/// Chooses; `is_free` looks at the machine, and `blocks` keep what was chosen from other clusters.
+/// Chooses addresses for all slots. `is_free` probes the machine, and `blocks` reserves the chosen ports against other
+/// clusters.
 pub(crate) fn choose(
     wish: &Wish<'_>,
     blocks: &mut PortBlocks,
@@ -78,7 +79,7 @@ pub(crate) fn choose(
     }
     let mut search = Search::new(wish.seed, BTreeSet::new(), blocks, is_free);
     let mut kept: BTreeMap<&ReplicaName, Kept> = BTreeMap::new();
-    // What can stay is reserved first, so that nobody else is given it.
+    // Reserves the reusable addresses first, so that no other slot gets them.
     for slot in wish.slots {
         let Some(last) = wish.remembered.get(slot) else { continue };
         let client = if wish.keep_client { search.reserve(last.client) } else { None };
@@ -116,7 +117,7 @@ struct Kept {
     api: Option<SocketAddr>,
 }
 
-/// Chooses for slots that join while the others run: what those have is theirs.
+/// Chooses addresses for slots that join a running cluster, avoiding the ports of `others`.
 pub(crate) fn add(
     slots: &[ReplicaName],
     listen: SocketAddr,
@@ -142,12 +143,13 @@ pub(crate) fn add(
     Ok(chosen)
 }
 
-/// Where in the range of own ports to begin: elsewhere for every process, so that a cluster seldom takes those of one that is stopped.
+/// The offset at which the search starts. It differs between processes, so that a cluster rarely takes the ports of a
+/// stopped one.
 pub(crate) fn seed() -> u16 {
     seed_of(std::process::id())
 }
 
-/// A step of the range's golden section (Fibonacci hashing) keeps processes that were started together farthest apart.
+/// Fibonacci hashing: a step of the range's golden section spreads consecutive PIDs farthest apart.
 fn seed_of(pid: u32) -> u16 {
     let ports = u64::from(OWN_PORTS.end - OWN_PORTS.start);
     u16::try_from(u64::from(pid) * 7_417 % ports).expect("there are fewer ports")
@@ -156,7 +158,7 @@ fn seed_of(pid: u32) -> u16 {
 struct Search<'a, F> {
     is_free: F,
     blocks: &'a mut PortBlocks,
-    /// Ports given out in this choice, on whatever address.
+    /// The ports that are already assigned, on any IP address.
     used: BTreeSet<u16>,
     next_own: u16,
 }
@@ -170,7 +172,7 @@ impl<'a, F: Fn(SocketAddr) -> bool> Search<'a, F> {
         let free = !self.used.contains(&address.port()) && (self.is_free)(address);
         free.then(|| {
             self.used.insert(address.port());
-            // One that was remembered or asked for is taken in another cluster's block too.
+            // A previous or requested port is used even if it lies in another cluster's block.
             self.blocks.hold(address.port());
             address
         })

@@ -1,4 +1,5 @@
-//! When `up` prints its first `ready`: only after the feature level is raised, so that every feature works from then on.
+//! Decides when `up` prints its first `ready`: only after the feature level is raised, so that every feature works from
+//! then on.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What no cell needs any more is moved out of the way, never deleted: volumes, and the records of cells that have ended.
+//! Quarantines unused volumes and the records of decommissioned cells. They are moved, never deleted.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,7 +10,7 @@ use super::data_dir::DataDir;
 use super::execute::{Error, Executor};
 use super::{clock, file, founding};
 
-/// Moves a file or folder of this cluster aside under a name of its own. None if there is nothing at the path.
+/// Moves a file or directory into the quarantine directory as `name`. Returns `None` if `from` does not exist.
 fn set_aside(dir: &DataDir, from: &Path, name: &str) -> Result<Option<PathBuf>, file::Error> {
     let folder = dir.set_aside();
     std::fs::create_dir_all(&folder).map_err(|source| file::Error::new("create directory", &folder, source))?;
@@ -24,11 +24,11 @@ fn set_aside(dir: &DataDir, from: &Path, name: &str) -> Result<Option<PathBuf>, 
 }
 
 impl Executor {
-    /// Ends the replica first. Returns what people should know.
+    /// Stops the replica and quarantines its volume. Returns a note for the administrator.
     pub(super) async fn set_volume_aside(&mut self, replica: &ReplicaName) -> Result<Option<String>, Error> {
         self.stop(replica).await?;
         let aside = set_aside(&self.dir, &self.dir.volume(replica), &format!("{replica}-{}", clock::unix_seconds()))?;
-        // Of a slot that nobody wants any more: nobody is to look for it there.
+        // The slot is no longer desired, so its address is dropped.
         if replica.ordinal().is_some_and(|ordinal| ordinal >= self.desired.replicas.get()) {
             self.write(|cluster| cluster.replicas.retain(|slot, _| slot != replica))?;
         }
@@ -36,7 +36,7 @@ impl Executor {
         Ok(to.map(|to| format!("moved the unused volume of {replica} to {to}; it is kept until you delete it")))
     }
 
-    /// Of a cell that has ended. Its name stays used for ever.
+    /// Removes a decommissioned cell. Its name is never reused.
     pub(super) async fn forget_cell(&mut self, cell: &CellName) -> Result<(), Error> {
         let mut slots: BTreeSet<ReplicaName> =
             self.cluster.replicas.keys().cloned().chain(self.dir.volumes()?).collect();
@@ -44,10 +44,10 @@ impl Executor {
         for replica in &slots {
             self.set_volume_aside(replica).await?;
         }
-        // It stays: a volume that turns up later is set aside, and takes no other cell's place.
+        // The marker stays, so that a volume that reappears later is quarantined and does not take another cell's
+        // place.
         founding::confirm_end(&self.dir, cell)?;
-        // The record of the founders goes after everything that makes the cell known: a cell that is known and not recorded
-        // would be founded again.
+        // The bootstrap record is removed last: a cell that is known but has no record would be bootstrapped again.
         self.write(|cluster| cluster.forget(cell))?;
         for path in [self.dir.founding(cell), self.dir.founded(cell)] {
             let name = path.file_name().expect("records have names").to_string_lossy().into_owned();
@@ -87,7 +87,7 @@ mod tests {
         std::fs::create_dir(dir.root().join("c1-2")).unwrap();
         std::fs::write(dir.root().join("c1-2").join("state"), "x").unwrap();
 
-        // Twice: the first time may have been cut short.
+        // Runs twice, because the first run may have been interrupted.
         for _ in 0..2 {
             executor.perform(&Verb::ForgetCell { cell: cell.clone() }).await.unwrap();
         }

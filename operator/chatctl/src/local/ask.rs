@@ -1,4 +1,4 @@
-//! Asking the replicas and gateways: one client for each admin port, all asked at once.
+//! Admin clients for the replicas and gateways, one per admin port. Statuses are requested concurrently.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,13 +12,14 @@ use tokio::time::timeout;
 
 use super::cluster_file::ClusterFile;
 
-/// A status comes from memory, on this machine; a process that is paused must not hold up the look at the others.
+/// A status is served from memory on this machine. The timeout is short, so that a paused process does not delay the
+/// observation of the others.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(crate) struct Asker {
     token: Token,
-    /// With the incarnation of its cell that each may ask.
+    /// Each client, with the incarnation of the cell that it is fenced to.
     clients: BTreeMap<ReplicaName, (Incarnation, Client)>,
 }
 
@@ -29,7 +30,7 @@ impl Asker {
         Ok(asker)
     }
 
-    /// Knows the replicas that have an address now, and no others. Addresses do not change while `up` runs.
+    /// Keeps a client for exactly the processes that have an address. Addresses do not change while `up` runs.
     pub(crate) fn follow(&mut self, cluster: &ClusterFile) -> Result<(), Error> {
         let incarnation = |replica: &ReplicaName| replica.cell().map(|cell| cluster.incarnation(&cell));
         let processes = cluster.processes();
@@ -50,14 +51,14 @@ impl Asker {
         self.clients.get(replica).map(|(_, client)| client)
     }
 
-    /// What those of these replicas say that answer in time.
+    /// The statuses of the selected replicas that respond in time.
     pub(crate) async fn statuses(&self, asked: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
         let mut statuses = self.ask(|name| !name.is_gateway() && asked(name)).await;
         statuses.retain(|_, status| is_known(status));
         statuses
     }
 
-    /// The same for gateways.
+    /// The statuses of the selected gateways that respond in time.
     pub(crate) async fn gateway_statuses(&self, asked: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
         self.ask(|name| name.is_gateway() && asked(name)).await
     }
@@ -66,7 +67,7 @@ impl Asker {
         let asked = self.clients.iter().filter(|(replica, _)| asked(replica));
         let answers = join_all(asked.map(|(replica, (_, client))| async move {
             let status = timeout(STATUS_TIMEOUT, client.status()).await.ok()?.ok()?;
-            // Another replica may have been given this port meanwhile.
+            // Another replica may have been assigned this port in the meantime.
             (status.replica == *replica).then(|| (replica.clone(), status))
         }));
         answers.await.into_iter().flatten().collect()

@@ -53,7 +53,7 @@ pub(crate) fn fingerprints(dir: &DataDir, spec: &Spec) -> BTreeMap<String, Strin
 /// Gives the replicas the spec for their backup, if it or a secret has changed.
 pub(crate) fn write_settings(dir: &DataDir, desired: &Desired) -> Result<(), file::Error> {
     let mut spec = Spec::from(desired);
-    // A backup from Kubernetes has no value, which a restore takes for `false`.
+    // A backup from Kubernetes has no value here, which a restore treats as `false`.
     spec.tokens.get_or_insert_default().sign_in.get_or_insert(true);
     let (path, content) = (dir.root().join(SETTINGS_FILE), backup_settings::file(&spec, fingerprints(dir, &spec)));
     if desired.backup.is_none() || std::fs::read(&path).is_ok_and(|stored| stored == content.as_bytes()) {

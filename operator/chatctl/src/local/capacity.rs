@@ -1,9 +1,9 @@
-//! How many cells one machine runs: each replica is a process with its own log, fsyncs and elections.
+//! Limits the number of cells on one machine, because each replica is a process with its own log, fsyncs and elections.
 
 use cell_types::ReplicaCount;
 use operator_show::amount::counted;
 
-/// Idle replicas take a hundredth of a core each; with this many, an election still ends in time while people chat.
+/// An idle replica uses a hundredth of a core. At this density, elections still finish in time under load.
 const REPLICAS_PER_CORE_MAX: u32 = 24;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,7 +20,7 @@ pub(crate) struct TooManyCells {
     cells_max: u32,
 }
 
-/// Of this machine.
+/// The number of cores of this machine.
 pub(crate) fn cores() -> u32 {
     std::thread::available_parallelism().map_or(1, |cores| u32::try_from(cores.get()).unwrap_or(u32::MAX))
 }

@@ -1,4 +1,4 @@
-//! The cells of a folder's cluster, for what is asked of them about one user.
+//! Implements [`Cells`] for a local cluster, for the commands that call the cells' admin ports.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,7 +21,7 @@ pub(crate) struct LocalCells {
 }
 
 impl LocalCells {
-    /// None if nothing runs there. Must be called within a runtime.
+    /// Returns `None` if no cluster is running. Must be called within a runtime.
     pub(crate) fn open(data: &Path) -> anyhow::Result<Option<Self>> {
         let Some(dir) = DataDir::open(data)? else { return Ok(None) };
         let Some(cluster) = ClusterFile::read(&dir)? else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! The wall clock, for what must be said in calendar time: tokens and names of files set aside.
+//! The wall clock, for tokens and the names of quarantined files.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

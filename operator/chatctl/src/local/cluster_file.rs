@@ -1,4 +1,4 @@
-//! `cluster.json`: what is wanted of this local cluster and which addresses its replicas have, across starts.
+//! `cluster.json`: the spec of a local cluster and the addresses of its replicas, kept across starts.
 //!
 //! Release 0.1.0 must be able to read this file and refuses unknown keys, so it never gains one. See [`spec_file`].
 
@@ -16,7 +16,7 @@ use super::data_dir::DataDir;
 use super::move_list::MoveList;
 use super::{file, spec_file};
 
-/// Written by this version; earlier ones are read. A file with a higher one is refused: its meaning is unknown.
+/// The format version that this release writes. Older versions are read, and newer ones are refused.
 const VERSION: u32 = 2;
 
 #[derive(Debug, thiserror::Error)]
@@ -38,13 +38,14 @@ pub(crate) enum Error {
 pub(crate) struct ClusterFile {
     version: u32,
     pub(crate) cluster: ClusterId,
-    /// Grows with every `up`, so that a replica can tell a later planner from an earlier one.
+    /// Increases with every `up`, so that a replica can reject an earlier planner.
     pub(crate) operator_term: u64,
-    /// As asked for; the first replica's client address may differ if that port was 0, or taken at a later start.
+    /// The requested address. The first replica's client address may differ if the port was 0, or was in use at a later
+    /// start.
     pub(crate) listen: SocketAddr,
     #[serde(serialize_with = "spec_file::serialize_original")]
     pub(crate) spec: Spec,
-    /// The number of the next cell's name: above every one that was ever used, also by cells that are forgotten.
+    /// The number of the next cell. It is above every number that was ever used, including those of forgotten cells.
     #[serde(default)]
     next_cell: u32,
     pub(crate) replicas: BTreeMap<ReplicaName, Addresses>,
@@ -53,10 +54,10 @@ pub(crate) struct ClusterFile {
     pub(crate) gateways: BTreeMap<ReplicaName, Addresses>,
     #[serde(default)]
     pub(crate) moves: MoveList,
-    /// Cells that went on without most of their volumes.
+    /// The cells that were recovered after losing most of their volumes.
     #[serde(default)]
     pub(crate) recoveries: BTreeMap<CellName, Recovery>,
-    /// Somebody asked to even out the load, and it is not even yet.
+    /// A rebalance was requested and has not finished.
     #[serde(default)]
     pub(crate) rebalancing: bool,
     /// The newest restore, which is stored in `restore.json`.
@@ -67,7 +68,7 @@ pub(crate) struct ClusterFile {
     pub(crate) autoscaling: Option<operator_plan::autoscale::State>,
 }
 
-/// Where one replica listens.
+/// The listen addresses of one replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Addresses {
@@ -118,7 +119,7 @@ impl ClusterFile {
         file
     }
 
-    /// The same cluster at a later start: what an earlier file knows beyond wish and addresses stays.
+    /// Carries over the state of the previous start: everything except the spec and the addresses.
     #[must_use]
     pub(crate) fn after(mut self, earlier: Self) -> Self {
         self.next_cell = self.next_cell.max(earlier.next_cell());
@@ -128,7 +129,8 @@ impl ClusterFile {
         self
     }
 
-    /// Also takes over what the record implies: its cells' names are used, and their replicas start in its era.
+    /// Stores a restore record and applies its consequences: its cell names are used, and their replicas start in its
+    /// era.
     pub(crate) fn set_restore(&mut self, record: Restore) {
         self.next_cell = self.next_cell.max(record.next_cell);
         self.recoveries.extend(record.recoveries.clone());
@@ -159,7 +161,7 @@ impl ClusterFile {
         self.next_cell = self.next_cell();
     }
 
-    /// Of a cell that has ended. Its number stays used.
+    /// Removes a decommissioned cell. Its number is never reused.
     pub(crate) fn forget(&mut self, cell: &CellName) {
         self.next_cell = self.next_cell().max(number_after([cell]));
         self.replicas.retain(|replica, _| replica.cell().as_ref() != Some(cell));
@@ -170,7 +172,7 @@ impl ClusterFile {
         }
     }
 
-    /// None before the first start.
+    /// Returns `None` before the first start.
     pub(crate) fn read(dir: &DataDir) -> Result<Option<Self>, Error> {
         let version: Option<VersionOnly> = file::read_json(&dir.cluster())?;
         if let Some(VersionOnly { version: found }) = version
@@ -185,7 +187,7 @@ impl ClusterFile {
         cluster.replicas.iter_mut().for_each(|(replica, addresses)| addresses.api = api.get(replica).copied());
         cluster.gateways = file::read_json(&dir.gateways())?.unwrap_or_default();
         match file::read_json::<Restore>(&dir.restore())? {
-            // A crash may have come between the two files.
+            // Applies an open restore again, because a crash may have come between the writes of the two files.
             Some(record) if record.is_open() => cluster.set_restore(record),
             record => cluster.restore = record,
         }

@@ -1,4 +1,4 @@
-//! The folder of a local cluster, and where in it everything lies.
+//! The data directory of a local cluster, and the paths in it.
 
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -8,27 +8,27 @@ use cell_types::{CellName, ReplicaName, UserId};
 
 use super::file;
 
-/// User ids up to this long, of harmless characters, name their own files; others go by their key.
+/// A user ID of at most this many safe characters is used as a file name. For other IDs the user's key is used.
 const PLAIN_USER_LEN_MAX: usize = 64;
 
-/// In the folder: where `up` takes requests.
+/// The file name of the control socket.
 pub(crate) const SOCKET: &str = "up.sock";
 
 #[derive(Debug, Clone)]
 pub(crate) struct DataDir {
-    /// Absolute, so that it means the same to child processes.
+    /// An absolute path, so that it is also valid in child processes.
     root: PathBuf,
 }
 
 impl DataDir {
-    /// Makes the folder if it is missing, for its owner alone: everybody's messages are in it.
+    /// Creates the directory if it is missing. Only its owner has access, because it holds all users' messages.
     pub(crate) fn create(path: &Path) -> Result<Self, file::Error> {
         let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
         made.map_err(|source| file::Error::new("create directory", path, source))?;
         Self::canonical(path)
     }
 
-    /// None if there is no such folder.
+    /// Returns `None` if the directory does not exist.
     pub(crate) fn open(path: &Path) -> Result<Option<Self>, file::Error> {
         match std::fs::metadata(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -37,7 +37,7 @@ impl DataDir {
         }
     }
 
-    /// Whether or not it exists.
+    /// Refers to a directory that need not exist.
     pub(crate) fn at(path: &Path) -> Result<Self, file::Error> {
         std::path::absolute(path).map(|root| Self { root }).map_err(|source| file::Error::new("open", path, source))
     }
@@ -55,7 +55,7 @@ impl DataDir {
         self.root.join("lock")
     }
 
-    /// What is wanted, and the addresses.
+    /// The spec and the addresses.
     pub(crate) fn cluster(&self) -> PathBuf {
         self.root.join("cluster.json")
     }
@@ -95,7 +95,7 @@ impl DataDir {
         self.root.join("cluster.uid")
     }
 
-    /// The processes of the `up` that runs.
+    /// The processes of the running `up`.
     pub(crate) fn run(&self) -> PathBuf {
         self.root.join("run.json")
     }
@@ -112,12 +112,12 @@ impl DataDir {
         self.root.join(format!("{cell}.founding.json"))
     }
 
-    /// Exists once the founding is known to be committed.
+    /// A marker that exists once the cell's bootstrap is known to be committed.
     pub(crate) fn founded(&self, cell: &CellName) -> PathBuf {
         self.root.join(format!("{cell}.founded"))
     }
 
-    /// Exists once the cell is known to have ended.
+    /// A marker that exists once the cell is known to be decommissioned.
     pub(crate) fn ended(&self, cell: &CellName) -> PathBuf {
         self.root.join(format!("{cell}.ended"))
     }
@@ -135,7 +135,7 @@ impl DataDir {
         self.root.join("logs").join(format!("{replica}.log"))
     }
 
-    /// Where volumes go that their cell has given up.
+    /// The directory of quarantined volumes.
     pub(crate) fn set_aside(&self) -> PathBuf {
         self.root.join("set-aside")
     }
@@ -147,13 +147,13 @@ impl DataDir {
             text.to_owned()
         } else {
             let key = user.key();
-            // A dot is not a plain character, so no user's own name is like this.
+            // A plain name contains no dot, so this name cannot collide with one.
             format!("key.{}{:032x}", key.placement, key.tag)
         };
         self.root.join("chat").join(format!("{name}.outbox"))
     }
 
-    /// The cells whose founders are recorded here.
+    /// The cells that have a bootstrap record.
     pub(crate) fn recorded_cells(&self) -> Result<Vec<CellName>, file::Error> {
         let failed = |source| file::Error::new("list", &self.root, source);
         let mut cells = Vec::new();
@@ -164,7 +164,7 @@ impl DataDir {
         Ok(cells)
     }
 
-    /// The slots that have a volume. An empty folder is none.
+    /// The slots that have a volume. An empty directory does not count.
     pub(crate) fn volumes(&self) -> Result<Vec<ReplicaName>, file::Error> {
         let failed = |source| file::Error::new("list", &self.root, source);
         let mut volumes = Vec::new();
@@ -174,9 +174,10 @@ impl DataDir {
             let Some(slot) = slot else { continue };
             match std::fs::read_dir(entry.path()) {
                 Ok(mut files) => volumes.extend(files.next().map(|_| slot)),
-                // It may have been taken away since it was listed.
+                // The directory may have been removed since it was listed.
                 Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
-                // Not known to be lost. Its replica fails over it and says why, and the others go on.
+                // An unreadable volume is not known to be lost. Its replica fails and logs the reason, while the others
+                // continue.
                 Err(_) => volumes.push(slot),
             }
         }
@@ -185,7 +186,7 @@ impl DataDir {
     }
 }
 
-/// `c0-1` and the like; other folders are not volumes.
+/// Parses a name such as `c0-1`. Other directories are not volumes.
 fn slot_of_folder(name: &str) -> Option<ReplicaName> {
     let (cell, ordinal) = name.strip_prefix('c')?.split_once('-')?;
     let number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
@@ -214,7 +215,7 @@ mod tests {
     fn a_volume_that_cannot_be_read_is_neither_lost_nor_a_reason_to_stop_the_others() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
-        // Permissions would not hold root back.
+        // Uses a symlink loop, because permissions would not stop root.
         std::os::unix::fs::symlink("c0-1", dir.root().join("c0-1")).unwrap();
         assert_eq!(dir.volumes().unwrap(), ["c0-1".parse().unwrap()]);
     }

@@ -1,4 +1,4 @@
-//! Performs the planner's actions on this machine, each of them idempotent.
+//! Performs the planner's actions on this machine. Every action is idempotent.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -42,30 +42,30 @@ pub(crate) enum Error {
     Erasure(anyhow::Error),
 }
 
-/// With a line for people where it is not what the action says.
+/// The result of an action, with a note for the administrator if it differs from what the action describes.
 pub(crate) type Outcome = Result<Option<String>, Error>;
 
-/// What performing works on.
+/// The state on which actions are performed.
 pub(crate) struct Executor {
     pub(crate) dir: DataDir,
     pub(crate) desired: Desired,
     pub(crate) cluster: ClusterFile,
     pub(crate) asker: Asker,
-    /// What the replicas log.
+    /// The replicas' log filter.
     pub(crate) log: Option<String>,
     pub(crate) processes: Processes,
     pub(crate) port_blocks: PortBlocks,
-    /// As which incarnation of its cell each process was started.
+    /// The incarnation of its cell with which each process was started.
     pub(crate) started_as: BTreeMap<ReplicaName, Incarnation>,
     pub(crate) erasures: Erasures,
 }
 
 impl Executor {
-    /// Does what this machine does itself.
+    /// Performs an action that is local to this machine. Admin calls go through [`Self::call`].
     pub(crate) async fn perform(&mut self, verb: &Verb) -> Outcome {
         match verb {
             Verb::StartReplica { replica } => self.start(replica).map(|()| None),
-            // The next look sees that no process runs.
+            // The next observation shows that the process has exited.
             Verb::StopReplica { replica } | Verb::RestartReplica { replica, .. } => self.stop(replica).await,
             Verb::SetVolumeAside { replica } | Verb::ReplaceReplica { replica } => self.set_volume_aside(replica).await,
             Verb::RecordFounders(record) => Ok(self.record_founders(record)?),
@@ -78,7 +78,8 @@ impl Executor {
         }
     }
 
-    /// Asks a replica for what it does. Borrows nothing, so that all of a plan can be asked while processes are looked after.
+    /// Makes an admin call to a replica. The future borrows nothing, so that all calls of a plan can run while
+    /// processes are supervised.
     pub(crate) fn ask(&self, replica: ReplicaName, call: Call) -> impl Future<Output = Result<(), Error>> + use<> {
         let client = self.asker.client(&replica).cloned();
         async move {
@@ -87,7 +88,7 @@ impl Executor {
         }
     }
 
-    /// Changes what is wanted and known: on disk first, so that whatever was begun or promised is known after a crash.
+    /// Changes the cluster file. It writes to disk first, so that whatever was started or accepted survives a crash.
     pub(crate) fn write(&mut self, change: impl FnOnce(&mut ClusterFile)) -> Result<(), Error> {
         let mut cluster = self.cluster.clone();
         change(&mut cluster);
@@ -112,7 +113,7 @@ impl Executor {
         Ok(())
     }
 
-    /// For the whole cell: its replicas are told of each other when they start.
+    /// Assigns addresses for the whole cell, because a replica gets its peers' addresses when it starts.
     fn find_addresses(&mut self, replica: &ReplicaName) -> Result<(), Error> {
         let cell = replica.cell().ok_or_else(|| Error::Unknown { replica: replica.clone() })?;
         let slots = (0..self.desired.replicas.get()).map(|ordinal| ReplicaName::in_cell(&cell, ordinal));
@@ -129,7 +130,7 @@ impl Executor {
         self.processes.stop(replica).await.transpose().map_or(Ok(None), |stopped| outcome(replica, stopped))
     }
 
-    /// Ends the processes of these replicas at the same time; what became of each.
+    /// Stops the processes of these replicas concurrently, and returns the outcome of each.
     pub(super) async fn stop_together(&mut self, replicas: &[&ReplicaName]) -> BTreeMap<ReplicaName, Outcome> {
         let stopped = self.processes.stop_together(|replica| replicas.contains(&replica)).await;
         stopped.into_iter().map(|(replica, stopped)| (replica.clone(), outcome(&replica, stopped))).collect()

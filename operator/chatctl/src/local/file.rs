@@ -1,4 +1,4 @@
-//! Small files that survive a crash: replaced as a whole, or written once and never again.
+//! Crash-safe small files, which are either replaced atomically or written once.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Readable by the owner only: also for files that are no secrets, because the folder as a whole is a person's chat.
+/// Only the owner can read the files, even those without secrets, because the data directory holds private chats.
 const MODE: u32 = 0o600;
 
 /// `cluster.json` is the largest file, with about 200 bytes per replica.
@@ -28,7 +28,7 @@ impl Error {
     }
 }
 
-/// None if there is no such file.
+/// Returns `None` if the file does not exist.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
     match cell_admin::input::read(path, JSON_LEN_MAX) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -39,7 +39,8 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, E
     }
 }
 
-/// Replaces the file: a reader, or the next start after a power loss, sees either the old or the new one, whole.
+/// Replaces the file atomically. A reader, or the next start after a power loss, sees either the old or the new
+/// contents in full.
 pub(crate) fn replace_json<T: Serialize>(path: &Path, value: &T) -> Result<(), Error> {
     replace(path, &to_json(path, value)?)
 }
@@ -51,10 +52,10 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     sync_folder(path)
 }
 
-/// Writes the file if there is none; false if there is one already, which stays as it is.
+/// Creates the file unless it exists. Returns false, and leaves the file unchanged, if it does.
 pub(crate) fn write_once(path: &Path, bytes: &[u8]) -> Result<bool, Error> {
     let temporary = write_temporary(path, bytes)?;
-    // A link fails if the name exists, and appears with the whole content.
+    // A hard link fails if the name exists, and appears atomically with the full contents.
     let linked = std::fs::hard_link(&temporary, path);
     std::fs::remove_file(&temporary).map_err(|source| Error::new("remove", &temporary, source))?;
     match linked {
@@ -89,7 +90,7 @@ fn write_temporary(path: &Path, bytes: &[u8]) -> Result<PathBuf, Error> {
     Ok(temporary)
 }
 
-/// Makes a change of names durable.
+/// Syncs the parent directory of `path`, which makes a rename or link durable.
 pub(crate) fn sync_folder(path: &Path) -> Result<(), Error> {
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let sync = || File::open(folder)?.sync_all();

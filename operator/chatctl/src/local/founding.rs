@@ -1,4 +1,4 @@
-//! The record of a cell's founders as a file that is written once, and the marks that the founding is committed and that the cell has ended.
+//! A cell's write-once bootstrap record, and the marker files for a committed bootstrap and for a decommissioned cell.
 
 use cell_types::CellName;
 use operator_adapter::WrittenFounding;
@@ -15,7 +15,7 @@ pub(crate) enum Error {
     Damaged { cell: CellName, why: String },
 }
 
-/// None if the cell's founders were never recorded.
+/// Returns `None` if the cell's initial members were never recorded.
 pub(crate) fn read(dir: &DataDir, cell: &CellName) -> Result<Option<FoundingRecord>, Error> {
     let written: Option<WrittenFounding> = file::read_json(&dir.founding(cell))?;
     let damaged = |why: String| Error::Damaged { cell: cell.clone(), why };
@@ -26,7 +26,7 @@ pub(crate) fn read(dir: &DataDir, cell: &CellName) -> Result<Option<FoundingReco
     }
 }
 
-/// False if another record is there already, which stays.
+/// Returns false if a record already exists. That record is kept.
 pub(crate) fn record(dir: &DataDir, record: &FoundingRecord) -> Result<bool, Error> {
     Ok(file::write_json_once(&dir.founding(&record.cell), &WrittenFounding::from(record))?)
 }

@@ -60,7 +60,8 @@ impl Key {
         Ok(rotation)
     }
 
-    /// Takes the next step if it is due, and then describes it. `statuses` are the answers of the `running` replicas.
+    /// Takes the next step if it is due, and returns its description. `statuses` are the responses of the `running`
+    /// replicas.
     pub(crate) fn advance(
         self,
         dir: &DataDir,
@@ -91,7 +92,7 @@ impl Key {
         Ok(file::replace(&self.path(dir), secrets::random().as_bytes())?)
     }
 
-    /// Ends the validity of all values but the one in the key file.
+    /// Revokes all values except the one in the key file.
     pub(crate) fn revoke_previous(self, dir: &DataDir) -> Result<(), Error> {
         let _lock = KeysLock::acquire(dir.root())?;
         let mut rotation = self.read(dir)?;
@@ -139,7 +140,7 @@ impl Key {
     }
 }
 
-/// Where a rotation stands.
+/// Describes the state of a rotation.
 pub(crate) fn describe(rotation: &Rotation) -> &'static str {
     if !rotation.is_settled() {
         "waiting for the replicas to load the change"

@@ -1,4 +1,5 @@
-//! Replicas and gateways of an `up` that was killed. They end by themselves; one that does not is ended before its successor starts.
+//! Handles the replicas and gateways of an `up` that was killed. They normally exit by themselves. One that does not is
+//! killed before its successor starts.
 
 use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
@@ -10,11 +11,11 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::data_dir::DataDir;
 use super::run_file::RunFile;
 
-/// The kernel ends them with their parent; this is for a machine that is slow to.
+/// The kernel terminates them when their parent dies. This limit allows for a slow machine.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
 
-/// Waits until no replica of an earlier `up` runs on this folder. Call with the folder's lock held.
+/// Waits until no process of an earlier `up` uses this data directory. Call it with the directory's lock held.
 pub(crate) async fn wait_for_end(dir: &DataDir) -> Vec<String> {
     let Some(run) = RunFile::read(dir) else { return Vec::new() };
     let mut lines = Vec::new();
@@ -32,8 +33,8 @@ pub(crate) async fn wait_for_end(dir: &DataDir) -> Vec<String> {
             }
             tokio::time::sleep(BETWEEN_LOOKS).await;
         }
-        // A process that ends loses its command line first, and its files and ports last. One that holds them longer is told of when
-        // its successor starts.
+        // An exiting process loses its command line first, and its files and ports last. If it holds them beyond the
+        // deadline, the start of its successor reports that.
         let deadline = tokio::time::Instant::now() + WAIT_MAX;
         while is_in_use(&dir.volume(&replica)) && tokio::time::Instant::now() < deadline {
             tokio::time::sleep(BETWEEN_LOOKS).await;
@@ -42,7 +43,7 @@ pub(crate) async fn wait_for_end(dir: &DataDir) -> Vec<String> {
     lines
 }
 
-/// A process id may belong to a stranger by now: only a process with the command line of this replica or gateway is meant.
+/// Checks the command line, because the PID may have been reused by an unrelated process.
 fn is_process_of(pid: u32, dir: &DataDir, name: &ReplicaName) -> bool {
     let Ok(command_line) = std::fs::read(format!("/proc/{pid}/cmdline")) else { return false };
     let has = |wanted: &[u8]| command_line.split(|byte| *byte == 0).any(|argument| argument == wanted);

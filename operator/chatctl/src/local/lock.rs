@@ -1,4 +1,4 @@
-//! One `up` per folder: a lock that the kernel gives back when its holder ends, however it ends.
+//! Allows one `up` per data directory, through a file lock that the kernel releases however its holder exits.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::data_dir::DataDir;
 use super::file;
 
-/// A look whether somebody holds the lock holds it for a moment itself; `up` outwaits that.
+/// [`holder_of`] briefly takes the lock itself, so `up` retries.
 const ATTEMPTS: u32 = 10;
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(30);
 
@@ -64,7 +64,7 @@ impl Lock {
 }
 
 impl Drop for Lock {
-    /// Closing the file is not enough: a child that is just being started has it open too.
+    /// Unlocks explicitly, because a child process that is being spawned has the file open too.
     fn drop(&mut self) {
         if let Err(error) = self.file.unlock() {
             super::outlet::complain(format_args!(
@@ -74,17 +74,18 @@ impl Drop for Lock {
     }
 }
 
-/// Who holds the lock of a folder.
+/// The holder of a data directory's lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Holder {
     Nobody,
-    /// Seen to have the lock file open.
+    /// This process was verified to have the lock file open.
     Process(u32),
-    /// Somebody, but not the process that the file names: it is only just starting, or not visible from here.
+    /// The lock is held, but not by the process that the file names. The holder is still starting, or is not visible
+    /// from here.
     Unknown,
 }
 
-/// Looks who holds the lock, without waiting.
+/// Determines the holder of the lock, without waiting.
 pub(crate) fn holder_of(dir: &DataDir) -> Result<Holder, Error> {
     let path = dir.lock();
     let mut file = match File::open(&path) {
@@ -109,7 +110,7 @@ fn read_pid(file: &mut File) -> Option<u32> {
     text.trim().parse().ok()
 }
 
-/// A process id may have been given to a stranger since it was written down; the stranger does not have this file open.
+/// Guards against PID reuse: an unrelated process does not have this file open.
 fn has_open(pid: u32, file: &File) -> bool {
     let Ok(ours) = file.metadata() else { return false };
     let Ok(descriptors) = std::fs::read_dir(format!("/proc/{pid}/fd")) else { return false };
@@ -140,7 +141,7 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
         let _lock = Lock::acquire(&dir).await.unwrap();
-        // Process 1 is not one of ours.
+        // Process 1 does not have the lock file open.
         std::fs::write(dir.lock(), "1").unwrap();
         assert_eq!(holder_of(&dir).unwrap(), Holder::Unknown);
     }

@@ -1,5 +1,5 @@
-//! The replicas' logs: each writes to its own file by itself, so that a paused `up` pauses no replica; `up` only keeps the
-//! files short and, if asked, shows what is added.
+//! The replicas' log files. Each replica writes its own file, so that a paused `up` does not block it. `up` only
+//! rotates the files and, with `--log`, prints new lines.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -11,13 +11,13 @@ use cell_types::ReplicaName;
 use super::data_dir::DataDir;
 use super::file;
 
-/// A day of a quiet replica; the same again is kept of what was before.
+/// About a day of an idle replica's log. One rotated file of the same size is kept as well.
 const LOG_LEN_MAX: u64 = 16 << 20;
 
-/// Read at one time when showing.
+/// The most bytes that are read from a log at once.
 const SHOW_LEN_MAX: u64 = 1 << 20;
 
-/// Opens a replica's log for its process. Every write goes to the end, wherever that is by then.
+/// Opens a replica's log in append mode, so that writes continue at the end after a truncation.
 pub(crate) fn open(dir: &DataDir, replica: &ReplicaName) -> Result<File, file::Error> {
     let path = dir.log(replica);
     let folder = path.parent().expect("a log lies in a folder");
@@ -26,7 +26,7 @@ pub(crate) fn open(dir: &DataDir, replica: &ReplicaName) -> Result<File, file::E
     open.map_err(|source| file::Error::new("open", &path, source))
 }
 
-/// Keeps the logs of these replicas short; errors with the first that cannot be.
+/// Rotates the logs that exceed the limit. It tries all of them and returns the first error.
 pub(crate) fn rotate<'a>(
     dir: &DataDir,
     replicas: impl IntoIterator<Item = &'a ReplicaName>,
@@ -41,8 +41,8 @@ pub(crate) fn rotate<'a>(
     outcome
 }
 
-/// Copies, then empties: the process keeps the file open. A line written in between is lost, which a log bears. Without room
-/// for the copy all of them are.
+/// Copies and then truncates the log, because the process keeps it open. A line written in between is lost, which is
+/// acceptable for a log. If there is no room for the copy, all lines are lost.
 fn rotate_one(path: &Path) -> io::Result<()> {
     if let Err(error) = std::fs::copy(path, earlier(path))
         && error.kind() != io::ErrorKind::StorageFull
@@ -56,20 +56,20 @@ fn earlier(path: &Path) -> PathBuf {
     path.with_extension("log.1")
 }
 
-/// Where each log has been shown up to.
+/// Follows log files, and remembers the offset up to which each was read.
 #[derive(Debug, Default)]
 pub(crate) struct Shown {
     upto: BTreeMap<ReplicaName, u64>,
 }
 
 impl Shown {
-    /// Begins at the present ends.
+    /// Starts at the current end of each log.
     pub(crate) fn from_now<'a>(dir: &DataDir, replicas: impl IntoIterator<Item = &'a ReplicaName>) -> Self {
         let len = |replica: &ReplicaName| std::fs::metadata(dir.log(replica)).map_or(0, |log| log.len());
         Self { upto: replicas.into_iter().map(|replica| (replica.clone(), len(replica))).collect() }
     }
 
-    /// Shows the logs of these replicas too, from their beginnings if they are not shown yet.
+    /// Adds the logs of these replicas. A log that is not followed yet is read from its beginning.
     pub(crate) fn follow<'a>(&mut self, replicas: impl IntoIterator<Item = &'a ReplicaName>) {
         for replica in replicas {
             if !self.upto.contains_key(replica) {
@@ -78,7 +78,7 @@ impl Shown {
         }
     }
 
-    /// The whole lines that were added since the last call.
+    /// The complete lines that were appended since the last call.
     pub(crate) fn added(&mut self, dir: &DataDir) -> Result<Vec<String>, file::Error> {
         let mut lines = Vec::new();
         for (replica, upto) in &mut self.upto {
@@ -97,13 +97,13 @@ impl Shown {
 fn read_from(path: &Path, upto: &mut u64) -> io::Result<String> {
     let mut log = File::open(path)?;
     if log.metadata()?.len() < *upto {
-        // It was emptied.
+        // The log was truncated.
         *upto = 0;
     }
     log.seek(SeekFrom::Start(*upto))?;
     let mut bytes = Vec::new();
     log.take(SHOW_LEN_MAX).read_to_end(&mut bytes)?;
-    // The last line may be half written; a longer one than is read at a time is shown in pieces.
+    // The last line may be incomplete. A line longer than one read is returned in pieces.
     let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
     if whole > 0 || u64::try_from(bytes.len()).is_ok_and(|len| len < SHOW_LEN_MAX) {
         bytes.truncate(whole);

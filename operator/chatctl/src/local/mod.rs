@@ -1,4 +1,5 @@
-//! The local cluster: its folder, its ports, its processes, and the executor that performs the planner's actions on them.
+//! The local cluster: its data directory, ports and processes, and the executor that performs the planner's actions on
+//! them.
 
 pub(crate) mod addresses;
 mod announcement;
@@ -13,7 +14,6 @@ pub(crate) mod clock;
 pub(crate) mod cluster_file;
 pub(crate) mod control;
 pub(crate) mod data_dir;
-// The planner's tests arrange the same.
 pub(crate) mod cells;
 #[cfg(test)]
 #[path = "../../../plan/tests/support/example.rs"]

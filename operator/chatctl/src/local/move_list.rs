@@ -1,4 +1,4 @@
-//! The moves that people asked for, as `cluster.json` keeps them: those under way, and the last ones that arrived.
+//! The manually requested moves, as stored in `cluster.json`: the pending ones, and the most recently completed ones.
 
 use cell_types::{CellName, KeyRange, PlacementKey};
 use serde::{Deserialize, Serialize};
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use operator_plan::asked::{ByHand, WantedMove, keeps_ranges};
 use operator_plan::{Action, Desired, Observed};
 
-/// More at one time than a person follows; each of them is looked at in every step.
+/// More concurrent moves than an administrator can follow. Every reconcile pass examines each of them.
 const WANTED_MAX: usize = 64;
 
-/// Those who wait for one look several times a second.
+/// Enough for waiting commands, which poll several times per second.
 const ARRIVED_MAX: usize = 16;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,7 +20,7 @@ pub(crate) struct TooMany;
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct MoveList {
     wanted: Vec<WantedMove>,
-    /// For those who wait: a range that has arrived may have gone on since.
+    /// Kept for waiting commands, because a range may have moved again since its move completed.
     arrived: Vec<WantedMove>,
 }
 
@@ -33,7 +33,7 @@ impl MoveList {
         self.arrived.contains(wanted)
     }
 
-    /// What `up` makes of a plan: these moves come first.
+    /// Merges these moves into a plan. They take precedence over the planner's own.
     pub(crate) fn over(&self, planned: Vec<Action>, desired: &Desired, observed: &Observed) -> Vec<Action> {
         let mut by_hand = ByHand::default();
         for wanted in self.wanted.iter().filter(|wanted| keeps_ranges(desired, observed, &wanted.to)) {
@@ -42,7 +42,7 @@ impl MoveList {
         by_hand.over(planned)
     }
 
-    /// Adds a wish; where it overlaps earlier ones, the later counts.
+    /// Adds a move. It replaces the parts of earlier moves that it overlaps.
     pub(crate) fn add(&mut self, later: WantedMove) -> Result<(), TooMany> {
         let mut wanted = Vec::new();
         for WantedMove { range, to } in &self.wanted {
@@ -68,13 +68,13 @@ impl MoveList {
         self.wanted.retain(|wanted| wanted != given_up);
     }
 
-    /// Nothing goes there any more.
+    /// Drops the pending moves to this cell.
     pub(crate) fn forget(&mut self, cell: &CellName) {
         self.wanted.retain(|wanted| wanted.to != *cell);
     }
 }
 
-/// What is left of a range without another one.
+/// The parts of `range` that lie outside `other`.
 fn without(range: KeyRange, other: KeyRange) -> Vec<KeyRange> {
     let before = KeyRange::new(range.start(), u128::from(other.start().get()).min(range.end()));
     let after = u64::try_from(other.end()).ok().map(|end| PlacementKey::new(end).max(range.start()));

@@ -1,4 +1,4 @@
-//! One look at the local cluster, in the planner's terms.
+//! Builds the planner's observation of the local cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ pub(crate) enum Error {
     Founding(#[from] founding::Error),
 }
 
-/// Puts together what the folder holds, which processes run, and what they said. `processes` names every slot that has an
-/// address, and `next_cell` the number that no cell has had.
+/// Combines the contents of the data directory, the process states and the replicas' statuses. `processes` lists every
+/// slot that has an address, and `next_cell` is the next unused cell number.
 pub(crate) fn look(
     dir: &DataDir,
     next_cell: u32,
@@ -40,7 +40,7 @@ pub(crate) fn look(
     Ok(Look { volumes, processes, statuses, founders, founded, ended, next_cell, ..Look::default() })
 }
 
-/// Completes a look with the records of restores.
+/// Completes an observation with the restore and recovery records.
 pub(crate) fn with_records(look: Look, cluster: &ClusterFile) -> Observed {
     Look { recoveries: cluster.recoveries.clone(), restore: cluster.restore.clone(), ..look }.into()
 }

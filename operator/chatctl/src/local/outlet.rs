@@ -1,20 +1,21 @@
-//! What `up` prints never holds it up or ends it: behind a pager, a paused terminal or a closed pipe the cluster is looked after as ever.
+//! Output that never blocks or terminates `up`, so that reconciliation continues behind a pager, a paused terminal or a
+//! closed pipe.
 
 use std::io::{self, Write};
 use std::sync::mpsc::{Receiver, SyncSender, channel, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-/// Writes that wait for a reader; more are lost.
+/// The most writes that are queued for a slow reader. Further ones are dropped.
 const WAITING_MAX: usize = 32_768;
 
-/// For the last of them.
+/// How long dropping the writer waits for the queue to drain.
 const END_MAX: Duration = Duration::from_secs(1);
 
-/// Each write goes out whole or not at all, in a thread of its own.
+/// Writes on a dedicated thread. Each write is either queued in full or dropped.
 pub(crate) struct Outlet {
     waiting: Option<SyncSender<Vec<u8>>>,
-    /// Closes when the thread ends.
+    /// Disconnects when the thread exits.
     ended: Receiver<()>,
 }
 
@@ -24,14 +25,14 @@ impl Outlet {
         let (running, ended) = channel();
         thread::Builder::new().spawn(move || {
             let _running = running;
-            // After an error nobody reads any more.
+            // Stops at the first error, which means that the reader has closed its end.
             taken.iter().try_for_each(|bytes| out.write_all(&bytes).and_then(|()| out.flush()))
         })?;
         Ok(Self { waiting: Some(waiting), ended })
     }
 
     pub(crate) fn say(&self, bytes: Vec<u8>) {
-        // There is nobody to tell that nobody reads.
+        // A full or closed queue cannot be reported anywhere.
         drop(self.waiting.as_ref().map(|waiting| waiting.try_send(bytes)));
     }
 }
@@ -50,12 +51,12 @@ impl Write for Outlet {
 impl Drop for Outlet {
     fn drop(&mut self) {
         self.waiting = None;
-        // It has ended, or nobody reads.
+        // Either the thread has exited, or it is blocked on the reader.
         let _either = self.ended.recv_timeout(END_MAX);
     }
 }
 
-/// A line on standard error. `eprintln!` would panic when the terminal is gone.
+/// Prints a line to standard error. Unlike `eprintln!`, it does not panic if the terminal is closed.
 pub(crate) fn complain(text: impl std::fmt::Display) {
     drop(writeln!(io::stderr(), "chatctl: {text}"));
 }

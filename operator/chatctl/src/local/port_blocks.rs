@@ -1,6 +1,7 @@
-//! Blocks of ports that a running cluster keeps from the other clusters of this machine.
+//! Blocks of ports that a running cluster reserves against the other clusters on this machine.
 //!
-//! A port looks free before its replica has started, and whenever that is down: who only looks would take it.
+//! A port appears free before its replica starts and while the replica is down, so a probe alone would let another
+//! cluster take it.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -10,12 +11,13 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 /// Enough for ten replicas.
 const BLOCK_PORTS: u16 = 50;
 
-/// Each is a name of an abstract socket (`unix(7)`): like a port it has one holder in a network namespace, and ends with it.
+/// Each reservation is an abstract socket (`unix(7)`). Like a port, it has one holder per network namespace, and is
+/// released when that holder exits.
 #[derive(Debug, Default)]
 pub(crate) struct PortBlocks(BTreeMap<u16, UnixDatagram>);
 
 impl PortBlocks {
-    /// Takes the block of this port, until this is dropped. Whether it is this cluster's now.
+    /// Reserves the block of this port until `self` is dropped. Returns whether this cluster holds the block.
     pub(crate) fn hold(&mut self, port: u16) -> bool {
         let Entry::Vacant(block) = self.0.entry(port - port % BLOCK_PORTS) else { return true };
         let name = SocketAddr::from_abstract_name(format!("chatcells-ports-{}", block.key()));

@@ -1,4 +1,5 @@
-//! Everything before the first process starts: what is wanted now, the secrets, the addresses, all written down.
+//! Prepares a start before any process runs: resolves the spec, creates the secrets, chooses the addresses, and
+//! persists them.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -23,10 +24,10 @@ use super::port_blocks::PortBlocks;
 use super::processes::Processes;
 use super::{api, backup, capacity, file, gateways, observe, sign_in};
 
-/// Where the first replica of a first start listens.
+/// The default client address of the first replica.
 pub(crate) const LISTEN_DEFAULT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 
-/// The name of a cluster that nobody named.
+/// The default name of a cluster.
 const CLUSTER_DEFAULT: &str = "local";
 
 #[derive(Debug, thiserror::Error)]
@@ -73,34 +74,34 @@ pub(crate) enum Error {
     Admin(#[from] cell_admin::client::Error),
 }
 
-/// What a person asked of this start.
+/// The options of one `up`.
 #[derive(Debug, Default)]
 pub(crate) struct Ask {
     pub(crate) file: Option<ChatCluster>,
-    /// Wins over the file.
+    /// The spec from the flags, which overrides the file.
     pub(crate) flags: Spec,
     pub(crate) listen: Option<SocketAddr>,
     pub(crate) log: Option<String>,
-    /// The order that follows from `spec.restore`.
+    /// The restore that `spec.restore` requests.
     pub(crate) restore: Option<Restore>,
-    /// The backup's settings, which the file and the flags change.
+    /// The spec from the backup, which the file and the flags override.
     pub(crate) restored: Option<Spec>,
 }
 
-/// Ready to run, and lines that people should read.
+/// An executor that is ready to run, and notes for the administrator.
 pub(crate) struct Prepared {
     pub(crate) executor: Executor,
     pub(crate) notes: Vec<String>,
 }
 
-/// Call with the folder's lock held, within a runtime.
+/// Call it within a runtime, with the data directory's lock held.
 pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bool) -> Result<Prepared, Error> {
     let last = ClusterFile::read(&dir)?;
     let mut desired = wanted(&dir, last.as_ref(), &ask)?;
     let before = last.as_ref().map(ClusterFile::desired).transpose()?;
     crds::tokens::Tokens::from(&desired).check()?;
 
-    // What runs already goes on, also where there are fewer cores than before.
+    // An unchanged cluster may start even if the machine has fewer cores than before.
     if before.as_ref() != Some(&desired) {
         capacity::check(desired.cells(), desired.replicas, capacity::cores())?;
     }
@@ -147,7 +148,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     Ok(Prepared { executor, notes })
 }
 
-/// The last wish, with what this start says laid over it.
+/// The previous desired state, overridden by the options of this start.
 pub(crate) fn wanted(dir: &DataDir, last: Option<&ClusterFile>, ask: &Ask) -> Result<Desired, Error> {
     let named = ask.file.as_ref().map(|file| &file.metadata.name);
     let base = match (last, named) {
@@ -231,14 +232,15 @@ fn write_cluster(
     Ok((cluster, notes))
 }
 
-/// Client addresses stay, unless this start asks for one that the first replica does not have.
+/// Whether the client addresses are kept. They are, unless this start requests one that the first replica does not
+/// have.
 fn keeps_client(last: &ClusterFile, asked: Option<SocketAddr>, slots: &[ReplicaName]) -> bool {
     let Some(asked) = asked else { return true };
     let first = slots.first().and_then(|slot| last.replicas.get(slot)).map(|addresses| addresses.client);
     asked == last.listen && (asked.port() == 0 || first == Some(asked))
 }
 
-/// The cells as they lie here.
+/// Observes the cells from the data directory alone, while no process is running.
 fn nothing_runs(dir: &DataDir, last: Option<&ClusterFile>, ordered: Option<&Restore>) -> Result<Observed, Error> {
     let known = last.into_iter().flat_map(|last| last.replicas.keys().cloned());
     let absent = known.map(|replica| (replica, Process::Absent)).collect();
@@ -247,10 +249,12 @@ fn nothing_runs(dir: &DataDir, last: Option<&ClusterFile>, ordered: Option<&Rest
     Ok(Look { restore, recoveries: last.map(|last| last.recoveries.clone()).unwrap_or_default(), ..look }.into())
 }
 
-/// Those that the planner starts first, and those that have a volume: they are asked before anything is decided.
+/// The slots that need an address: those that the planner starts first, and those that have a volume, whose status it
+/// needs before it decides anything.
 fn slots(dir: &DataDir, desired: &Desired, observed: &Observed) -> Result<Vec<ReplicaName>, Error> {
     let mut slots = dir.volumes()?;
-    // A replica is told of its peers when it starts: so also of those without a volume that its cell may need.
+    // A replica gets its peers' addresses when it starts, so peers without a volume need one too if the cell may need
+    // them.
     for (cell, ordinal) in slots.clone().iter().filter_map(|replica| replica.cell().zip(replica.ordinal())) {
         let needed = desired.replicas.get().max(if ordinal < 3 { 0 } else { 3 });
         slots.extend((0..needed).map(|ordinal| ReplicaName::in_cell(&cell, ordinal)));

@@ -1,4 +1,4 @@
-//! The replicas' processes: started, ended, and started again after a back-off.
+//! Supervises the replicas' processes: starts them, stops them, and restarts them after a backoff.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,25 +13,26 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout_at};
 
-/// First wait before a process that ended is started again; doubled each time.
+/// The delay before the first restart of a process that exited. It doubles with each exit.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// A process that ran this long was well: its next end counts as the first.
+/// A process that ran this long counts as healthy, which resets its backoff.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 
-/// One that has ended with an error so many times in a row, and has never been well in between, needs a person.
+/// After this many consecutive error exits, without a healthy run in between, a process needs an administrator.
 const ERRORS_MAX: u32 = 3;
 
-/// A replica ends within 10 s when it is asked to.
+/// A replica exits within 10 s of SIGTERM.
 pub(crate) const STOP_MAX: Duration = Duration::from_secs(11);
 
-/// Children die with `up`: the kernel sees to it on behalf of the thread that started them, so `start` must be called on the
-/// main thread, whose end is the end of `up`.
+/// The child processes, which die with `up`. The kernel ties a child to the thread that spawned it, so `start` must be
+/// called on the main thread, which lives as long as `up`.
 #[derive(Debug, Default)]
 pub(crate) struct Processes {
     entries: BTreeMap<ReplicaName, Entry>,
-    /// How many of each one's last ends were errors of its own. One that is killed may be well.
+    /// The number of consecutive error exits of each process. Being killed does not count, because the process may be
+    /// healthy.
     errors: BTreeMap<ReplicaName, u32>,
 }
 
@@ -44,11 +45,11 @@ enum Entry {
 #[derive(Debug)]
 struct Running {
     process: Child,
-    /// When it was asked to end.
+    /// When SIGTERM was sent.
     asked: Option<Instant>,
 }
 
-/// A process that ended by itself.
+/// A process that exited without being stopped.
 #[derive(Debug)]
 pub(crate) struct Ended {
     pub(crate) replica: ReplicaName,
@@ -56,11 +57,11 @@ pub(crate) struct Ended {
     pub(crate) again_in: Duration,
 }
 
-/// How a process that was asked to end did.
+/// How a stopped process exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stopped {
     Gracefully,
-    /// It did not end in time.
+    /// It did not exit in time.
     Killed,
 }
 
@@ -78,7 +79,7 @@ impl Processes {
         self.entries.iter().filter_map(|(replica, entry)| Some((replica.clone(), pid(entry)?))).collect()
     }
 
-    /// Those that give up at every start.
+    /// The replicas that are in a crash loop.
     pub(crate) fn failing(&self) -> BTreeSet<ReplicaName> {
         let is_failing = |(replica, entry): &(&ReplicaName, &Entry)| {
             let is_well = matches!(entry, Entry::Running { since, .. } if since.elapsed() >= HEALTHY_AFTER);
@@ -87,12 +88,12 @@ impl Processes {
         self.entries.iter().filter(is_failing).map(|(replica, _)| replica.clone()).collect()
     }
 
-    /// Those that ended by themselves and have waited long enough.
+    /// The replicas that exited and whose backoff has elapsed.
     pub(crate) fn rested(&self) -> Vec<ReplicaName> {
         self.entries.keys().filter(|replica| self.state(replica) == Process::Absent).cloned().collect()
     }
 
-    /// Does nothing if the process runs.
+    /// Does nothing if the process is already running.
     pub(crate) fn start(&mut self, replica: &ReplicaName, command: &mut Command) -> io::Result<()> {
         let ends_before = match self.entries.get(replica) {
             Some(Entry::Running { .. }) => return Ok(()),
@@ -108,7 +109,7 @@ impl Processes {
         Ok(())
     }
 
-    /// Takes note of the processes that have ended by themselves since the last call.
+    /// Collects the processes that have exited without being stopped since the last call.
     pub(crate) fn reap(&mut self) -> io::Result<Vec<Ended>> {
         let mut ended = Vec::new();
         for (replica, entry) in &mut self.entries {
@@ -127,7 +128,7 @@ impl Processes {
         Ok(ended)
     }
 
-    /// None if no process runs.
+    /// Returns `None` if no process is running.
     pub(crate) async fn stop(&mut self, replica: &ReplicaName) -> io::Result<Option<Stopped>> {
         match self.entries.remove(replica) {
             Some(Entry::Running { mut child, .. }) => child.stop().await.map(Some),
@@ -135,12 +136,13 @@ impl Processes {
         }
     }
 
-    /// All at the same time. May be dropped half-way, and followed by [`Self::kill_all`].
+    /// Stops all processes concurrently. The future may be dropped, and followed by [`Self::kill_all`].
     pub(crate) async fn stop_all(&mut self) -> Vec<(ReplicaName, io::Result<Stopped>)> {
         self.stop_together(|_| true).await
     }
 
-    /// Each takes seconds to send its clients away, so not one after the other. If it is dropped, the next call goes on waiting.
+    /// Stops the selected processes concurrently, because each takes seconds to drain its clients. If the future is
+    /// dropped, the next call resumes the wait.
     pub(crate) async fn stop_together(
         &mut self,
         is_meant: impl Fn(&ReplicaName) -> bool,
@@ -162,7 +164,7 @@ impl Processes {
         }
     }
 
-    /// Without asking.
+    /// Sends SIGKILL to all processes, without a graceful shutdown.
     pub(crate) async fn kill_all(&mut self) {
         for entry in self.entries.values_mut() {
             if let Entry::Running { child, .. } = entry
@@ -180,13 +182,13 @@ fn backoff(ends_before: u32) -> Duration {
 }
 
 impl Running {
-    /// Cancel-safe: it is asked once, and has [`STOP_MAX`] from then on.
+    /// Cancel-safe: SIGTERM is sent once, and the process has [`STOP_MAX`] from then on.
     async fn stop(&mut self) -> io::Result<Stopped> {
-        // No id: it has ended and was waited for.
+        // A child has no ID once it has exited and been reaped.
         let pid = self.process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let (None, Some(pid)) = (self.asked, pid) {
             kill_process(pid, Signal::TERM)?;
-            // One that is paused would not hear it.
+            // A paused process would not handle the signal.
             kill_process(pid, Signal::CONT)?;
         }
         let until = *self.asked.get_or_insert_with(Instant::now) + STOP_MAX;

@@ -1,4 +1,5 @@
-//! The loop of `up`: look, plan, perform, say; quickly while something changes, slowly when nothing does.
+//! The reconcile loop of `up`: observe, plan, perform, report. It runs often while something changes, and less often
+//! otherwise.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,13 +27,14 @@ use super::run_file::RunFile;
 use super::{autoscaling, clock, file, gateways, observe, requests};
 use operator_plan::asked::{WantedMove, keeps_ranges};
 
-/// While actions are performed or waited for.
+/// The interval while actions are performed or awaited.
 const PACE_BUSY: Duration = Duration::from_millis(200);
 
-/// When there is nothing to do. A process that ends is noticed at once, by its signal.
+/// The interval while there is nothing to do. A process exit is noticed immediately, through SIGCHLD.
 const PACE_CALM: Duration = Duration::from_secs(1);
 
-/// A rebalance outlasts a failover or a restart, but not an outage: ranges would move when nobody expects it any more.
+/// How long a rebalance waits for an unavailable cell. It outlasts a failover or a restart, but not an outage, after
+/// which moves would be unexpected.
 const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, thiserror::Error)]
@@ -47,23 +49,23 @@ pub(crate) enum Error {
 
 pub(crate) struct Reconciler {
     pub(crate) executor: Executor,
-    /// What the last look saw; requests are checked against it.
+    /// The latest observation. Requests are validated against it.
     observed: Observed,
-    /// What `run.json` says.
+    /// The contents of `run.json`.
     written: RunFile,
-    /// With `--log`: what of the replicas' logs was shown.
+    /// With `--log`: the read position in the replicas' logs, and the writer to which they are copied.
     shown: Option<(Shown, Outlet)>,
-    /// Of the last step: it is said once.
+    /// The log error of the previous pass, so that it is reported once.
     logs_failure: Option<String>,
-    /// Of the last step: each is reported once.
+    /// The key rotation errors of the previous pass, so that each is reported once.
     key_failures: Vec<String>,
-    /// Since when a rebalance waits for a cell that does not serve.
+    /// When the rebalance began to wait for a cell that does not serve.
     silent_since: Option<Instant>,
     announcement: Announcement,
     autoscaler: autoscaling::Autoscaler,
 }
 
-/// What a step found.
+/// The result of one reconcile pass.
 pub(crate) struct Step {
     pub(crate) next_in: Duration,
     /// The cluster is ready for the first time since `up` started.
@@ -90,7 +92,7 @@ impl Reconciler {
         })
     }
 
-    /// Call after at least one step.
+    /// Handles a control request. Call it only after the first [`Self::step`].
     pub(crate) fn answer(&mut self, request: Request) -> Answer {
         if request == Request::Rebalance {
             self.silent_since = None;
@@ -98,7 +100,7 @@ impl Reconciler {
         requests::answer(&mut self.executor, &self.observed, request)
     }
 
-    /// May be dropped at any await: the next step looks anew.
+    /// Runs one reconcile pass. It may be cancelled at any await, because the next pass observes everything again.
     pub(crate) async fn step<W: io::Write>(&mut self, report: &mut Report<W>) -> Result<Step, Error> {
         self.reap(report)?;
         let processes = self.processes();
@@ -117,7 +119,7 @@ impl Reconciler {
         let mut failed = self.perform(&actions, report).await?;
         failed.extend(gateways.failed);
         self.write_run_file(failed, report);
-        // No reason to end a cluster.
+        // A log error does not stop the cluster.
         let failure = self.look_after_logs().err().map(|error| error.to_string());
         failure.iter().filter(|_| failure != self.logs_failure).for_each(|failure| report.line(failure));
         self.logs_failure = failure;
@@ -125,8 +127,8 @@ impl Reconciler {
         Ok(Step { next_in: if is_calm { PACE_CALM } else { PACE_BUSY }, became_ready })
     }
 
-    /// Asks the replicas that run, and kills those whose directory was removed: they would continue on their open files, and
-    /// acknowledge messages that no restart finds.
+    /// Polls the running replicas, and kills those whose directory was removed. They would continue on their open
+    /// files, and acknowledge messages that are lost at the next restart.
     async fn statuses<W: io::Write>(
         &mut self,
         processes: &BTreeMap<ReplicaName, Process>,
@@ -134,7 +136,7 @@ impl Reconciler {
     ) -> io::Result<BTreeMap<ReplicaName, Status>> {
         let executor = &mut self.executor;
         let runs = |replica: &ReplicaName| processes.get(replica) == Some(&Process::Running);
-        // Before and after the question, because a replica that starts has no files yet.
+        // Checks both before and after the poll, because a starting replica has no files yet.
         let removed: Vec<_> = processes.keys().filter(|replica| executor.dir.is_volume_removed(replica)).collect();
         let mut statuses = executor.asker.statuses(runs).await;
         for replica in removed {
@@ -178,7 +180,7 @@ impl Reconciler {
         health.is_ready() && self.announcement.take(desired, &self.observed, actions, now)
     }
 
-    /// What is to be done next, for the wish and for what people asked for beside it.
+    /// Plans the next actions, for the spec and for the requested moves and rebalance.
     fn plan<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> Vec<Action> {
         let rebalancing = self.executor.cluster.rebalancing && self.rebalance_goes_on(report, now);
         let Executor { desired, cluster, .. } = &self.executor;
@@ -200,13 +202,14 @@ impl Reconciler {
         let actions = moves.over(plan(&planned, &self.observed), desired, &self.observed);
         if (rebalancing, &moves) != (cluster.rebalancing, &cluster.moves) {
             let written = self.executor.write(|cluster| (cluster.rebalancing, cluster.moves) = (rebalancing, moves));
-            // The next step comes to the same conclusion, and tries again.
+            // The next pass reaches the same result and retries the write.
             written.unwrap_or_else(|error| report.line_once(&error.to_string()));
         }
         actions
     }
 
-    /// Until it has no steps left, or has waited too long for cells that do not serve.
+    /// Whether the rebalance continues. It stops when it has no steps left, or has waited too long for a cell that does
+    /// not serve.
     fn rebalance_goes_on<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> bool {
         let steps = rebalance(&self.executor.desired, &self.observed);
         let Some(cell) = silent_cell(&steps, &self.observed) else {
@@ -221,7 +224,7 @@ impl Reconciler {
         goes_on
     }
 
-    /// Returns what failed, in words.
+    /// Performs the actions, and returns descriptions of the failures.
     async fn perform<W: io::Write>(
         &mut self,
         actions: &[Action],
@@ -232,7 +235,8 @@ impl Reconciler {
         let own = actions.iter().filter(|action| Call::of(&action.verb).is_none());
         let (slow, quick): (Vec<_>, Vec<_>) = own.partition(|action| ends(&action.verb).is_some());
         let ending: Vec<_> = slow.iter().filter_map(|action| ends(&action.verb)).collect();
-        // Founders wait for each other, and one cell that does not answer must not keep the others waiting.
+        // Calls run concurrently, because initial members wait for each other and one unresponsive cell must not delay
+        // the others.
         let asked = actions.iter().filter_map(|action| {
             let (replica, call) = Call::of(&action.verb)?;
             Some(self.executor.ask(replica.clone(), call).map(move |outcome| (action, outcome)))
@@ -273,7 +277,8 @@ impl Reconciler {
         Ok(())
     }
 
-    /// Calls and ends can take seconds. A replica that dies meanwhile does not wait for the next plan.
+    /// Restarts exited replicas during a pass. Calls and stops can take seconds, and a replica that dies meanwhile
+    /// should not wait for the next plan.
     async fn revive<W: io::Write>(&mut self, ending: &[&ReplicaName], report: &mut Report<W>) -> io::Result<()> {
         self.reap(report)?;
         for replica in self.executor.processes.rested().into_iter().filter(|replica| !ending.contains(&replica)) {
@@ -298,7 +303,7 @@ impl Reconciler {
         }
         match run.write(&self.executor.dir) {
             Ok(()) => self.written = run,
-            // A full disk, for example. The cells serve without this file.
+            // The disk may be full. The cells keep serving without this file.
             Err(error) => report.line_once(&error.to_string()),
         }
     }
@@ -322,7 +327,7 @@ fn silent_cell<'a>(steps: &'a [Action], observed: &Observed) -> Option<&'a CellN
     })
 }
 
-/// The replica whose process has to end for this.
+/// The replica whose process must be stopped for this action.
 fn ends(verb: &Verb) -> Option<&ReplicaName> {
     match verb {
         Verb::StopReplica { replica }
@@ -333,7 +338,8 @@ fn ends(verb: &Verb) -> Option<&ReplicaName> {
     }
 }
 
-/// What failed is tried again if the next look says that it is still to be done.
+/// Reports an action's outcome, and returns its failure, if any. A failed action is retried if the next pass still
+/// plans it.
 fn say_outcome<W: io::Write>(action: &Action, outcome: Outcome, report: &mut Report<W>) -> Option<String> {
     match outcome {
         Ok(line) => {
@@ -356,7 +362,7 @@ mod tests {
     use crate::local::example::{observed, status};
     use crate::local::prepare::{Ask, prepare};
 
-    /// Of two cells, of which `c1` does not serve.
+    /// A cluster of two cells with a requested rebalance. `c1` does not serve.
     fn asked_to_rebalance() -> (tempfile::TempDir, Reconciler) {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();

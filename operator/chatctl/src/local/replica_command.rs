@@ -11,11 +11,12 @@ use super::cluster_file::{Addresses, ClusterFile};
 use super::data_dir::DataDir;
 use super::{api, backup, file, logs, sign_in};
 
-/// The binary of this very process, also after a build has replaced the file.
+/// The executable of this process, even after a build has replaced the file.
 const OWN_BINARY: &str = "/proc/self/exe";
 
-/// How long the allocator keeps memory that was freed, in milliseconds: from one checkpoint of a busy cell to the next. After its
-/// default of one second the kernel clears the same hundred megabytes again for each, on cores that all replicas share.
+/// How long the allocator keeps freed memory, in milliseconds: from one checkpoint of a busy cell to the next. With the
+/// default of one second, the kernel zeroes the same hundred megabytes again for each checkpoint, on cores that all
+/// replicas share.
 const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "30000");
 
 /// Turns off transparent huge pages for cells that a scale-down may decommission, which is every cell but the first.
@@ -30,7 +31,7 @@ const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "30000");
 /// does not set this.
 const SMALL_PAGES: (&str, &str) = ("MIMALLOC_ALLOW_THP", "0");
 
-/// Ready to start.
+/// Builds the command that starts a replica or gateway.
 pub(crate) fn build(
     dir: &DataDir,
     desired: &Desired,
@@ -56,7 +57,8 @@ pub(crate) fn build(
         .stdin(Stdio::null())
         .stdout(output)
         .stderr(errors)
-        // Ctrl-C goes to every process of the terminal's group; only `up` is to hear it, and to stop the replicas in order.
+        // Ctrl-C goes to every process in the terminal's group. Only `up` should receive it, and then stop the replicas
+        // gracefully.
         .process_group(0);
     Ok(command)
 }
@@ -69,7 +71,7 @@ fn fallback_ports(cluster: &ClusterFile) -> Option<(&'static str, String)> {
     Some(("CHATCELLS_FALLBACK_PORTS", ports.join(",")))
 }
 
-/// Unless the environment of `up` says otherwise.
+/// Allocator defaults, which the environment of `up` overrides.
 fn allocator_options(replica: &ReplicaName) -> Vec<(&'static str, &'static str)> {
     let is_first = replica.cell().is_some_and(|cell| cell.as_str() == "c0");
     if is_first { vec![PURGE_DELAY] } else { vec![PURGE_DELAY, SMALL_PAGES] }
@@ -100,7 +102,7 @@ fn arguments(
     ];
     let recovery = replica.cell().and_then(|cell| cluster.recoveries.get(&cell));
     let optional = [
-        // A process that starts again finds the other cells by these; the rest it hears from them.
+        // A restarted process reaches the other cells through these seeds, and learns the rest by gossip.
         ("--seeds", (!others.is_empty()).then(|| peer_list(&others))),
         ("--log", log.map(str::to_owned)),
     ];

@@ -1,4 +1,4 @@
-//! What `up` tells people: one line for each step, then silence until something changes.
+//! The output of `up`: one line for each step, and then nothing until the state changes.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -13,14 +13,14 @@ use tokio::time::Instant;
 use super::outlet::Outlet;
 use super::processes::Ended;
 
-/// What passes within this time is not worth a line: an election, a restart.
+/// Problems that clear within this time, such as an election or a restart, are not reported.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// Says each thing once.
+/// Prints lines without repeating them.
 pub(crate) struct Report<W> {
     out: W,
     started: BTreeSet<ReplicaName>,
-    /// Said since the last time all was well.
+    /// The lines that were printed since the cluster was last healthy and idle.
     said: BTreeSet<String>,
     ready: Ready,
     unwell_since: Option<Instant>,
@@ -54,18 +54,18 @@ impl<W: Write> Report<W> {
     }
 
     pub(crate) fn line(&mut self, text: &str) {
-        // Nobody reads any more; `up` goes on.
+        // `up` continues even if its output is closed.
         drop(self.out.write_all(format!("{text}\n").as_bytes()));
     }
 
-    /// A line that is not repeated until all was well in between.
+    /// Prints a line that is not repeated until the cluster has been healthy and idle in between.
     pub(crate) fn line_once(&mut self, text: &str) {
         if self.said.insert(text.to_owned()) {
             self.line(text);
         }
     }
 
-    /// The reason may name numbers that change from look to look.
+    /// Deduplicates by the verb alone, because the reason may contain numbers that change between passes.
     fn action_once(&mut self, action: &Action) {
         if self.said.insert(action.verb.to_string()) {
             self.line(&action.to_string());
@@ -79,7 +79,7 @@ impl<W: Write> Report<W> {
         self.line(&format!("{replica} exited ({status}), see {log}; restarting in {seconds:.1} s"));
     }
 
-    /// Before an action is performed.
+    /// Reports an action before it is performed.
     pub(crate) fn action(&mut self, action: &Action) {
         match &action.verb {
             Verb::StartReplica { replica } => {
@@ -115,7 +115,7 @@ impl<W: Write> Report<W> {
         }
     }
 
-    /// After each look. True when the cluster is ready for the first time.
+    /// Reports the health after each pass. Returns true when the cluster is ready for the first time.
     pub(crate) fn health(&mut self, health: &Health, actions: &[Action]) -> bool {
         if health.is_ready() && actions.is_empty() {
             self.said.clear();

@@ -1,4 +1,4 @@
-//! What `up` does with a request: checks it against the last look, writes down what is wanted, and says so.
+//! Handles control requests: validates each against the latest observation, persists the change, and responds.
 
 use operator_plan::{Action, Desired, Observed, rebalance, restore};
 
@@ -19,7 +19,7 @@ enum Error {
     Failed(#[from] execute::Error),
 }
 
-/// An accepted request is written down; everything else follows from that.
+/// An accepted request is only persisted here. The reconcile loop carries it out.
 pub(crate) fn answer(executor: &mut Executor, observed: &Observed, request: Request) -> Answer {
     match take(executor, observed, request) {
         Ok(actions) => Answer::Accepted { actions: actions.iter().map(ToString::to_string).collect() },
@@ -27,7 +27,7 @@ pub(crate) fn answer(executor: &mut Executor, observed: &Observed, request: Requ
     }
 }
 
-/// Returns what comes first, where that is known already.
+/// Returns the first actions, if they are already known.
 fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Result<Vec<Action>, Error> {
     let desired = executor.desired.clone();
     match request {
@@ -35,7 +35,7 @@ fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Resul
         Request::Drain { cell } => want(executor, &wish::drain(&desired, observed, &cell)?)?,
         Request::Undrain { cell } => want(executor, &wish::undrain(&desired, observed, &cell)?)?,
         Request::Restore { order, era } => {
-            // The record may have advanced since the look.
+            // The record may have advanced since the observation.
             let observed = Observed { restore: executor.cluster.restore.clone(), ..observed.clone() };
             executor.record_restore(restore::begin(&observed, &order, era.get().into())?)?;
         }

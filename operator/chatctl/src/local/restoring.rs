@@ -14,7 +14,7 @@ use super::execute::{Error, Executor, Outcome};
 pub(crate) type Erasures = BTreeMap<(Era, UserId), JoinHandle<anyhow::Result<()>>>;
 
 impl Executor {
-    /// Ignores the record of an order that was replaced.
+    /// Ignores the record of a restore that a newer one has replaced.
     pub(super) fn record_restore(&mut self, record: Restore) -> Result<(), Error> {
         if self.cluster.restore.as_ref().is_some_and(|stored| stored.era > record.era) {
             return Ok(());
@@ -22,7 +22,7 @@ impl Executor {
         self.write(|cluster| cluster.set_restore(record))
     }
 
-    /// The planner asks at every step, until the erasure is in the record. Must be called within a `LocalSet`.
+    /// The planner requests this in every pass, until the erasure is in the record. Must be called within a `LocalSet`.
     pub(super) async fn repeat_erasure(
         &mut self,
         era: Era,

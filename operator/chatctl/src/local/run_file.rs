@@ -1,4 +1,4 @@
-//! `run.json`: the processes of the `up` that runs, for those who look from outside.
+//! `run.json`: the processes of the running `up`, for other commands to read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,25 +10,25 @@ use super::file;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunFile {
-    /// The `up` that wrote this.
+    /// The PID of the `up` that wrote the file.
     pub(crate) up: u32,
-    /// Also the gateways.
+    /// The PIDs of the replicas and the gateways.
     pub(crate) replicas: BTreeMap<ReplicaName, u32>,
-    /// What its last step could not do and tries again, in words, for those who wait for it.
+    /// The actions that failed in the last pass and will be retried, for waiting commands to print.
     #[serde(default)]
     pub(crate) failed: BTreeSet<String>,
-    /// Replicas that give up at every start.
+    /// The replicas that are in a crash loop.
     #[serde(default)]
     pub(crate) failing: BTreeSet<ReplicaName>,
 }
 
 impl RunFile {
-    /// Whether its `up` is stopped by a signal, as after Ctrl-Z (`proc_pid_status(5)`). Its replicas serve on.
+    /// Whether `up` is stopped by a signal, as after Ctrl-Z (`proc_pid_status(5)`). Its replicas keep serving.
     pub(crate) fn is_suspended(&self) -> bool {
         std::fs::read_to_string(format!("/proc/{}/status", self.up)).is_ok_and(|status| status.contains("\nState:\tT"))
     }
 
-    /// None if there is none, or if it is not one of ours: nothing depends on it that cannot be seen otherwise.
+    /// Returns `None` if the file is missing or invalid. Nothing essential depends on this file alone.
     pub(crate) fn read(dir: &DataDir) -> Option<Self> {
         file::read_json(&dir.run()).ok().flatten()
     }

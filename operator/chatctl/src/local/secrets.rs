@@ -1,4 +1,4 @@
-//! The cluster's secrets: random text, made at the first start, readable by the owner only.
+//! The cluster's secrets: random text that is generated at the first start, and that only the owner can read.
 
 use std::path::Path;
 
@@ -8,15 +8,15 @@ use rand::rngs::SysRng;
 
 use super::file;
 
-/// 256 bits; as text twice as many hexadecimal digits. The text is the key.
+/// 256 bits, written as hexadecimal digits. The text itself is the key.
 const SECRET_LEN: usize = 32;
 
-/// The secret in this file, made now if there is none.
+/// Reads the secret in this file, and generates it first if the file is missing.
 pub(crate) fn ensure(path: &Path) -> Result<String, file::Error> {
     ensure_of_len(path, SECRET_LEN)
 }
 
-/// The same with `len` random bytes.
+/// Like [`ensure`], with `len` random bytes.
 pub(crate) fn ensure_of_len(path: &Path, len: usize) -> Result<String, file::Error> {
     if !path.exists() {
         file::write_once(path, random_of_len(len).as_bytes())?;

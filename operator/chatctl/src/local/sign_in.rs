@@ -1,4 +1,4 @@
-//! Who can sign in to a local cluster, and what `up` says about it.
+//! Decides whether a local cluster serves the development sign-in, and which notes `up` prints about it.
 
 use std::net::IpAddr;
 

@@ -28,7 +28,7 @@ pub(crate) enum Error {
     Sign(#[from] user_token::Error),
 }
 
-/// A JWT that the cluster in this folder takes.
+/// Signs a JWT that the cluster in this data directory accepts.
 pub(crate) fn make(dir: &DataDir, user: &UserId, ttl: Duration) -> Result<String, Error> {
     let cluster = ClusterFile::read(dir)?.ok_or(Error::NoCluster)?;
     if let Some(url) = KeySet::of(&cluster.desired()?).and_then(KeySet::url) {

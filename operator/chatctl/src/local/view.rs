@@ -1,4 +1,4 @@
-//! How a cluster is, looked at from outside its `up`: asked from the replicas themselves.
+//! The state of a cluster as commands other than `up` observe it, by querying the replicas directly.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,23 +13,24 @@ use super::lock::{Holder, holder_of};
 use super::run_file::RunFile;
 use super::{keys, observe};
 
-/// Everything that is shown.
+/// Everything that commands show about a cluster.
 pub(crate) struct View {
     pub(crate) cluster: ClusterFile,
     pub(crate) desired: Desired,
     pub(crate) health: Health,
     pub(crate) observed: Observed,
     pub(crate) statuses: BTreeMap<ReplicaName, cell_admin::Status>,
-    /// Of the gateways that answered.
+    /// The statuses of the gateways that responded.
     pub(crate) gateways: BTreeMap<ReplicaName, cell_admin::Status>,
-    /// Of replicas and gateways.
+    /// The PIDs of the replicas and gateways.
     pub(crate) pids: BTreeMap<ReplicaName, u32>,
-    /// What `up` could not do in its last step.
+    /// The actions that failed in the last reconcile pass of `up`.
     pub(crate) failed: BTreeSet<String>,
 }
 
 impl View {
-    /// None if nothing runs there, or if the folder has no token yet: `up` has only just begun.
+    /// Returns `None` if no cluster is running, or if `up` has only just started and has not created the peer token
+    /// yet.
     pub(crate) async fn look(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
         match Box::pin(Self::look_once(dir, cluster)).await? {
             Some(view) if view.is_torn() || view.may_be_late() => Box::pin(Self::look_once(dir, view.cluster)).await,
@@ -37,19 +38,20 @@ impl View {
         }
     }
 
-    /// A line for each cell that is to own nothing: beside the others it looks idle.
+    /// A line for each drained cell, which would otherwise appear to be merely idle.
     pub(crate) fn drained(&self) -> impl Iterator<Item = String> {
         let line =
             |cell| format!("{cell} is offline: it accepts no ranges until you run `chatctl drain {cell} --undo`");
         self.desired.offline.iter().filter(|cell| self.observed.cells.contains_key(*cell)).map(line)
     }
 
-    /// The target of a move has answered before it had the range, and the source after it had let go.
+    /// Whether a range seems unowned because a move's target responded before the cutover, and its source after it.
     fn is_torn(&self) -> bool {
         self.health.is_ready() && !unowned(&self.owned()).is_empty()
     }
 
-    /// A leader on busy cores can miss the time for one answer, and serve all the while.
+    /// Whether a timeout may explain why the cluster is not ready. A leader on busy cores can miss one status deadline
+    /// while it keeps serving.
     fn may_be_late(&self) -> bool {
         !self.health.is_ready() && self.pids.keys().any(|name| !name.is_gateway() && !self.statuses.contains_key(name))
     }
@@ -71,7 +73,8 @@ impl View {
         let processes = cluster.replicas.keys().map(|replica| (replica.clone(), state(replica))).collect();
         let mut observed =
             observe::with_records(observe::look(dir, cluster.next_cell(), &processes, &statuses)?, &cluster);
-        // Where others serve in its place, nothing has to wait for it.
+        // A crash loop is reported only if the cell has no serving leader, because otherwise nothing has to wait for
+        // the replica.
         for seen in observed.cells.values_mut().filter(|seen| seen.serving_leader().is_none()) {
             for (replica, slot) in seen.slots.iter_mut().filter(|(replica, _)| failing.contains(*replica)) {
                 slot.failure = Some(format!("it exits on every start; see {}", dir.log(replica).display()));
@@ -82,17 +85,17 @@ impl View {
         Ok(Some(Self { cluster, desired, health, observed, statuses, gateways, pids, failed }))
     }
 
-    /// Of one that does not answer: down.
+    /// A replica that does not respond counts as down.
     pub(crate) fn role(&self, replica: &ReplicaName) -> Role {
         self.statuses.get(replica).map_or(Role::Down, |status| status.role)
     }
 
-    /// Unfinished moves with the cells that send.
+    /// The unfinished moves, each with its source cell.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (&CellName, &MoveStatus)> {
         self.speakers().flat_map(|(cell, (_, status))| status.moves.iter().map(move |under_way| (cell, under_way)))
     }
 
-    /// The parts of ranges that somebody has asked to move, and the cells that have not begun with that.
+    /// The parts of requested moves that have not started, each with its current owner.
     pub(crate) fn waiting_moves(&self) -> Vec<(&CellName, WantedMove)> {
         let owned = self.owned();
         let parts =
@@ -105,16 +108,17 @@ impl View {
         waiting.collect()
     }
 
-    /// Who owns which range, in key order; also during an election.
+    /// The owner of each range, in key order. It is also known during an election.
     pub(crate) fn owned(&self) -> Vec<Owned<'_>> {
         owned_by(self.speakers())
     }
 
-    /// Who knows best how each cell is: its leader, or else the replica that has applied most.
+    /// The best-informed replica of each cell: its leader, or else the replica with the highest applied index.
     fn speakers(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
         let applied = |replica| self.statuses.get(replica).map(|status| status.applied_index);
         self.observed.cells.iter().filter_map(move |(cell, seen)| {
-            // One that waits for a majority has applied nothing yet, as an empty one, but knows what its cell owned.
+            // A replica that waits for a quorum has applied nothing, like an empty one, but knows which ranges its cell
+            // owned.
             let best = || seen.answers().max_by_key(|(replica, status)| (applied(*replica), status.ranges.len()));
             Some((cell, seen.leader().or_else(best)?))
         })
@@ -123,7 +127,7 @@ impl View {
 
 #[cfg(test)]
 impl View {
-    /// One cell of one replica, which owns everything.
+    /// A cluster with one cell of one replica, which owns all keys.
     pub(crate) fn example() -> Self {
         use super::cluster_file::Addresses;
         use super::example::observed;

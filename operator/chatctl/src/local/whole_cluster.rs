@@ -58,7 +58,7 @@ pub(crate) fn spec(dir: &DataDir, stored: &ClusterSettings) -> anyhow::Result<Sp
     Ok(spec)
 }
 
-/// What will not be as it was.
+/// Warns of settings that will differ from the original cluster's.
 pub(crate) fn warnings(dir: &DataDir, stored: &ClusterSettings, desired: &Desired) -> anyhow::Result<Vec<String>> {
     let spec = Spec::from(desired);
     let mut warnings = backup_settings::warnings(stored, &backup::fingerprints(dir, &spec))?;
@@ -85,7 +85,8 @@ pub(crate) fn keep_for_first_start(dir: &DataDir, stored: &ClusterSettings) -> a
     Ok(file::replace_json(&dir.root().join(PREPARED), stored)?)
 }
 
-/// Adds the order and the backup's settings to the first start of a cluster with `spec.restore`. Also returns lines to print.
+/// Adds the restore record and the backup's settings to the first start of a cluster with `spec.restore`. Also returns
+/// lines to print.
 pub(crate) async fn complete(dir: &DataDir, mut ask: Ask) -> anyhow::Result<(Ask, Vec<String>)> {
     let last = ClusterFile::read(dir)?;
     let desired = prepare::wanted(dir, last.as_ref(), &ask)?;
@@ -125,7 +126,8 @@ pub(crate) async fn complete(dir: &DataDir, mut ask: Ask) -> anyhow::Result<(Ask
     Ok((ask, lines))
 }
 
-/// The planner would block, too. This way the data directory stays usable for a restore.
+/// Refuses a store that holds another cluster's backup. The planner would block too, but refusing here keeps the data
+/// directory usable for a restore.
 async fn refuse_used_store(desired: &Desired) -> anyhow::Result<()> {
     let (Some(backup), Some(Ok(source))) = (&desired.backup, backup::open(desired)) else { return Ok(()) };
     let StoreUse::Occupied(cluster) = cell_server::offline::store_use(&source).await else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! What people ask of a cluster that runs, checked against what there is: either another wish, or a refusal in words.
+//! Validates requests to a running cluster against its observed state. Each yields a new desired state or a refusal.
 
 use cell_types::{CellName, KeyRange};
 use crds::chat_cluster::Spec;
@@ -38,7 +38,7 @@ fn list(cells: &[CellName]) -> String {
     }
 }
 
-/// Another number of cells.
+/// The desired state with another number of cells.
 pub(crate) fn scale(desired: &Desired, observed: &Observed, cells: u32, cores: u32) -> Result<Desired, Refusal> {
     if desired.autoscaling.is_some() {
         return Err(Refusal::Autoscaled);
@@ -48,7 +48,7 @@ pub(crate) fn scale(desired: &Desired, observed: &Observed, cells: u32, cores: u
     possible(desired, wish, observed)
 }
 
-/// A cell gives its ranges away.
+/// The desired state with this cell drained.
 pub(crate) fn drain(desired: &Desired, observed: &Observed, cell: &CellName) -> Result<Desired, Refusal> {
     find(observed, cell)?;
     let mut wish = desired.clone();
@@ -56,7 +56,7 @@ pub(crate) fn drain(desired: &Desired, observed: &Observed, cell: &CellName) -> 
     possible(desired, wish, observed)
 }
 
-/// A cell takes ranges again.
+/// The desired state in which this cell accepts ranges again.
 pub(crate) fn undrain(desired: &Desired, observed: &Observed, cell: &CellName) -> Result<Desired, Refusal> {
     find(observed, cell)?;
     let mut wish = desired.clone();
@@ -64,7 +64,7 @@ pub(crate) fn undrain(desired: &Desired, observed: &Observed, cell: &CellName) -
     Ok(wish)
 }
 
-/// Whether a range can be moved to a cell.
+/// Checks that a range can be moved to a cell.
 pub(crate) fn check_move(
     desired: &Desired,
     observed: &Observed,
@@ -84,7 +84,7 @@ pub(crate) fn check_move(
     Ok(())
 }
 
-/// The wish, unless the planner would have to wait for a person with it, and has not to without.
+/// Returns `changed`, unless it would block the planner in a way that the current desired state does not.
 fn possible(desired: &Desired, wish: Desired, observed: &Observed) -> Result<Desired, Refusal> {
     let before = plan(desired, observed);
     let after = plan(&wish, observed);
@@ -95,7 +95,7 @@ fn possible(desired: &Desired, wish: Desired, observed: &Observed) -> Result<Des
     blocks.map_or(Ok(wish), Err)
 }
 
-/// A cell that is there and has not ended.
+/// Checks that the cell exists and is not decommissioned.
 fn find(observed: &Observed, cell: &CellName) -> Result<(), Refusal> {
     match observed.cells.get(cell) {
         None => Err(Refusal::NoSuchCell { asked: cell.clone(), known: observed.cells.keys().cloned().collect() }),

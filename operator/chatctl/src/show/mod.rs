@@ -1,4 +1,4 @@
-//! What only a local cluster shows.
+//! Output that only a local cluster has.
 
 pub(crate) mod backups;
 pub(crate) mod moves;

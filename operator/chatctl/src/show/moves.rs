@@ -1,11 +1,11 @@
-//! Ranges on their way, each with a bar.
+//! Progress lines for range moves.
 
 use cell_types::{CellName, MovePhase, MoveStatus};
 use operator_show::amount::{bar, percent};
 
 use crate::local::view::View;
 
-/// One for each move that is under way, or that was asked for and waits.
+/// A line for each move that is in progress, or is requested and waiting.
 pub(crate) fn lines(view: &View) -> impl Iterator<Item = String> {
     let waiting = view
         .waiting_moves()
@@ -15,18 +15,18 @@ pub(crate) fn lines(view: &View) -> impl Iterator<Item = String> {
     view.moves().flat_map(lines).flatten().chain(waiting)
 }
 
-/// Its source seems well meanwhile.
+/// Warns of a frozen range, because its source cell appears healthy meanwhile.
 fn outage(view: &View, under_way: &MoveStatus) -> Option<String> {
     let line = || format!("  frozen: users in this range have no service until {} has a leader again", under_way.to);
     view.observed.is_stuck(under_way).then(line)
 }
 
-/// Short enough for a terminal of 80 columns.
+/// A progress line that fits into 80 columns.
 pub(crate) fn line(from: &CellName, under_way: &MoveStatus) -> String {
     format!("{} {} {}", bar(under_way.permille), percent(under_way.permille), in_words(from, under_way))
 }
 
-/// `c0 to c1: copying 0000000000000000-8000000000000000`
+/// Describes a move, as in `c0 to c1: copying 0000000000000000-8000000000000000`.
 pub(crate) fn in_words(from: &CellName, under_way: &MoveStatus) -> String {
     let MoveStatus { range, to, phase, .. } = under_way;
     let what = match phase {

@@ -1,4 +1,4 @@
-//! A local cluster for a test: started with the real binary, and taken down however the test ends.
+//! A local cluster for tests. It is started with the real binary, and stopped however the test ends.
 #![allow(dead_code, reason = "each test binary uses some of these")]
 
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::{Instant, sleep, timeout};
 
-/// Elections and founding on a machine that does other things too.
+/// Long enough for elections and bootstrap on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
 
 /// Arguments of `up` for the smallest cluster, on free ports.
@@ -19,7 +19,7 @@ pub(crate) const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 
-/// A folder that may hold a cluster.
+/// A temporary data directory for a cluster.
 pub(crate) struct Folder {
     temp: tempfile::TempDir,
 }
@@ -43,20 +43,20 @@ impl Folder {
         timeout(PATIENCE, self.chatctl(arguments).stdin(Stdio::null()).output()).await.unwrap().unwrap()
     }
 
-    /// What a command prints that must succeed.
+    /// Runs a command that must succeed, and returns its standard output.
     pub(crate) async fn says(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments).await;
         assert!(output.status.success(), "{arguments:?}: {output:?}\n{}", self.logs());
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// The exit code and what was printed.
+    /// The exit code and the JSON output of `chatctl status`.
     pub(crate) async fn status(&self) -> (i32, Value) {
         let output = self.run(&["status", "-o", "json"]).await;
         (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap())
     }
 
-    /// Waits until the status is as wanted, and returns it.
+    /// Polls until the status satisfies `condition`, and returns it.
     pub(crate) async fn status_until(&self, what: &str, wanted: impl Fn(i32, &Value) -> bool) -> Value {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -87,14 +87,14 @@ impl Folder {
         self.start_by(self.chatctl(&all))
     }
 
-    /// The same with a command that becomes `up`.
+    /// Like [`Self::start`], with a command that executes `up`.
     pub(crate) fn start_by(&self, mut command: Command) -> Up {
         let mut child = command.kill_on_drop(true).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         Up { child, lines, said: Vec::new(), folder: self.path() }
     }
 
-    /// The ends of the replicas' logs, for the message of a test that fails.
+    /// The tails of the replicas' logs, for the message of a failing test.
     pub(crate) fn logs(&self) -> String {
         let mut text = String::new();
         for entry in std::fs::read_dir(self.path().join("logs")).into_iter().flatten().flatten() {
@@ -120,7 +120,7 @@ impl Up {
         self.child.id().unwrap()
     }
 
-    /// Waits for a line that has this in it.
+    /// Waits for a line that contains `part`.
     pub(crate) async fn line_with(&mut self, part: &str) -> String {
         let wait = async {
             while let Some(line) = self.lines.next_line().await.unwrap() {
@@ -137,12 +137,13 @@ impl Up {
         }
     }
 
-    /// Waits for the end; the exit code.
+    /// Waits for the process to exit, and returns its exit code.
     pub(crate) async fn ended(&mut self) -> Option<i32> {
         timeout(PATIENCE, self.child.wait()).await.unwrap().unwrap().code()
     }
 
-    /// Kills it, and waits until its replicas have ended with it: till then they hold their folders and ports.
+    /// Kills `up` and waits until its replicas have exited too, because they hold their directories and ports until
+    /// then.
     pub(crate) async fn kill(mut self) {
         signal(self.pid(), Signal::KILL);
         self.ended().await;
@@ -156,7 +157,7 @@ impl Up {
 
 impl Drop for Up {
     fn drop(&mut self) {
-        // The replicas that this `up` started; they end with it, unless that is what is broken.
+        // The replicas exit with `up`, unless that mechanism is what is broken.
         for pid in replica_pids(&self.folder) {
             signal(pid, Signal::KILL);
         }
@@ -170,7 +171,7 @@ fn replica_pids(folder: &Path) -> Vec<u32> {
     replicas.values().filter_map(|pid| u32::try_from(pid.as_u64()?).ok()).collect()
 }
 
-/// Sends a signal; a process that is gone already is as well.
+/// Sends a signal, and ignores a process that has already exited.
 pub(crate) fn signal(pid: u32, signal: Signal) {
     if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {
         kill_process(pid, signal).unwrap_or_default();
@@ -186,13 +187,13 @@ pub(crate) fn replicas(status: &Value) -> Vec<Value> {
     status["cells"][0]["replicas"].as_array().cloned().unwrap_or_default()
 }
 
-/// Of all cells.
+/// The names of all cells.
 pub(crate) fn names(status: &Value) -> Vec<String> {
     let cells = status["cells"].as_array().into_iter().flatten();
     cells.filter_map(|cell| Some(cell["name"].as_str()?.to_owned())).collect()
 }
 
-/// What the cell at this place owns.
+/// The ranges of the cell at this index.
 pub(crate) fn ranges(status: &Value, cell: usize) -> Vec<Value> {
     status["cells"][cell]["ranges"].as_array().cloned().unwrap_or_default()
 }
@@ -201,7 +202,7 @@ pub(crate) fn pid_of(replica: &Value) -> u32 {
     u32::try_from(replica["pid"].as_u64().unwrap()).unwrap()
 }
 
-/// A person at `chatctl chat`, through pipes.
+/// A user of `chatctl chat`, driven through pipes.
 pub(crate) struct Person {
     _child: Child,
     input: ChildStdin,
@@ -225,7 +226,7 @@ impl Person {
         self.input.write_all(format!("{line}\n").as_bytes()).await.unwrap();
     }
 
-    /// Waits for exactly this line; returns those before it.
+    /// Waits for exactly this line, and returns the lines up to it.
     pub(crate) async fn hears(&mut self, wanted: &str) -> Vec<String> {
         let from = self.heard.len();
         let wait = async {

@@ -1,4 +1,4 @@
-//! The groups that the person has heard of, and what changes in them.
+//! The groups that the chat knows, and the handling of their events.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use cell_client::{Conversation, ConversationId, ConversationKind, MemberChange, 
 use super::{Do, Talk, print};
 use crate::chat::lines::{in_group, list_lines, member_line, printable, rename_line};
 
-/// Of a group whose name was not heard yet.
+/// The placeholder for a group whose name is not known yet.
 const UNNAMED: &str = "group";
 
-/// Names of groups, and numbers for those whose names are hard to type.
+/// The names of the groups, and their numbers for names that are hard to type.
 #[derive(Default)]
 pub(super) struct Groups {
     names: BTreeMap<ConversationId, String>,
-    /// Of those that one has gone from: a big group's last messages come after that.
+    /// The names of groups that the user has left. A large group's last messages arrive after the leave.
     former: BTreeMap<ConversationId, String>,
-    /// Those of the last list; the first has the number 1.
+    /// The groups of the last `/list`, numbered from 1.
     listed: Vec<ConversationId>,
-    /// Then a name that seems to be one group's may be another one's, too.
+    /// Some names are not loaded, so a name that seems unique may be ambiguous.
     pub(super) are_some_unheard: bool,
 }
 
@@ -27,13 +27,13 @@ pub(super) fn is_group(conversation: ConversationId) -> bool {
 }
 
 impl Groups {
-    /// Learns a group's name; true when it was not known before.
+    /// Records a group's name. Returns true if the group is new.
     pub(super) fn note(&mut self, view: &Conversation) -> bool {
         let name = printable(view.name.as_deref().unwrap_or(UNNAMED));
         is_group(view.id) && self.names.insert(view.id, name).is_none()
     }
 
-    /// Learns the names of all that there are.
+    /// Records the names from a complete conversation list.
     fn note_all(&mut self, conversations: &[Conversation]) {
         for conversation in conversations {
             self.note(conversation);
@@ -41,7 +41,7 @@ impl Groups {
         self.are_some_unheard = false;
     }
 
-    /// One has gone from all others, unheard.
+    /// Marks every group that is not in `all` as left. The chat missed those events.
     pub(super) fn keep_only(&mut self, all: &[Conversation]) {
         self.former.extend(self.names.extract_if(.., |group, _| all.iter().all(|view| view.id != *group)));
     }
@@ -50,14 +50,15 @@ impl Groups {
         self.names.get(&group).or_else(|| self.former.get(&group)).map_or(UNNAMED, String::as_str)
     }
 
-    /// How lines show it.
+    /// The group's label in printed lines.
     pub(super) fn label(&self, group: ConversationId) -> String {
         format!("[{}]", self.name(group))
     }
 }
 
 impl Talk {
-    /// The group with this number in the last list, or else of this name: anybody can make one of any name, and add the person to it.
+    /// Resolves a number from the last list, or else a name. Numbers take precedence, because any user can create a
+    /// group with any name and add this user to it.
     pub(super) fn find_group(&self, wanted: &str) -> Result<ConversationId, String> {
         let place = wanted.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
         if let Some(group) = place.and_then(|place| self.groups.listed.get(place)) {
@@ -71,20 +72,20 @@ impl Talk {
         }
     }
 
-    /// The answer to [`Do::ShowList`].
+    /// Handles the response to [`Effect::ShowList`].
     pub(in crate::chat) fn listed(&mut self, conversations: &[Conversation]) -> Vec<Do> {
         self.groups.note_all(conversations);
         self.groups.listed = conversations.iter().map(|view| view.id).filter(|id| is_group(*id)).collect();
         list_lines(conversations).into_iter().map(print).collect()
     }
 
-    /// The answer to [`Do::LearnNames`].
+    /// Handles the response to [`Effect::LoadGroupNames`].
     pub(in crate::chat) fn named(&mut self, conversations: &[Conversation]) -> Vec<Do> {
         self.groups.note_all(conversations);
         Vec::new()
     }
 
-    /// The answer to [`Do::LookForGroup`].
+    /// Handles the response to [`Effect::FindGroup`].
     pub(in crate::chat) fn looked_for(&mut self, name: &str, conversations: &[Conversation]) -> Vec<Do> {
         self.groups.note_all(conversations);
         match self.find_group(name) {
@@ -93,19 +94,20 @@ impl Talk {
         }
     }
 
-    /// The answer to [`Do::MakeGroup`].
+    /// Handles the response to [`Effect::CreateGroup`].
     pub(in crate::chat) fn made(&mut self, group: ConversationId, name: String) -> Vec<Do> {
         self.groups.names.insert(group, name);
         self.turn_to(SendTarget::Conversation(group))
     }
 
-    /// It was not made, not found, or still has somebody: what was meant for it must not go to others.
+    /// Reports a failure to create or find a group, or to remove a member. Clears the selection, so that the next lines
+    /// do not reach the wrong recipients.
     pub(in crate::chat) fn without_group(&mut self, why: &str) -> Vec<Do> {
         let turned_away = self.peer.take().map(|_| "; no conversation is selected now: use /to or /group");
         vec![Do::Complain(format!("{why}{}", turned_away.unwrap_or_default()))]
     }
 
-    /// The answer to [`Do::LeaveGroup`], or another device's leaving.
+    /// Handles the response to [`Effect::LeaveGroup`], or a leave on another device.
     pub(in crate::chat) fn left(&mut self, group: ConversationId) -> Vec<Do> {
         let label = self.groups.label(group);
         match self.forget(group) {
@@ -114,7 +116,7 @@ impl Talk {
         }
     }
 
-    /// One belongs to the group no more; false when that was known.
+    /// Records that the user is not a member any more. Returns false if that was already known.
     fn forget(&mut self, group: ConversationId) -> bool {
         self.peer.take_if(|peer| *peer == SendTarget::Conversation(group));
         let Some(name) = self.groups.names.remove(&group) else { return false };

@@ -1,4 +1,4 @@
-//! What the person sees, line by line.
+//! Tests of the lines that the user sees.
 
 use std::time::Duration;
 
@@ -148,7 +148,7 @@ fn what_was_typed_here_is_not_shown_again_however_late_it_comes_back() {
     assert_eq!(printed(talk.event(ClientEvent::Message(message("alice", 1, "hi")))), [""; 0]);
 }
 
-/// A large group gives the whole message again for each reaction to it.
+/// A large group sends the whole message again for each reaction to it.
 #[test]
 fn an_edit_is_shown_once_however_often_its_message_changes_otherwise() {
     let mut talk = alice_with_bob();
@@ -273,7 +273,7 @@ fn in_team(from: &str, cseq: u64, text: &str) -> ClientEvent {
     ClientEvent::Message(MessageView { conversation: team(), ..message(from, cseq, text) })
 }
 
-/// Alice, turned to her group.
+/// Alice, with her group selected.
 fn alice_in_team() -> Talk {
     let mut talk = Talk::new(user("alice"), None);
     assert_eq!(printed(talk.made(team(), "team".into())), ["talking to [team]"]);

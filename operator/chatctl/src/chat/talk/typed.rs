@@ -1,11 +1,12 @@
-//! What the person types: commands begin with a slash, everything else is said to whom one is turned to.
+//! Parses input lines. A line that begins with a slash is a command, and any other line is sent to the selected
+//! conversation.
 
 use cell_client::{ConversationId, Cseq, SendTarget, UserId};
 
 use super::{Do, Talk, help};
 
 impl Talk {
-    /// A line that the person typed.
+    /// Handles a line that the user typed.
     pub(in crate::chat) fn typed(&mut self, line: &str) -> Vec<Do> {
         let line = line.trim();
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
@@ -18,7 +19,7 @@ impl Talk {
             "/to" => user(rest).map(|peer| self.turn_to(SendTarget::User(peer))),
             "/group" => Ok(match self.find_group(rest) {
                 Ok(group) => self.turn_to(SendTarget::Conversation(group)),
-                // Not all groups are heard of, and none before the connection is there.
+                // The known groups may be incomplete, and there are none before the first connection.
                 Err(_) => vec![Do::LookForGroup { name: rest.to_owned() }],
             }),
             "/history" => self.talking().map(|conversation| vec![Do::ShowHistory { conversation }]),
@@ -37,7 +38,7 @@ impl Talk {
             _ => self.say(line),
         };
         if wants.is_err() && (word == "/make" || word == "/to" || (word == "/remove" && self.group().is_ok())) {
-            // The next lines were meant for somebody else, or for that group as it was to be.
+            // The next lines were meant for another recipient, or for the group after the change.
             self.peer = None;
         }
         wants.unwrap_or_else(|why| vec![Do::Complain(why)])
@@ -52,7 +53,7 @@ impl Talk {
         self.here().ok_or_else(|| NOBODY.to_owned())
     }
 
-    /// The group that one is turned to.
+    /// The selected group.
     fn group(&self) -> Result<ConversationId, String> {
         match self.peer {
             Some(SendTarget::Conversation(group)) => Ok(group),

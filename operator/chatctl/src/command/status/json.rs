@@ -1,4 +1,4 @@
-//! The status as JSON. Tools outside this repository read it, so every name here is a promise.
+//! The status as JSON. External tools read it, so every field name is a stable interface.
 
 use std::net::SocketAddr;
 
@@ -17,7 +17,7 @@ use crate::local::view::View;
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Report {
-    /// Null when there never was one.
+    /// Null if no cluster was ever started in the data directory.
     cluster: Option<String>,
     ready: bool,
     /// The cluster's feature level. Null while no bootstrapped cell responds.
@@ -32,12 +32,12 @@ pub(super) struct Report {
     autoscaling: Option<crate::local::autoscaling::Summary>,
     cells: Vec<CellForm>,
     gateways: Vec<GatewayForm>,
-    /// Unfinished ones.
+    /// The unfinished moves.
     moves: Vec<MoveForm>,
     /// Only if backups are on.
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<ClusterBackup>,
-    /// The newest one, if there ever was any.
+    /// The most recent restore, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     restore: Option<RestoreStatus>,
 }
@@ -75,7 +75,7 @@ struct RangeForm {
     epoch: u64,
 }
 
-/// Hexadecimal, the end exclusive.
+/// The bounds of a range in hexadecimal. The end is exclusive.
 #[derive(Serialize)]
 struct EndsForm {
     start: String,
@@ -109,7 +109,7 @@ struct ReplicaForm {
 impl Report {
     pub(super) fn of(view: &View) -> Self {
         let owned = view.owned();
-        // A ready cluster's cell without a leader owns nothing, and is going.
+        // In a ready cluster, a cell without a leader owns nothing and is being decommissioned.
         let is_shown = |cell: &CellName| !view.health.is_ready() || view.observed.cells[cell].leader().is_some();
         let cells = view.observed.cells.iter().filter(|(name, _)| is_shown(name));
         let under_way =
@@ -132,7 +132,7 @@ impl Report {
         }
     }
 
-    /// Nothing runs.
+    /// The report for a cluster that is not running.
     pub(super) fn of_nothing(cluster: Option<&ClusterId>) -> Self {
         let condition = ConditionForm {
             kind: "Ready".to_owned(),

@@ -1,4 +1,4 @@
-//! `chatctl status`: how the cluster of a folder is, asked from its replicas themselves.
+//! `chatctl status`: queries the replicas of a local cluster directly and reports its health.
 
 mod json;
 mod table;
@@ -14,7 +14,7 @@ use super::EXIT_NOTHING_RUNS;
 use crate::cli::{Output, StatusArgs};
 use crate::local::view::View;
 
-/// Something runs, and is not ready.
+/// The exit code if the cluster is running but not ready.
 const EXIT_NOT_READY: u8 = 3;
 
 const WATCH_PERIOD: Duration = Duration::from_secs(1);
@@ -25,7 +25,7 @@ pub(crate) fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 
 async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let mut screen = Screen::default();
-    // One for all rounds, so that Ctrl-C during a look is kept.
+    // One listener for all iterations, so that a Ctrl-C during a poll is not lost.
     let mut interrupt = signal(SignalKind::interrupt())?;
     loop {
         let parts = look(args).await?.0.unwrap_or_else(|| vec![vec![super::nothing_runs(&args.data)]]);
@@ -52,7 +52,7 @@ async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     Ok(code)
 }
 
-/// The parts of what is to be printed, and the exit code. There is no table if nothing runs.
+/// The sections to print, and the exit code. There is no table if the cluster is not running.
 async fn look(args: &StatusArgs) -> anyhow::Result<(Option<Vec<Vec<String>>>, ExitCode)> {
     let existing = super::existing(&args.data)?;
     let name = existing.as_ref().map(|(_, cluster)| cluster.cluster.clone());

@@ -1,4 +1,4 @@
-//! The status as people read it.
+//! The status as human-readable tables.
 
 use cell_types::{KeyRange, ReplicaName};
 use operator_show::amount::{self, bytes, thousandths};
@@ -10,7 +10,7 @@ use crate::show::{backups, moves};
 use operator_plan::asked::{Owned, unowned};
 use operator_plan::{Condition, ConditionKind, Levels, Policy, capacity, levels};
 
-/// Conditions that are as they should be are not worth a line.
+/// Whether to print a condition. Most are omitted while they are in their normal state.
 fn worth_a_line(condition: &Condition, view: &View) -> bool {
     match condition.kind {
         ConditionKind::Ready => true,
@@ -20,7 +20,7 @@ fn worth_a_line(condition: &Condition, view: &View) -> bool {
     }
 }
 
-/// In parts: how it is, replicas, ranges, moves, backups, and what replicas have to say.
+/// The sections: summary, replicas, gateways, ranges, moves, backups, and the replicas' status messages.
 pub(super) fn of(view: &View) -> Vec<Vec<String>> {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let mut lines = vec![format!("cluster {}: {ready}", view.cluster.cluster)];
@@ -94,7 +94,7 @@ fn row(view: &View, replica: &ReplicaName, client: String) -> [String; 8] {
     }
 }
 
-/// With the keys whose owner does not answer: their users are the ones who notice.
+/// The range table. It includes the keys whose owner does not respond, because their users are affected.
 fn ranges(owned: &[Owned<'_>]) -> Vec<String> {
     let heads = ["RANGE", "CELL", "EPOCH", "MESSAGES/S", "SIZE", "SESSIONS"];
     let row = |owned: &Owned<'_>| {

@@ -1,4 +1,4 @@
-//! The other commands' side: asks the `up` of a folder and waits for its answer.
+//! The client side of the control socket: sends a request to `up` and waits for the response.
 
 use std::io;
 use std::time::Duration;
@@ -13,12 +13,12 @@ use crate::local::data_dir::DataDir;
 use crate::local::lock::{self, Holder, holder_of};
 use crate::local::{file, processes};
 
-/// The socket is there a moment after the lock is taken.
+/// How long to wait for the socket, which is created shortly after the lock is taken.
 const APPEAR_MAX: Duration = Duration::from_secs(5);
 
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(50);
 
-/// `up` answers between two steps, and a step may stop some replicas.
+/// `up` responds between two reconcile passes, and a pass may stop several replicas.
 const ANSWER_MAX: Duration = Duration::from_secs(4 * processes::STOP_MAX.as_secs());
 
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +82,7 @@ mod tests {
     use crate::local::data_dir::SOCKET;
     use crate::local::lock::Lock;
 
-    /// Answers every request with its own text.
+    /// Responds to every request with the request's own text.
     fn echo(mut control: Control) -> tokio::task::JoinHandle<()> {
         tokio::spawn(async move {
             while let Some(call) = control.next().await {

@@ -1,4 +1,5 @@
-//! `up`'s side: takes one request after the other and hands it to the loop, which alone may change anything.
+//! The server side of the control socket. It passes requests one at a time to the reconcile loop, which alone changes
+//! state.
 
 use std::io::{self, Read};
 use std::os::fd::AsFd;
@@ -16,46 +17,47 @@ use crate::local::data_dir::{DataDir, SOCKET};
 use crate::local::file;
 use crate::local::outlet::complain;
 
-/// For the owner of the folder only: whoever can ask can move everybody's messages.
+/// Restricts the socket to the owner of the data directory, because any caller can move all users' messages.
 const MODE: u32 = 0o600;
 
-/// People at their terminals.
+/// The listen backlog. Callers are interactive commands, so there are few.
 const WAITING_MAX: u32 = 16;
 
-/// A command writes its request at once; one that does not must not keep the others waiting.
+/// A command writes its request immediately. One that does not must not block the others.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// After a failure to accept, for example when there are too many open files.
+/// The delay after a failed accept, for example because of too many open files.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The socket of a folder, until dropped.
+/// The control socket of a data directory. Dropping it removes the socket.
 pub(crate) struct Control {
     calls: mpsc::Receiver<Call>,
     dir: DataDir,
 }
 
-/// Somebody waits for an answer.
+/// A request that awaits its response.
 pub(crate) struct Call {
     pub(crate) request: Request,
     answer: oneshot::Sender<Answer>,
-    /// Does not block.
+    /// The caller's connection, in non-blocking mode.
     caller: std::os::unix::net::UnixStream,
 }
 
 impl Call {
-    /// The caller has gone, and has said that nothing changed. That may be hours ago, if `up` was suspended.
+    /// Whether the caller has disconnected. It has then reported that nothing changed, possibly hours ago if `up` was
+    /// suspended.
     pub(crate) fn is_abandoned(&self) -> bool {
         matches!((&self.caller).read(&mut [0]), Ok(0))
     }
 
     pub(crate) fn answer(self, answer: Answer) {
-        // Who does not wait any more sees what became of it in the status.
+        // A caller that has stopped waiting can see the outcome in the status.
         drop(self.answer.send(answer));
     }
 }
 
 impl Control {
-    /// Call with the folder's lock held, within a runtime: whatever socket lies there is left over.
+    /// Replaces any stale socket. Call it within a runtime, with the data directory's lock held.
     pub(crate) fn open(dir: &DataDir) -> Result<Self, file::Error> {
         remove(dir)?;
         let path = SocketPath::open(dir)?;
@@ -91,12 +93,12 @@ fn remove(dir: &DataDir) -> Result<(), file::Error> {
 fn listen(path: &SocketPath) -> io::Result<UnixListener> {
     let socket = UnixSocket::new_stream()?;
     socket.bind(path.get())?;
-    // Nobody can connect before it listens.
+    // No client can connect before `listen`, so setting the mode here is not racy.
     std::fs::set_permissions(path.get(), std::fs::Permissions::from_mode(MODE))?;
     socket.listen(WAITING_MAX)
 }
 
-/// Until `up` ends.
+/// Accepts connections until `up` exits.
 async fn serve(listener: UnixListener, calls: mpsc::Sender<Call>) {
     loop {
         let accepted = tokio::select! {
@@ -111,7 +113,7 @@ async fn serve(listener: UnixListener, calls: mpsc::Sender<Call>) {
             }
         };
         if let Err(error) = served {
-            // Not on this thread, which would wait with whoever does not read.
+            // Writes on another thread, because standard error may block.
             tokio::task::spawn_blocking(move || complain(format_args!("failed to handle a control request: {error}")));
         }
     }

@@ -1,5 +1,5 @@
-//! How other commands ask the `up` of a folder for changes while it runs: one request and one answer, each a line of JSON,
-//! over a socket in the folder. `up` alone changes what is wanted.
+//! The control socket in the data directory, through which other commands request changes from a running `up`. A
+//! request and its response are one line of JSON each. Only `up` changes the desired state.
 
 mod call;
 mod listen;
@@ -14,37 +14,37 @@ use operator_plan::restore::Order;
 pub(crate) use call::{Error, call};
 pub(crate) use listen::{Call, Control};
 
-/// The longest request or answer; a plan of a thousand actions fits.
+/// The maximum length of a request or response. A plan of a thousand actions fits.
 const LINE_LEN_MAX: u64 = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "camelCase")]
 pub(crate) enum Request {
-    /// Another number of cells.
+    /// Sets the number of cells.
     Scale { cells: u32 },
-    /// Empties a cell, which then does nothing.
+    /// Moves all ranges off a cell and keeps it empty.
     Drain { cell: CellName },
-    /// Lets it take ranges again.
+    /// Lets a drained cell accept ranges again.
     Undrain { cell: CellName },
-    /// Restores cells in at least this era. The caller has checked the order's sources.
+    /// Restores cells, in at least this era. The caller has checked the sources.
     Restore { order: Order, era: Era },
     Move {
         #[serde(with = "range_text")]
         range: KeyRange,
         to: CellName,
     },
-    /// Evens out the load once.
+    /// Starts a one-time rebalance.
     Rebalance,
-    /// Ends that.
+    /// Cancels the rebalance.
     CancelRebalance,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "answer", rename_all = "camelCase")]
 pub(crate) enum Answer {
-    /// It is written down, and will be done.
+    /// The request is persisted and will be carried out.
     Accepted {
-        /// What is done at once, for people.
+        /// Descriptions of the actions that start immediately.
         actions: Vec<String>,
     },
     /// Nothing has changed.

@@ -1,4 +1,5 @@
-//! A path to the socket that is always short enough: a socket's address holds 108 bytes, a folder's path may be longer.
+//! A short path to the control socket. A socket address holds only 108 bytes, and the path of the data directory may be
+//! longer.
 
 use std::fs::File;
 use std::os::fd::AsRawFd;
@@ -7,7 +8,7 @@ use std::path::PathBuf;
 use crate::local::data_dir::{DataDir, SOCKET};
 use crate::local::file;
 
-/// Leads to the socket through the open folder, as long as this lives.
+/// Reaches the socket through a descriptor of its directory. The path is valid while this value lives.
 pub(super) struct SocketPath {
     folder: File,
 }
