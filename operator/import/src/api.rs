@@ -21,7 +21,7 @@ use crate::Error;
 /// The server answers within 15 s, with at most a page of long messages.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(20), response_len_max: 16 << 20 };
 
-/// Bytes per second. An upload gets the time that it needs at this rate, in addition.
+/// In bytes per second. An upload's timeout is extended by the time that it needs at this rate.
 const UPLOAD_RATE_MIN: u64 = 100_000;
 
 /// Long enough for a failover or a rolling update.
@@ -39,14 +39,14 @@ const KEY_FILE_LEN_MAX: u64 = 4_096;
 /// A connection to one cluster's server API.
 pub struct Api {
     client: Client,
-    /// Without a final slash.
+    /// Base URLs without a trailing slash.
     urls: Vec<String>,
     current: Cell<usize>,
     has_answered: Cell<bool>,
     authorization: HeaderValue,
 }
 
-/// Why a request failed for good.
+/// Why a request failed permanently.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The server has refused this request. Others may succeed.
@@ -104,7 +104,7 @@ impl Api {
         Ok(Self { client, urls, current: Cell::new(0), has_answered: Cell::new(false), authorization })
     }
 
-    /// `None` if it does not exist.
+    /// Returns `None` if the resource does not exist.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, Failure> {
         match self.call(Method::GET, path, Bytes::new()).await {
             Err(Failure::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(None),

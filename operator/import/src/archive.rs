@@ -95,7 +95,7 @@ impl Archive {
         let mut zip = ZipArchive::new(BufReader::new(File::open(&self.path)?))?;
         for index in 0..zip.len() {
             let file = zip.by_index_raw(index)?;
-            // Some zip files have UTF-8 names without the flag that says so, and those from Windows can have backslashes.
+            // Some zip files have UTF-8 names without the UTF-8 flag, and those from Windows can have backslashes.
             let name = match str::from_utf8(file.name_raw()) {
                 Ok(name) => name.replace('\\', "/"),
                 Err(_) => file.name()?.replace('\\', "/"),
@@ -121,7 +121,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Of the JSON files, in alphabetical order.
+    /// The names of the JSON files, in alphabetical order.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.files.keys().map(String::as_str)
     }

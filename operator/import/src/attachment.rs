@@ -12,10 +12,10 @@ const EXTENSION_LEN_MAX: usize = 16;
 /// Bytes of JSON that a file adds to its message besides its name: the ID twice, the size, the type and the field names.
 const REFERENCE_LEN_MAX: usize = 256;
 
-/// A file as a record names it.
+/// A file as a record refers to it.
 pub(crate) struct Mention {
     pub(crate) name: String,
-    /// Or why its bytes cannot be imported.
+    /// The file's location, or the reason why it cannot be imported.
     pub(crate) source: Result<Source, Reason>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Attachment {
 }
 
 impl Attachment {
-    /// Makes any name valid.
+    /// Sanitizes any name into a valid file name.
     pub(crate) fn new(name: &str, source: Source) -> Self {
         let mut name = name.replace(|character: char| character.is_control() || matches!(character, '/' | '\\'), "_");
         if name.len() > NAME_LEN_MAX {

@@ -43,7 +43,8 @@ pub(crate) struct Chat {
     pub(crate) kind: Kind,
     /// Ordered by time.
     pub(crate) messages: Vec<Message>,
-    /// It has unreadable records. Messages cannot be inserted later, so it is not imported until they are fixed or waived.
+    /// The chat has unreadable records. Messages cannot be inserted later, so it is not imported until they are fixed
+    /// or waived.
     pub(crate) is_incomplete: bool,
 }
 
@@ -57,7 +58,7 @@ pub(crate) enum Kind {
 pub(crate) struct Group {
     pub(crate) key: String,
     pub(crate) owner: Option<UserId>,
-    /// At the time of the export. Messages can also be from former members.
+    /// The members at the time of the export. Messages can also be from former members.
     pub(crate) members: BTreeSet<UserId>,
 }
 
@@ -67,7 +68,7 @@ pub(crate) struct Message {
     pub(crate) from: UserId,
     pub(crate) ts: Timestamp,
     pub(crate) text: String,
-    /// If not, `text` only lists the files that are not imported.
+    /// If false, `text` only lists the files that are not imported.
     pub(crate) has_own_text: bool,
     pub(crate) files: Vec<Attachment>,
     /// The index of an earlier message of the chat.
@@ -78,7 +79,7 @@ pub(crate) struct Message {
 /// A message as a parser has read it.
 pub(crate) struct Draft {
     pub(crate) place: Place,
-    /// The export's name for it, within its chat.
+    /// The message's ID in the export, unique within its chat.
     pub(crate) id: Option<String>,
     pub(crate) reply_to: Option<String>,
     pub(crate) from: UserId,
@@ -171,7 +172,7 @@ impl Export {
 }
 
 impl Kind {
-    /// A group can add whoever is missing.
+    /// Whether the user may send or react. A group admits any user, because missing members can be added.
     fn admits(&self, user: &UserId) -> bool {
         match self {
             Self::Direct(users) => users.contains(user),

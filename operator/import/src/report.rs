@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 /// Unreadable records that the text lists. The JSON has all of them.
 const UNREADABLE_SHOWN_MAX: usize = 50;
 
-/// Where something is in the export.
+/// A location in the export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Place {
     #[serde(serialize_with = "as_str")]

@@ -114,7 +114,7 @@ async fn draw(progress: &mut Progress<impl Write>, done: &Cell<usize>, total: us
     }
 }
 
-/// Whether the profile was created, or a warning. An existing profile is never replaced.
+/// Returns whether the profile was created, or a warning. An existing profile is never replaced.
 async fn put_profile(api: &Api, user: &UserId, profile: &Profile) -> Result<Result<bool, String>, Error> {
     #[derive(Deserialize)]
     struct Stored {
@@ -149,7 +149,8 @@ fn unless_fatal<T>(outcome: Result<T, Failure>) -> Result<Result<T, String>, Err
     }
 }
 
-/// They are the last of their conversations, so a later run can append them.
+/// Skips messages that are dated in the future. They are the last of their conversations, so a later run can append
+/// them.
 fn drop_future(export: &mut Export, now: Timestamp) {
     for chat in &mut export.chats {
         let future = chat.messages.partition_point(|message| message.ts <= now);

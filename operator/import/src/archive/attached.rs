@@ -27,7 +27,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Of all files, JSON or not.
+    /// The names of all files, JSON or not.
     pub(crate) fn all_names(&self) -> impl Iterator<Item = &str> {
         self.names().chain(self.others.keys().map(String::as_str))
     }

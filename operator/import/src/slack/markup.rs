@@ -47,7 +47,7 @@ fn with_emoji(text: &str) -> String {
     let (mut out, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once(':') {
         out.push_str(before);
-        // As in a time, such as 10:100:5.
+        // A colon inside a word, as in the time 10:100:5, starts no emoji.
         let is_in_word = out.ends_with(|last: char| last.is_ascii_alphanumeric());
         let (emoji, after) = leading_emoji(after).filter(|_| !is_in_word).unwrap_or((":", after));
         out.push_str(emoji);

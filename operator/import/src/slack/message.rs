@@ -23,7 +23,7 @@ pub(super) struct Record {
     username: Option<String>,
     /// A `file_comment` names its sender only here.
     comment: Option<Comment>,
-    /// After the last edit.
+    /// The text after the last edit.
     text: Option<String>,
     attachments: Option<Vec<Attachment>>,
     blocks: Option<Value>,

@@ -27,7 +27,7 @@ pub(super) struct Record {
     actor: Option<String>,
     actor_id: Option<Scalar>,
     action: Option<String>,
-    /// The names of those whom the action concerns.
+    /// The names of the users whom the action concerns.
     members: Option<Vec<Option<String>>>,
     reply_to_message_id: Option<Scalar>,
     /// Present if the reply is to a message in another chat.
@@ -91,7 +91,7 @@ impl Text {
 }
 
 impl Record {
-    /// The name and id of its sender, or of whoever did what it reports.
+    /// The name and ID of the sender, or of the actor of a service message.
     pub(super) fn author(&self) -> (Option<&String>, Option<&Scalar>) {
         (self.from.as_ref().or(self.actor.as_ref()), self.from_id.as_ref().or(self.actor_id.as_ref()))
     }

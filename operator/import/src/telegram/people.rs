@@ -1,4 +1,4 @@
-//! Who is in a Telegram chat. An export lists no members, and often names users without their ids.
+//! Infers the members of a Telegram chat. An export lists no members, and often names users without their IDs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +12,10 @@ const DELETED_ACCOUNT: &str = "deleted-account";
 /// Users are known here by Telegram's ids, such as `user123` or `channel456`.
 pub(super) struct People {
     by_name: BTreeMap<String, BTreeSet<String>>,
-    /// Who has sent a message that names no sender.
+    /// The sender of messages that name none.
     anonymous: String,
     senders: BTreeSet<String>,
-    /// Everyone who has appeared in the records so far, and has not left since.
+    /// The users who have appeared in the records so far, and have not left since.
     pub(super) members: BTreeSet<String>,
 }
 
@@ -58,7 +58,8 @@ impl People {
         self.members.extend(self.only_one_named(name).cloned());
     }
 
-    /// If several users have this name, all of them count as gone until they appear again, so that none regains access by mistake.
+    /// If several users have this name, all of them count as removed until they appear again, so that none regains
+    /// access by mistake.
     pub(super) fn note_removed(&mut self, name: &str) {
         self.members.remove(name);
         for id in self.by_name.get(name).into_iter().flatten() {

@@ -1,4 +1,4 @@
-//! Files inside an export: which are found, and which are skipped.
+//! Tests of which files inside an export are attached, and which are skipped.
 
 use std::os::unix::fs::symlink;
 

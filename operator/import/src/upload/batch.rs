@@ -16,7 +16,8 @@ use crate::export::Message;
 const MESSAGES_MAX: usize = 256;
 const MESSAGES_LEN_MAX: usize = 260_000;
 
-/// Of one sender in one batch. The other half of the server's limit is for what an import of another export has left unattached.
+/// The most files of one sender in one batch. The other half of the server's limit is left for unattached files from
+/// the import of another export.
 const SENDER_FILES_MAX: usize = UNATTACHED_FILES_MAX / 2;
 
 #[derive(Serialize)]

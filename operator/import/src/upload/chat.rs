@@ -16,7 +16,7 @@ use crate::report::ChatReport;
 /// The server's refusal of a message that is too old ends with this text and a time.
 const RETENTION_STARTS: &str = "retention, which starts at ";
 
-/// The start of retention advances while requests are on their way.
+/// A margin, because the start of retention advances while requests are in flight.
 const RETENTION_MARGIN_MS: u64 = 60_000;
 
 /// A conversation as the server API describes it.
@@ -35,7 +35,7 @@ impl Conversation {
     }
 }
 
-/// `reach` is called with the number of messages that are dealt with.
+/// Calls `set_progress` with the number of messages that were processed.
 pub(super) async fn upload(
     api: &Api,
     uploader: &Uploader<'_>,
@@ -69,7 +69,7 @@ pub(super) async fn upload(
         destination.send(&chat.messages, located?, report, reach).await
     }
     .await;
-    // Also after a refusal: former members must not keep their access.
+    // Runs after a refusal too, because former members must not keep their access.
     if let Some(group) = group.filter(|_| !matches!(sent, Err(Failure::Fatal(_)))) {
         group::finish(api, &conversation, group, &chat.messages).await?;
     }

@@ -19,7 +19,7 @@ use crate::attachment::Attachment;
 use crate::export::{Export, Kind, Message};
 use crate::report::Reason;
 
-/// Of one conversation.
+/// Concurrent uploads per conversation.
 const CONCURRENT_FILES: usize = 4;
 
 /// A file is in memory during its upload. This is the limit for all of them; a larger file is uploaded alone.
@@ -118,7 +118,7 @@ impl<'a> Uploader<'a> {
                     return Ok(Err(reason));
                 }
             };
-        // Only now, because the reservation has shown that the size is within the cluster's limit.
+        // The file is read only now, because the reservation has shown that its size is within the cluster's limit.
         let read = self.export.archive.borrow_mut().read_attached(&file.source);
         let bytes = match read {
             Ok(bytes) => Bytes::from(bytes),

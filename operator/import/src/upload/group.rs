@@ -15,7 +15,7 @@ use super::chat::Conversation;
 use crate::api::{Api, Failure, segment};
 use crate::export::{Group, Message};
 
-/// Users in one request.
+/// The most users in one request.
 const USERS_MAX: usize = 256;
 
 const MARKER: &str = "importing";
@@ -49,7 +49,7 @@ pub(super) fn is_unfinished(conversation: &Conversation) -> bool {
     conversation.data[MARKER] == true
 }
 
-/// Adds those who are missing: the members of a new or unfinished group, and everyone whom the pending messages name.
+/// Adds the missing members: those of a new or unfinished group, and every user whom the pending messages name.
 pub(super) async fn begin(
     api: &Api,
     conversation: &Conversation,
@@ -64,7 +64,7 @@ pub(super) async fn begin(
     change(api, conversation, "add", wanted.filter(|user| !present.contains(*user)).collect()).await
 }
 
-/// Removes those who are members only because of their messages.
+/// Removes the users who were added only because of their messages or reactions.
 pub(super) async fn finish(
     api: &Api,
     conversation: &Conversation,

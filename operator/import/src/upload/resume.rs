@@ -1,7 +1,8 @@
-//! Finds out how much of a chat the cluster already has.
+//! Determines how much of a chat the cluster already has.
 //!
-//! The export's first messages may have been beyond retention at an earlier run, so an index is not a `cseq`. The oldest stored
-//! messages are therefore searched in the export. Only senders and times are compared, because a newer export may have edits.
+//! The export's first messages may have been beyond retention at an earlier run, so an index is not a `cseq`. The
+//! oldest stored messages are therefore searched in the export. Only senders and times are compared, because a newer
+//! export may have edits.
 
 use cell_types::UserId;
 use serde::Deserialize;
@@ -100,7 +101,8 @@ mod tests {
 
     const CHAT: [(&str, u64); 6] = [("a", 1), ("a", 2), ("a", 2), ("b", 2), ("a", 3), ("b", 4)];
 
-    /// Of a conversation whose oldest message has this `cseq`, and that has these messages of the chat.
+    /// The position in a conversation whose oldest message has this `cseq`, and which holds the `stored` messages of
+    /// the chat.
     fn position(cseq: u64, stored: std::ops::Range<usize>, head: u64) -> Option<(usize, usize, u64)> {
         let message = |(from, ts): (&str, u64)| Message {
             place: Place::of("file"),
