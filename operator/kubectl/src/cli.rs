@@ -1,4 +1,4 @@
-//! The command line. What a command means is in its own file under `command/`.
+//! The command-line arguments. Each command is implemented in its own file under `command/`.
 
 use std::path::PathBuf;
 use std::time::Duration;

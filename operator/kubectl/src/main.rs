@@ -1,6 +1,6 @@
-//! `kubectl chat`: a chat cluster on Kubernetes, for somebody on call. All it knows and does goes through the API server.
+//! `kubectl chat`: manages a chat cluster on Kubernetes. All of its reads and changes go through the API server.
 
-// `println!` panics on a closed pipe: `operator_show::output::say` does not.
+// `println!` panics on a closed pipe, and `operator_show::output::print_line` does not.
 #![warn(clippy::print_stdout)]
 
 mod cli;
@@ -18,7 +18,7 @@ use clap::{CommandFactory, Parser};
 use cli::{Cli, Command, Output, StatusArgs};
 use place::{NoCluster, Place};
 
-/// Of `backup` and `restore`. The older commands exit with 1.
+/// The exit code of `backup` and `restore` if there is no `ChatCluster`. The older commands exit with 1.
 const EXIT_NO_CLUSTER: u8 = 4;
 
 #[tokio::main(flavor = "current_thread")]
@@ -64,7 +64,8 @@ async fn run(place: &cli::PlaceArgs, command: Command) -> anyhow::Result<ExitCod
     }
 }
 
-/// Of a refusal only what the API server said: the library would add every field of its answer, and say it all twice.
+/// Formats an error with its causes. For an API error it keeps only the server's message, because the library would add
+/// every field of the response, and print it all twice.
 fn words(error: &anyhow::Error) -> String {
     let mut causes = Vec::new();
     for cause in error.chain() {

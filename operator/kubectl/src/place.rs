@@ -1,4 +1,4 @@
-//! Which `ChatCluster` is meant, and reading what belongs to it.
+//! Selects the `ChatCluster` for a command, and reads the objects that belong to it.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use serde_json::Value;
 
 use crate::cli::PlaceArgs;
 
-/// Names the `ChatCluster` of everything that belongs to one.
+/// The label that names the `ChatCluster` to which an object belongs.
 pub(crate) const CLUSTER_LABEL: &str = "chatcells.dev/cluster";
 
-/// An API server whose machine has gone says nothing, for ever. The time for which a connection has rested before counts too: up to 90 s
-/// in hyper's pool.
+/// Without a read timeout, a request to an API server whose machine is down would hang forever. A connection's earlier
+/// idle time counts too, which is up to 90 s in hyper's pool.
 const SILENCE_MAX: Duration = Duration::from_secs(130);
 
 /// The namespace has no such `ChatCluster`.
@@ -26,7 +26,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(130);
 #[error("{0}")]
 pub(crate) struct NoCluster(String);
 
-/// One `ChatCluster`, and the way to it.
+/// The name of one `ChatCluster`, and a client for its API server.
 pub(crate) struct Place {
     pub(crate) client: Client,
     pub(crate) namespace: String,
@@ -54,12 +54,13 @@ impl Place {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// What belongs to the cluster.
+    /// Selects the objects that belong to the cluster.
     pub(crate) fn ours(&self) -> ListParams {
         ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", self.name))
     }
 
-    /// Of its spec only what the commands go by: the rest may be of a later version, or what is wrong with the cluster.
+    /// Reads the `ChatCluster` with only those fields of its spec that the commands use. The others may be from a later
+    /// version, or invalid.
     pub(crate) async fn cluster(&self) -> anyhow::Result<ChatClusterObject> {
         let mut found = self.whole_cluster().await?;
         if let Some(spec) = found.data["spec"].as_object_mut() {
@@ -68,7 +69,7 @@ impl Place {
         found.try_parse().context("failed to read the ChatCluster")
     }
 
-    /// Merges this into the cluster's object.
+    /// Applies a merge patch to the `ChatCluster`.
     pub(crate) async fn change_cluster(&self, patch: Value) -> kube::Result<()> {
         self.clusters().patch(&self.name, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
     }
@@ -83,7 +84,7 @@ impl Place {
             .ok_or_else(|| NoCluster(format!("ChatCluster {} not found in namespace {}", self.name, self.namespace)))?)
     }
 
-    /// By name: c2 before c10.
+    /// The cluster's cells in numeric order: c2 before c10.
     pub(crate) async fn cells(&self) -> anyhow::Result<Vec<ChatCellObject>> {
         let cells = self.api::<ChatCellObject>().list(&self.ours()).await;
         let mut cells = cells.context("failed to list ChatCells (is the CRD installed?)")?.items;
@@ -107,7 +108,7 @@ impl Place {
     }
 }
 
-/// As kubectl does: the kubeconfig, or else the pod's own account.
+/// Loads the configuration as kubectl does: from the kubeconfig, or else from the pod's service account.
 async fn config(args: &PlaceArgs) -> anyhow::Result<Config> {
     let options = KubeConfigOptions { context: args.context.clone(), ..KubeConfigOptions::default() };
     match Kubeconfig::read() {

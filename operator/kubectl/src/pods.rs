@@ -1,4 +1,4 @@
-//! A cluster's replicas, for what is asked of them about one user: each by a port of this machine that the API server forwards to the
+//! Implements [`Cells`] on Kubernetes. Each replica is reached through a local port that the API server forwards to its
 //! pod, as `kubectl port-forward` does.
 
 use std::collections::BTreeMap;
@@ -21,23 +21,23 @@ use crate::forward::{self, Target};
 use crate::keys;
 use crate::place::Place;
 
-/// Through the API server and a kubelet.
+/// Allows for the path through the API server and a kubelet.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What the operator calls the port that takes questions.
+/// The operator's name for the admin port.
 const PORT_NAME: &str = "admin";
 
 pub(crate) struct Pods {
     place: Place,
     credentials: Credentials,
     clients: BTreeMap<ReplicaName, Connection>,
-    /// They end with this.
+    /// The port-forwarding tasks, which are aborted when this value is dropped.
     forwarded: JoinSet<std::io::Error>,
 }
 
-/// From the keys Secret. They are read again while a command runs, because a rotation may replace them.
+/// The credentials from the keys Secret. They are read again while a command runs, because a rotation may replace them.
 struct Credentials {
-    /// Of the Secret.
+    /// The Secret's resource version.
     version: Option<String>,
     token: Token,
     tls: Tls,
@@ -53,9 +53,9 @@ impl Credentials {
 }
 
 struct Connection {
-    /// A pod of the same name may follow this one.
+    /// Distinguishes the pod from a later one of the same name.
     pod_uid: String,
-    /// Of the [`Credentials`] that the client has.
+    /// The version of the [`Credentials`] with which the client was created.
     version: Option<String>,
     client: Client,
 }
@@ -66,7 +66,7 @@ impl Pods {
         Ok(Self { place, credentials, clients: BTreeMap::new(), forwarded: JoinSet::new() })
     }
 
-    /// By the incarnation that each cell has now.
+    /// The current incarnation of each cell.
     async fn incarnations(&self) -> anyhow::Result<BTreeMap<CellName, Incarnation>> {
         let cells = self.place.cells().await?.into_iter();
         let incarnation = |cell: crds::ChatCellObject| {
@@ -76,7 +76,7 @@ impl Pods {
         Ok(cells.filter_map(incarnation).collect())
     }
 
-    /// A client of this pod, if it is a replica that runs.
+    /// Creates a client for this pod, if it is a running replica, and returns the replica's name.
     async fn reach(&mut self, pod: &Pod, of: &BTreeMap<CellName, Incarnation>) -> anyhow::Result<Option<ReplicaName>> {
         let (Some(name), Some(uid)) = (&pod.metadata.name, &pod.metadata.uid) else { return Ok(None) };
         let replica = name.strip_prefix(&self.place.name).and_then(|rest| rest.strip_prefix('-')?.parse().ok());

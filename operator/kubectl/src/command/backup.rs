@@ -1,4 +1,4 @@
-//! `kubectl chat backup`: writes, lists and verifies backups by asking each cell's leader.
+//! `kubectl chat backup`: writes, lists and verifies backups by calling each cell's leader.
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! `kubectl chat bundle`: a folder for somebody who is to help. What it cannot get is said in its place.
+//! `kubectl chat bundle`: writes a support bundle. An item that cannot be fetched is replaced by its error message.
 
 use std::fs;
 use std::path::Path;
@@ -19,15 +19,15 @@ use tokio::time::timeout;
 use crate::cli::BundleArgs;
 use crate::place::Place;
 
-/// A pod that does not run would be asked again and again for minutes.
+/// Without a timeout, the request to a pod that is not running would be retried for minutes.
 const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
 const LOG_TIMEOUT: Duration = Duration::from_secs(60);
 const NO_ANSWER: &str = "timed out waiting for the pod";
 
-/// Each pod of a dead node takes the whole of those limits.
+/// Pods are queried concurrently, because each pod on a dead node takes the full timeouts.
 const PODS_AT_ONCE: usize = 16;
 
-/// The newest of each container.
+/// The number of most recent lines per container.
 const LOG_LINES_MAX: i64 = 20_000;
 
 const OPERATOR: &str = "app.kubernetes.io/name=chatcells-operator";
@@ -67,7 +67,7 @@ pub(crate) async fn run(place: &Place, args: &BundleArgs) -> anyhow::Result<Exit
     let mut answers = stream::iter(pods.iter().cloned()).map(ask).buffer_unordered(PODS_AT_ONCE);
     while let Some((name, (now, before, metrics))) = answers.next().await {
         write(&format!("{name}.log"), now)?;
-        // Only where a container has ended.
+        // A previous log exists only if the container has restarted.
         if let Ok(before) = before {
             write(&format!("{name}.before.log"), Ok(before))?;
         }
@@ -91,7 +91,7 @@ fn text(objects: &impl serde::Serialize) -> anyhow::Result<String> {
     Ok(serde_json::to_string_pretty(&objects)?)
 }
 
-/// Who wrote which field is most of an object, and of no use here.
+/// Removes `managedFields`, which make up most of an object and are of no use in a bundle.
 fn forget_managers(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -118,7 +118,7 @@ async fn log(api: &Api<Pod>, pod: &Pod, previous: bool) -> anyhow::Result<String
     Ok(timeout(LOG_TIMEOUT, api.logs(&pod.name_any(), &which)).await.context(NO_ANSWER)??)
 }
 
-/// Through the API server, so that nobody needs a way to the pods.
+/// Fetches through the API server's proxy, so that no network route to the pods is needed.
 async fn metrics(client: &Client, namespace: &str, pod: &str) -> anyhow::Result<String> {
     let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}:9090/proxy/metrics");
     let request = http::Request::get(path).body(Vec::new())?;

@@ -1,4 +1,4 @@
-//! `kubectl chat drain`: a cell gives its ranges away and then does nothing, until that is undone.
+//! `kubectl chat drain`: moves all ranges off a cell, and keeps it empty until that is undone.
 
 use std::process::ExitCode;
 
@@ -34,7 +34,7 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
         return Ok(ExitCode::SUCCESS);
     }
     wait_unless_stuck(place, async |cluster| {
-        // Also for a cell that has nothing yet: a range may be on its way to it.
+        // This also applies to a cell that owns nothing yet, because a range may be moving to it.
         refuse_if_paused(cluster)?;
         let now = api.get(&cell.name_any()).await.context("failed to read the ChatCell")?;
         Ok(judge(&now, is_named(cluster)))
@@ -42,7 +42,7 @@ pub(crate) async fn run(place: &Place, args: &DrainArgs) -> anyhow::Result<ExitC
     .await
 }
 
-/// `is_named`: in `spec.offline` of its cluster.
+/// `is_named` is true if the cell is listed in `spec.offline` of its `ChatCluster`.
 fn judge(cell: &ChatCellObject, is_named: bool) -> State {
     let name = &cell.spec.cell;
     if cell.spec.offline != Some(true) && !is_named {
@@ -50,12 +50,12 @@ fn judge(cell: &ChatCellObject, is_named: bool) -> State {
     }
     let status = cell.status.clone().unwrap_or_default();
     match status.ranges {
-        // A range may have been sent to it since. An older operator does not say what it has seen.
+        // A range may have been sent to the cell since that status. An older operator reports no observed generation.
         _ if status.observed_generation.is_some() && status.observed_generation < cell.metadata.generation => {
             State::GoesOn(NOT_SEEN.to_owned())
         }
         0 if status.arriving > 0 => State::GoesOn(format!("a range is still moving to {name}")),
-        // A cell without a leader does not say what it has.
+        // A cell without a leader does not report its ranges.
         0 if status.leader.is_some() => State::Done(format!("{name} is offline and drained")),
         0 => State::GoesOn(format!("{name} has no leader")),
         ranges => State::GoesOn(format!("ranges left on {name}: {ranges}")),

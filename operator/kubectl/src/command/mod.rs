@@ -1,4 +1,4 @@
-//! One file for each command.
+//! One module per command.
 
 pub(crate) mod backup;
 pub(crate) mod bundle;

@@ -1,4 +1,4 @@
-//! `kubectl chat move`: a range of users to another cell.
+//! `kubectl chat move`: moves a range of users to another cell.
 
 use std::process::ExitCode;
 
@@ -17,7 +17,7 @@ pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCo
     let spec = Spec { cluster: place.name.clone(), range: args.range.to_string(), to: args.to.to_string(), state };
     let mut wanted = RangeMoveObject::new("", spec);
     (wanted.metadata.name, wanted.metadata.generate_name) = (None, Some(format!("{}-", place.name)));
-    // It goes with its cluster: a later one of that name has other cells.
+    // The move is deleted with its cluster, because a later cluster of that name has other cells.
     wanted.metadata.owner_references = place.cluster().await?.owner_ref(&()).map(|owner| vec![owner]);
     let api = place.api::<RangeMoveObject>();
     let name = api.create(&PostParams::default(), &wanted).await.context("failed to create the RangeMove")?.name_any();

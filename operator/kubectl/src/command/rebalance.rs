@@ -1,4 +1,4 @@
-//! `kubectl chat rebalance`: evens out the load once, shows what that would do, or ends it.
+//! `kubectl chat rebalance`: starts, previews or cancels a one-time rebalance.
 
 use std::process::ExitCode;
 
@@ -23,7 +23,7 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
         )?;
         return Ok(ExitCode::SUCCESS);
     }
-    // To ask would end it.
+    // A dry-run request would cancel the running rebalance, so its steps are printed instead.
     if args.dry_run
         && let Some(Rebalance { steps, done: false, .. }) =
             place.cluster().await?.status.and_then(|status| status.rebalance)
@@ -31,7 +31,7 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
         say(format_args!("{}\nthis rebalance is in progress", steps.join("\n")))?;
         return Ok(ExitCode::SUCCESS);
     }
-    // Only a new value asks anew.
+    // Only a new annotation value counts as a new request.
     let now = Timestamp::now();
     let asked = if args.dry_run { format!("{REBALANCE_DRY_RUN} {now}") } else { now.to_string() };
     annotate(place, Some(&asked)).await.context("failed to request a rebalance")?;
@@ -57,7 +57,7 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
     if args.dry_run { wait_unless_blocked(place, look).await } else { wait_unless_stuck(place, look).await }
 }
 
-/// None takes the wish back.
+/// Sets the rebalance annotation. `None` removes it, which cancels the request.
 async fn annotate(place: &Place, asked: Option<&str>) -> kube::Result<()> {
     place.change_cluster(json!({ "metadata": { "annotations": { REBALANCE: asked } } })).await
 }

@@ -59,10 +59,11 @@ pub(super) fn response<'a>(sent: &ChatCellObject, now: &'a ChatCellObject) -> Op
     now.status.as_ref()?.request.as_ref().filter(|response| Some(response.generation) == sent.metadata.generation)
 }
 
-/// The operator has not responded yet.
+/// The state while the operator has not responded yet.
 pub(super) async fn pending(place: &Place, sent: &ChatCellObject) -> anyhow::Result<State> {
     if let Err(why) = refuse_unless_reconciled(&place.cluster().await?) {
-        // Whoever accepted a loss meant the cell as it is now, not as it is when the operator continues.
+        // Withdraws the request: the administrator accepted a loss for the cell as it is now, not as it will be when
+        // the operator resumes.
         send(place, sent, json!({ "restore": null, "recovery": null })).await?;
         return Err(why.context("request withdrawn; if the restore has started, it resumes with the operator"));
     }

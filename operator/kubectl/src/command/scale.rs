@@ -1,4 +1,4 @@
-//! `kubectl chat scale`: another number of cells.
+//! `kubectl chat scale`: changes the number of cells.
 
 use std::process::ExitCode;
 

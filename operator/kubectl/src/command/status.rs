@@ -1,4 +1,4 @@
-//! `kubectl chat status`: how the cluster is, what is wrong, and the load of each cell.
+//! `kubectl chat status`: shows the cluster's health, its problems and the load of each cell.
 
 mod stale;
 
@@ -79,7 +79,7 @@ pub(super) fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<
     condition(cluster, kind).filter(|condition| condition.status == "True").map(|condition| condition.message.as_str())
 }
 
-/// What is said of an earlier wish does not make it ready.
+/// Why the cluster is not ready. A `Ready` condition for an earlier generation of the spec does not count.
 pub(super) fn why_not_ready(cluster: &ChatClusterObject) -> Option<&str> {
     let is_seen =
         cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
@@ -94,7 +94,7 @@ fn verdict(cluster: &ChatClusterObject) -> String {
     why_not_ready(cluster).map_or_else(|| "ready".to_owned(), |why| format!("not ready: {why}"))
 }
 
-/// First what is wrong.
+/// The sections of the output: health and problems first, then cells and moves.
 fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> [Vec<String>; 3] {
     let why = why_not_ready(cluster);
     let mut lines = vec![format!("cluster {}: {}", cluster.name_any(), verdict(cluster))];
@@ -136,7 +136,7 @@ fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
     [lines, table, under_way.collect()]
 }
 
-/// The state of the keys, of mutual TLS and of the backend settings, unless there is nothing to say or it has been said.
+/// The state of the keys, of mutual TLS and of the backend settings, unless it is normal or already shown.
 fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
     let is_at_rest = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported");
     [

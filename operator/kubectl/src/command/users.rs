@@ -1,4 +1,4 @@
-//! `kubectl chat users`: what an administrator does to one user.
+//! `kubectl chat users`: administrative operations on one user.
 
 use std::process::ExitCode;
 
@@ -7,7 +7,7 @@ use operator_users::UsersCommand;
 use crate::place::Place;
 use crate::pods::Pods;
 
-/// `verify` reads a file, and needs no place.
+/// Connects lazily, because `verify` only reads a file and needs no cluster.
 pub(crate) async fn run(
     place: impl AsyncFnOnce() -> anyhow::Result<Place>,
     command: UsersCommand,

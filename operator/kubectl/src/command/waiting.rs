@@ -1,4 +1,4 @@
-//! Waiting until the operator has done what was asked for. Its own words say how far it is.
+//! Waits until the operator has carried out a request, and shows its status messages as progress.
 
 use std::cell::Cell;
 use std::process::ExitCode;
@@ -16,20 +16,20 @@ use crate::place::Place;
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
-/// A block that passes by itself, for example at an election, is none.
+/// How long a block must last to count. Some clear by themselves, for example after an election.
 const BLOCKED_MAX: Duration = Duration::from_secs(15);
 
-/// How far it is.
+/// The state of the awaited operation.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum State {
     Done(String),
-    /// What is waited for.
+    /// Describes what is being waited for.
     GoesOn(String),
-    /// It will not come any more.
+    /// The operation cannot complete any more.
     GivenUp(String),
 }
 
-/// Looks every second. Ctrl-C ends the looking and not the work.
+/// Polls every second until a final state. Ctrl-C stops the waiting, but not the operation.
 pub(super) async fn wait(look: impl AsyncFn() -> anyhow::Result<State>) -> anyhow::Result<ExitCode> {
     let mut progress = Progress::to_stdout();
     let done = loop {
@@ -45,7 +45,7 @@ pub(super) async fn wait(look: impl AsyncFn() -> anyhow::Result<State>) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-/// The same for what a cluster does not do while it is paused or blocked.
+/// Like [`wait`], for an operation that makes no progress while the cluster is paused or blocked.
 pub(super) async fn wait_unless_stuck(
     place: &Place,
     look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
@@ -60,7 +60,7 @@ pub(super) async fn wait_unless_stuck(
     .await
 }
 
-/// The same for an answer, which the operator gives also while the cluster is paused.
+/// Like [`wait`], for a response that the operator also gives while the cluster is paused.
 pub(super) async fn wait_unless_blocked(
     place: &Place,
     look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
@@ -82,19 +82,21 @@ pub(super) async fn wait_unless_blocked(
     .await
 }
 
-/// Most blocks are of one cell or replica: the others go on with their moves.
+/// The block that stops the operation, if any. Most blocks affect one cell or replica, while the others continue their
+/// moves.
 fn why_stuck(cluster: &ChatClusterObject) -> Option<&str> {
     let is_moving = reason(cluster, "Balanced") == Some(Reason::Moving);
     why_halted(cluster).or(holding(cluster, "Blocked").filter(|_| !is_moving && !is_for_volumes(cluster, "Blocked")))
 }
 
-/// Why the operator cannot look after the cluster. What it says of moves is from before that.
+/// Why the operator cannot reconcile the cluster at all. The status of moves is then outdated.
 pub(super) fn why_halted(cluster: &ChatClusterObject) -> Option<&str> {
     let is_whole = reason(cluster, "Blocked").is_some_and(Reason::is_halting);
     holding(cluster, "Blocked").filter(|_| is_whole)
 }
 
-/// Such a block holds up nothing else, and is reported only when there is no other.
+/// Whether the condition is about volumes that cannot grow. Such a block delays nothing else, and is reported only if
+/// there is no other.
 fn is_for_volumes(cluster: &ChatClusterObject, kind: &str) -> bool {
     reason(cluster, kind) == Some(Reason::VolumesFixed)
 }
@@ -115,7 +117,8 @@ pub(super) fn refuse_if_paused(cluster: &ChatClusterObject) -> anyhow::Result<()
     Ok(())
 }
 
-/// Until everything is as wished but for the size of volumes: more cells are what helps where those cannot grow.
+/// Waits until the cluster matches its spec, except for the size of volumes: adding cells is the remedy if those cannot
+/// grow.
 pub(super) async fn until_as_wished(place: &Place, cells: u32) -> anyhow::Result<ExitCode> {
     wait_unless_stuck(place, async |cluster| Ok(scaled(cluster, cells))).await
 }
@@ -132,7 +135,7 @@ fn as_wished(cluster: &ChatClusterObject) -> State {
     if let Some(what) = holding(cluster, "Progressing") {
         return State::GoesOn(what.to_owned());
     }
-    // Such a wish never counts as observed.
+    // A spec whose volume size cannot be reached never counts as observed.
     let cells = cluster.status.as_ref().and_then(|status| u32::try_from(status.cells?).ok());
     let lacks_only_size = is_for_volumes(cluster, "Ready") && cells.is_some() && cells == cluster.spec.cells;
     match why_not_ready(cluster) {

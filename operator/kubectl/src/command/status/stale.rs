@@ -28,9 +28,9 @@ const LEASE_READ_EVERY: Duration = Duration::from_millis(500);
 /// What the Lease shows of the operator.
 #[derive(Debug, Clone, Copy)]
 enum Operator {
-    /// It has renewed the Lease just now, at this time by the cluster's clock.
+    /// The operator has just renewed the Lease, at this time by the cluster's clock.
     Running(Timestamp),
-    /// With the time of the last renewal, if the Lease has one.
+    /// No operator is running. Holds the time of the last renewal, if the Lease has one.
     Gone(Option<Timestamp>),
     /// The Lease is not named, or cannot be read.
     Unknown,
