@@ -1,37 +1,37 @@
-//! Amounts as people read them.
+//! Formats amounts for display.
 
 use std::fmt::Display;
 
-/// Parts of a thousand that are everything.
+/// 100 percent, in thousandths.
 pub const WHOLE: u32 = 1000;
 
-/// Signs between the ends of a bar: one for each tenth. With a whole range beside it, that fits in 80 columns.
+/// The width of a bar: one character for each tenth. With a range beside it, the line fits into 80 columns.
 const BAR_LEN: u32 = 10;
 
-/// `[##........]`
+/// A progress bar, such as `[##........]`.
 pub fn bar(permille: u32) -> String {
     let full = permille.min(WHOLE) * BAR_LEN / WHOLE;
     let signs = |sign: &str, count: u32| sign.repeat(usize::try_from(count).expect("a bar is short"));
     format!("[{}{}]", signs("#", full), signs(".", BAR_LEN - full))
 }
 
-/// `40 %`; everything only when it is everything.
+/// A percentage, such as `40 %`. It rounds down, so `100 %` means complete.
 pub fn percent(permille: u32) -> String {
     format!("{} %", permille.min(WHOLE) / 10)
 }
 
-/// How much of the whole a part is, in parts of a thousand; nothing of nothing.
+/// The ratio of `part` to `whole` in thousandths, or 0 if `whole` is 0.
 pub fn share(part: u128, whole: u128) -> u32 {
     let share = (part * u128::from(WHOLE)).checked_div(whole).unwrap_or(0);
     u32::try_from(share).unwrap_or(WHOLE).min(WHOLE)
 }
 
-/// `12.5` of 12,500 thousandths.
+/// Formats thousandths with one decimal: 12,500 becomes `12.5`.
 pub fn thousandths(count: u64) -> String {
     format!("{}.{}", count / 1000, count % 1000 / 100)
 }
 
-/// `1.5 MB`
+/// A size in decimal units, such as `1.5 MB`.
 pub fn bytes(count: u64) -> String {
     const UNITS: [&str; 6] = ["B", "kB", "MB", "GB", "TB", "PB"];
     let (mut tenths, mut unit) = (u128::from(count) * 10, 0);
@@ -45,7 +45,7 @@ pub fn bytes(count: u64) -> String {
     }
 }
 
-/// `42% used (messages in c1), 2 cells needed, data limit reached in 12 days`
+/// A capacity summary, such as `42% used (messages in c1), 2 cells needed, data limit reached in 12 days`.
 pub fn capacity(used: f64, bound: &str, cells_needed: i64, full_in_days: Option<f64>) -> String {
     let full = full_in_days.map(|days| match days.round() as u64 {
         0 => ", data limit reached within a day".to_owned(),
@@ -54,7 +54,7 @@ pub fn capacity(used: f64, bound: &str, cells_needed: i64, full_in_days: Option<
     format!("{:.0}% used ({bound}), {} needed{}", used * 100.0, counted(cells_needed, "cell"), full.unwrap_or_default())
 }
 
-/// `1 cell`, `2 cells`
+/// A count with its noun, such as `1 cell` or `2 cells`.
 pub fn counted<N: Display + PartialEq + From<u8>>(count: N, what: &str) -> String {
     let plural = if count == N::from(1) { "" } else { "s" };
     format!("{count} {what}{plural}")

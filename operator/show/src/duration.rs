@@ -1,4 +1,4 @@
-//! Durations as people write them: `30s`, `15m`, `1h`, `7d`.
+//! Parses durations such as `30s`, `15m`, `1h` and `7d`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! How tables, amounts and progress look in a terminal, and through a pipe.
+//! Formats tables, amounts and progress for a terminal or a pipe.
 
 pub mod amount;
 pub mod duration;

@@ -1,20 +1,21 @@
-//! Standard output, whose reader may go at any time, as `head` does: that is no failure, and `println!` would panic.
+//! Writes to standard output, whose reader may close it at any time, as `head` does. That is not a failure, but
+//! `println!` would panic.
 
 use std::fmt::Display;
 use std::io::{self, Write};
 
-/// Writes lines. False if nobody reads them any more.
+/// Writes `text` and a newline. Returns false if the reader has closed the pipe.
 ///
 /// # Errors
-/// If they cannot be written for another reason, for example to a full disk.
+/// If the write fails for another reason, for example a full disk.
 pub fn say(text: impl Display) -> io::Result<bool> {
     is_read(writeln!(io::stdout(), "{text}"))
 }
 
-/// [`say`] for the parts of a view, each a list of lines.
+/// Like [`print_line`], for sections that are each a list of lines.
 ///
 /// # Errors
-/// As [`say`].
+/// As [`print_line`].
 pub fn say_parts(parts: &[Vec<String>]) -> io::Result<bool> {
     say(parts.concat().join("\n"))
 }

@@ -1,4 +1,4 @@
-//! What a command that waits shows: lines that stay, and on a terminal one more that is drawn anew.
+//! The output of a waiting command: permanent lines and, on a terminal, one status line that is redrawn.
 
 use std::collections::BTreeSet;
 use std::fmt::Arguments;
@@ -7,20 +7,20 @@ use std::io::{self, IsTerminal, Write};
 use crate::output::is_read;
 use crate::terminal::{ERASE, fit, width};
 
-/// Writes to a terminal or a pipe. When the reader goes, the work that is shown goes on.
+/// Writes progress to a terminal or a pipe. A closed pipe does not stop the operation.
 #[derive(Debug)]
 pub struct Progress<W> {
     out: W,
-    /// Asked each time, since windows change. None: through a pipe, where nothing can be drawn anew.
+    /// Returns the current width, because a window can be resized. `None` for a pipe, where nothing can be redrawn.
     columns: Option<fn() -> usize>,
-    /// What the lines that stay are about.
+    /// The keys of the permanent lines that were printed.
     said: BTreeSet<String>,
-    /// What stands on the last line.
+    /// The current status line, or for a pipe the last milestone.
     drawn: String,
 }
 
 impl Progress<io::Stdout> {
-    /// For this process's own output.
+    /// Writes to this process's standard output.
     pub fn to_stdout() -> Self {
         let columns = io::stdout().is_terminal().then_some(width as fn() -> usize);
         Self::new(io::stdout(), columns)
@@ -28,7 +28,7 @@ impl Progress<io::Stdout> {
 }
 
 impl Progress<io::Sink> {
-    /// For work that runs in the background.
+    /// Discards all output, for work that runs in the background.
     pub fn hidden() -> Self {
         Self::new(io::sink(), None)
     }
@@ -39,7 +39,7 @@ impl<W: Write> Progress<W> {
         Self { out, columns, said: BTreeSet::new(), drawn: String::new() }
     }
 
-    /// A line that stays; said once for each `what`.
+    /// Prints a permanent line, once for each `key`.
     pub fn say(&mut self, what: &str, line: &str) -> io::Result<()> {
         if !self.said.insert(what.to_owned()) {
             return Ok(());
@@ -50,7 +50,7 @@ impl<W: Write> Progress<W> {
         }
     }
 
-    /// How it is at this moment. Through a pipe it is a line of its own whenever `milestone` changes.
+    /// Redraws the status line. For a pipe it prints a new line whenever `milestone` changes.
     pub fn draw(&mut self, line: &str, milestone: &str) -> io::Result<()> {
         let drawn = self.columns.map_or_else(|| milestone.to_owned(), |columns| fit(line, columns()));
         if drawn == self.drawn {
@@ -64,7 +64,7 @@ impl<W: Write> Progress<W> {
         }
     }
 
-    /// Leaves the terminal on a fresh line.
+    /// Erases the status line.
     pub fn close(&mut self) -> io::Result<()> {
         if self.columns.is_some() {
             self.drawn.clear();

@@ -1,29 +1,31 @@
-//! A picture that is drawn anew: on a terminal in its place and no higher than that, through a pipe one after the other.
+//! A view that is refreshed repeatedly. On a terminal it is redrawn in place and limited to the window's height. For a
+//! pipe the frames are appended.
 
 use std::io::{self, IsTerminal, Write};
 
 use crate::output::{is_read, say_parts};
 use crate::terminal::{CLEAR, ERASE_BELOW, ERASE_REST, HOME, height, width};
 
-/// Standard output. A terminal is left alone until the first picture, so a refusal before that stays in sight.
+/// Draws to standard output. The terminal is not cleared before the first frame, so that an earlier error stays
+/// visible.
 #[derive(Debug, Default)]
 pub struct Screen {
     is_cleared: bool,
 }
 
 impl Screen {
-    /// Each part is a list of lines. Where a terminal is too low, the longest parts lose their ends, and say so. False if nobody
-    /// reads any more.
+    /// Draws sections that are each a list of lines. If the terminal has too few rows, the longest sections are
+    /// truncated, with a note. Returns false if the reader has closed the pipe.
     ///
     /// # Errors
-    /// If it cannot be written for another reason.
+    /// If the write fails for another reason.
     pub fn draw(&mut self, parts: &[Vec<String>]) -> io::Result<bool> {
         let mut out = io::stdout();
         if !out.is_terminal() {
             return say_parts(parts);
         }
         let begin = if std::mem::replace(&mut self.is_cleared, true) { HOME } else { CLEAR };
-        // The cursor needs the last row, and after the last column `ERASE_REST` would take a sign.
+        // The cursor needs the last row, and in the last column `ERASE_REST` would erase a character.
         let rows = rows(parts, width() - 1, height() - 1);
         let text: String = rows.iter().flat_map(|row| [row, ERASE_REST, "\n"]).collect();
         is_read(write!(out, "{begin}{text}{ERASE_BELOW}").and_then(|()| out.flush()))
@@ -50,7 +52,7 @@ fn height_of(wrapped: &[Vec<String>]) -> usize {
     wrapped.iter().map(Vec::len).sum()
 }
 
-/// Nothing is cut off: a shortened key or number would be another one.
+/// Wraps a line instead of truncating it, because a shortened key or number would be misread.
 fn wrap(line: &str, columns: usize) -> Vec<String> {
     let signs: Vec<char> = line.chars().collect();
     if signs.is_empty() { vec![String::new()] } else { signs.chunks(columns.max(1)).map(String::from_iter).collect() }

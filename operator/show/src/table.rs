@@ -1,6 +1,6 @@
-//! Columns that are as wide as their widest cell.
+//! Aligns tables: each column is as wide as its widest cell.
 
-/// The rows as lines.
+/// Formats the rows as aligned lines.
 pub fn align<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let widths: [usize; N] = std::array::from_fn(width);

@@ -1,39 +1,39 @@
-//! The terminal: how large it is, what erases, and keys without the return key.
+//! Terminal support: its size, escape sequences for erasing, and unbuffered key input.
 
 use std::io::{self, IsTerminal};
 
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
-/// Goes to the start of the line and erases it.
+/// Moves the cursor to the start of the line and erases the line.
 pub const ERASE: &str = "\r\x1b[K";
 
-/// Clears the terminal and goes to its top.
+/// Clears the terminal and moves the cursor to the top.
 pub(crate) const CLEAR: &str = "\x1b[H\x1b[2J";
 
-/// Goes to the top; what stands there is written over, so that nothing flickers.
+/// Moves the cursor to the top. Overwriting the old contents avoids flicker.
 pub(crate) const HOME: &str = "\x1b[H";
-/// Erases what is left of the line.
+/// Erases the rest of the line.
 pub(crate) const ERASE_REST: &str = "\x1b[K";
-/// Erases what is below.
+/// Erases everything below the cursor.
 pub(crate) const ERASE_BELOW: &str = "\x1b[J";
 
-/// When the terminal does not say.
+/// Used if the terminal does not report its size.
 const WIDTH_DEFAULT: usize = 80;
 const HEIGHT_DEFAULT: usize = 24;
 
-/// Columns of the terminal.
+/// The terminal's width in columns.
 pub fn width() -> usize {
     let columns = tcgetwinsize(io::stdout()).map_or(0, |size| usize::from(size.ws_col));
     if columns == 0 { WIDTH_DEFAULT } else { columns }
 }
 
-/// Rows of the terminal.
+/// The terminal's height in rows.
 pub(crate) fn height() -> usize {
     let rows = tcgetwinsize(io::stdout()).map_or(0, |size| usize::from(size.ws_row));
     if rows == 0 { HEIGHT_DEFAULT } else { rows }
 }
 
-/// The beginning of a line that does not wrap: one that does could not be erased. It shows that it was cut.
+/// Truncates a line with an ellipsis so that it does not wrap, because a wrapped line could not be erased.
 pub(crate) fn fit(line: &str, columns: usize) -> String {
     if line.chars().count() < columns {
         return line.to_owned();
@@ -41,16 +41,16 @@ pub(crate) fn fit(line: &str, columns: usize) -> String {
     line.chars().take(columns.saturating_sub(2)).chain(['…']).collect()
 }
 
-/// Gives keys as they are pressed, and shows none; the terminal is as before when this is dropped.
+/// Makes the terminal deliver keys immediately and without echo. Dropping it restores the terminal's modes.
 #[derive(Debug)]
 pub struct Keys {
-    /// None: no terminal, so no keys.
+    /// The original modes. `None` if standard input is not a terminal.
     before: Option<Termios>,
 }
 
 impl Keys {
     /// # Errors
-    /// If the terminal does not take the change.
+    /// If the terminal's modes cannot be changed.
     pub fn open() -> io::Result<Self> {
         let stdin = io::stdin();
         if !stdin.is_terminal() {
@@ -58,15 +58,15 @@ impl Keys {
         }
         let before = tcgetattr(&stdin)?;
         let mut silent = before.clone();
-        // Ctrl-C stays a signal.
+        // Ctrl-C still sends its signal.
         silent.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
-        // Ctrl-Z does not: the shell would get a terminal without an echo.
+        // Ctrl-Z is disabled, because the shell would get a terminal without echo.
         silent.special_codes[SpecialCodeIndex::VSUSP] = 0;
         tcsetattr(&stdin, OptionalActions::Now, &silent)?;
         Ok(Self { before: Some(before) })
     }
 
-    /// False through a pipe.
+    /// False if standard input is not a terminal.
     pub fn are_there(&self) -> bool {
         self.before.is_some()
     }
