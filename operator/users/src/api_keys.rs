@@ -15,7 +15,7 @@ const KEYS_MAX: usize = 100;
 
 const NAME_LEN_MAX: usize = 64;
 
-/// Lets people and secret scanners recognize a key.
+/// Lets users and secret scanners recognize a key.
 const PREFIX: &str = "cck_";
 
 /// Why the keys cannot be changed.

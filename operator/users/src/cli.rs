@@ -1,4 +1,4 @@
-//! The arguments.
+//! The arguments of the `users` commands.
 
 use std::path::PathBuf;
 

@@ -20,7 +20,7 @@ use crate::homes::passes;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// For a replica that does not answer. It continues by itself if only the connection is lost.
+/// How long to wait for a replica that does not respond. If only the connection is lost, its compaction continues.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ enum Output {
     Json,
 }
 
-/// Of one replica, or of a cell in which no replica answers.
+/// The result for one replica, or for a cell in which no replica responds.
 struct Report {
     cell: CellName,
     replica: Option<ReplicaName>,
@@ -136,7 +136,8 @@ async fn ask(client: Option<&Client>, ended_before: Option<u64>) -> Result<Compa
     if ended_before.is_none() { client.compact().await } else { client.compaction().await }
 }
 
-/// Of a request that was made when `ended_before` compactions had ended.
+/// The outcome of a request that was made when `finished_before` compactions had finished. `None` while it is in
+/// progress.
 fn outcome(compaction: &Compaction, ended_before: u64) -> Option<Outcome> {
     if compaction.ended() > ended_before {
         return compaction.last.clone();

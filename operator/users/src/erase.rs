@@ -45,7 +45,8 @@ async fn run(
     progress: &mut Progress<impl Write>,
 ) -> anyhow::Result<Ending<anyhow::Error>> {
     let user = &args.user;
-    // First, because it can take hours, and the user is shut out for seconds. What begins meanwhile is known at home.
+    // Searches first, because that can take hours, while the user is locked out for only seconds. The home cell knows
+    // the conversations that begin meanwhile.
     let found = if args.search { search(&mut erasure.leaders, user, progress).await? } else { Vec::new() };
     let waiting = format!("revoked: waiting {} s for in-flight requests from {user}", SHUT_OUT_FOR.as_secs());
     erasure.shut_out(Duration::ZERO, || Ok(progress.say("revoked", &waiting)?)).await?;
@@ -62,12 +63,13 @@ fn draw(erased: Erased, progress: &mut Progress<impl Write>) -> anyhow::Result<(
     Ok(progress.draw(&done, &crate::milestone(erased.conversations))?)
 }
 
-/// Erases a user again in the ranges that a restore has taken back in time. It has no output, and may be repeated.
+/// Repeats a user's erasure in the ranges that a restore has rolled back. It prints nothing, and is idempotent.
 ///
-/// What is in other ranges or newer than the time when the erasure `ended` stays, and no token is revoked: the ID may have a new
-/// owner. The restore has repeated the revocation.
+/// Data in other ranges, or newer than `erased_at`, stays, and no token is revoked, because the ID may have a new
+/// owner. The restore has already repeated the revocation.
 ///
-/// A note that cannot be stored is no error here: the original note exists, and a restore must not depend on writing a backup.
+/// A backup note that cannot be stored is not an error here: the original note exists, and a restore must not depend on
+/// writing a backup.
 ///
 /// # Errors
 /// If a cell is unavailable.
@@ -80,17 +82,17 @@ pub async fn repeat_erasure(
     let is_restored = |key: PlacementKey| restored.iter().any(|range| range.contains(key));
     let mut erasure = Erasure::new(user, Homes::new(cells));
     erasure.leaders.erased_at = ended;
-    // Before the search, so that a conversation that begins meanwhile is in neither list or in the second.
+    // Lists before searching, so that a conversation that begins in between is in neither list, or only in the second.
     let listed = if is_restored(user.placement()) { erasure.listed().await? } else { Vec::new() };
-    // The user's home cell has forgotten the conversations that came back.
+    // A search is needed, because the user's home cell has forgotten the conversations that the restore brought back.
     let found = search(&mut erasure.leaders, user, &mut Progress::hidden()).await?;
     let (returned, current): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| is_restored(it.conversation.home()));
-    // A conversation in which the ID's next owner takes part answers with zeros.
+    // The response is all zeros for a conversation in which the ID's next owner takes part.
     let is_left = |erased: &cell_admin::users::ErasedConversation| erased.eseq.get() > 0 || erased.cseq > Cseq::ZERO;
     erasure.conversations(from_the_start(&returned), is_left).await?;
     let handled = current.iter().filter(|it| it.with != PersonsCompany::Left).chain(&returned);
     let handled: BTreeSet<_> = handled.map(|it| it.conversation).collect();
-    // Their messages are erased already, but the restored home cell lists them again.
+    // The messages of these conversations are already erased, but the restored home cell lists them again.
     let stale = listed.iter().filter(|it| !handled.contains(&it.conversation)).map(|it| (it.conversation, it.head));
     erasure.conversations(stale.collect(), |_| true).await?;
     if is_restored(user.placement()) || !returned.is_empty() {

@@ -14,7 +14,7 @@ use operator_show::amount::counted;
 /// Twice the largest response of the admin API, in which every line of an export arrives.
 const LINE_LEN_MAX: u64 = 8 << 20;
 
-/// For its owner only.
+/// Only the owner can read the file.
 const MODE: u32 = 0o600;
 
 pub(super) fn summary(Counts { devices, conversations, messages, .. }: Counts) -> String {
@@ -27,7 +27,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Refuses to write over a file.
+    /// Refuses to overwrite a file.
     pub(super) fn create(path: &Path) -> anyhow::Result<Self> {
         let file = OpenOptions::new().write(true).create_new(true).mode(MODE).open(path);
         Ok(Self { path: path.to_owned(), file: file.with_context(|| format!("failed to create {}", path.display()))? })
@@ -42,7 +42,7 @@ impl Writer {
     }
 }
 
-/// Whose export it is and what it holds, if every line is there and as it was written.
+/// Checks that the export is complete and unmodified, and returns its user and its counts.
 pub(super) fn verify(path: &Path) -> anyhow::Result<(UserId, Counts)> {
     let file = Input::open(path).with_context(|| format!("failed to open {}", path.display()))?;
     read(BufReader::new(file)).with_context(|| format!("{} is not a complete export", path.display()))

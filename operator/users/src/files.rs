@@ -56,7 +56,7 @@ async fn check(args: CheckArgs, cells: impl Cells) -> anyhow::Result<()> {
     let (action, label) = if args.delete { (Orphans::Delete, "deleted") } else { (Orphans::Report, "orphan") };
     let (mut homes, mut cursor, mut totals) = (Homes::new(cells), None, Totals::default());
     loop {
-        // Any replica would do.
+        // Any replica could serve this call, so the key is arbitrary.
         let page = homes.ask(PlacementKey::new(0), async |home| home.check_file_store(cursor.clone(), action).await);
         let page = page.await?;
         page.orphans.iter().try_for_each(|orphan| list(label, orphan))?;

@@ -1,4 +1,4 @@
-//! Finds the cell that a user or a conversation belongs to, and asks its leader.
+//! Finds the home cell of a user or a conversation, and calls its leader.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -10,35 +10,36 @@ use cell_admin::{Client, Refusal, Status};
 use cell_types::{CellName, Epoch, PlacementKey, ReplicaName, Role};
 use tokio::time::{Instant, sleep};
 
-/// Longer than elections and the moment in which a range changes hands.
+/// Longer than an election, and than the cutover of a range.
 const PATIENCE: Duration = Duration::from_secs(20);
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(200);
 
-/// The replicas of a cluster, as this program reaches them.
+/// Access to the replicas of a cluster.
 pub trait Cells {
     /// The cluster's name.
     fn cluster(&self) -> String;
 
-    /// What those say that answer in time. They come and go, so each call looks for them anew.
+    /// The statuses of the replicas that respond in time. Each call discovers the replicas again, because they can
+    /// change.
     fn statuses(&mut self) -> impl Future<Output = anyhow::Result<BTreeMap<ReplicaName, Status>>>;
 
-    /// For one that has answered.
+    /// The client for a replica that has responded.
     fn client(&self, replica: &ReplicaName) -> Option<&Client>;
 
-    /// The command that says more when nobody answers.
+    /// The status command to suggest when no replica responds.
     fn says_more(&self) -> &'static str;
 }
 
-/// The error of somebody who has tried for as long as they wanted: later it may work.
+/// A call was retried until its deadline. It may succeed later.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Unanswered(String);
 
-/// The cells, and what they said last of what they own.
+/// The cells, and their latest statuses, which list the ranges that they own.
 pub(crate) struct Homes<C> {
     pub(crate) cells: C,
     statuses: BTreeMap<ReplicaName, Status>,
-    /// Set if the calls of an erasure repeat one that ended then.
+    /// Set if the calls repeat an erasure that finished at this time.
     pub(crate) erased_at: Option<cell_types::Timestamp>,
 }
 
@@ -47,8 +48,8 @@ impl<C: Cells> Homes<C> {
         Self { cells, statuses: BTreeMap::new(), erased_at: None }
     }
 
-    /// Asks the leader of the cell that owns a key now, and another one when that changes. Calls may be repeated: an answer can be
-    /// lost.
+    /// Calls the leader of the cell that owns `key`, and follows changes of leader and owner. `call` may be repeated,
+    /// because a response can be lost.
     pub(crate) async fn ask<T>(
         &mut self,
         key: PlacementKey,
@@ -57,7 +58,7 @@ impl<C: Cells> Homes<C> {
         self.ask_within(PATIENCE, key, call).await
     }
 
-    /// The same, and for so long.
+    /// Like [`Self::call`], retrying for up to `timeout`.
     pub(crate) async fn ask_within<T>(
         &mut self,
         patience: Duration,
@@ -85,7 +86,7 @@ impl<C: Cells> Homes<C> {
         }
     }
 
-    /// As [`Self::ask`], for each item. The first attempts are concurrent.
+    /// Like [`Self::call`], for each item. The first attempts are concurrent.
     pub(crate) async fn ask_each<I, T>(
         &mut self,
         items: &[I],
@@ -104,7 +105,7 @@ impl<C: Cells> Homes<C> {
         Ok(answers)
     }
 
-    /// The cell that was asked for this key last, and its leader.
+    /// The cell that owns this key according to the latest statuses, and its leader.
     pub(crate) fn home_of(&self, key: PlacementKey) -> Option<(&CellName, &ReplicaName)> {
         let (_, leader) = self.owner_of(key)?;
         Some((&self.statuses.get(leader)?.identity.cell, leader))
@@ -124,7 +125,7 @@ impl<C: Cells> Homes<C> {
     }
 }
 
-/// Whether asking again, perhaps elsewhere, may help.
+/// Whether a retry, possibly at another replica, may succeed.
 pub(crate) fn passes(error: &Error) -> bool {
     matches!(
         error,

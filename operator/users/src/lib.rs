@@ -1,7 +1,7 @@
 //! The commands that call the replicas themselves: `users`, `backup`, `files`, and the checks of `restore`. They are the same for a local cluster
 //! and for one on Kubernetes, which differ in how their cells are reached.
 
-// `println!` panics on a closed pipe: `operator_show::output::say` does not.
+// `println!` panics on a closed pipe, and `operator_show::output::print_line` does not.
 #![warn(clippy::print_stdout)]
 
 pub mod api_keys;
@@ -33,10 +33,11 @@ pub use homes::Cells;
 use cli::VerifyArgs;
 use homes::Homes;
 
-/// Carries out a command. `cells` is called for those that need a cluster; nothing is done if it has none.
+/// Carries out a command. `cells` is called only if the command needs a cluster, and nothing is done if it returns
+/// `None`.
 ///
 /// # Errors
-/// If the cells cannot be reached or refuse, and if a file is not what it should be.
+/// If the cells are unreachable or refuse a call, or if a file is invalid.
 pub async fn run<C: Cells>(
     command: UsersCommand,
     cells: impl AsyncFnOnce() -> anyhow::Result<Option<C>>,
@@ -61,7 +62,7 @@ pub async fn run<C: Cells>(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Done {
     Yes,
-    /// There was no cluster to ask.
+    /// No cluster is running.
     NoCluster,
 }
 
@@ -79,7 +80,7 @@ fn reason(error: cell_admin::client::Error) -> String {
     }
 }
 
-/// Through a pipe, every hundred conversations are worth a line.
+/// A progress milestone, so that a pipe gets one line per hundred conversations.
 fn milestone(conversations: u64) -> String {
     if conversations < 100 { String::new() } else { (conversations / 100).to_string() }
 }

@@ -1,4 +1,4 @@
-//! `users locate`: which cell to look at when somebody complains.
+//! `users locate`: prints a user's home cell, which is where troubleshooting starts.
 
 use anyhow::Context;
 use operator_show::output::say;
@@ -8,7 +8,7 @@ use crate::homes::{Cells, Homes};
 
 pub(super) async fn locate(mut homes: Homes<impl Cells>, args: &LocateArgs) -> anyhow::Result<()> {
     let (user, key) = (&args.user, args.user.placement());
-    // By a question that only the owner answers: a leader that was deposed may still name the range.
+    // Makes a call that only the owner serves, because a deposed leader may still list the range.
     let asked = homes.ask(key, async |home| home.describe_user(user, None).await).await;
     asked.with_context(|| format!("failed to find the home cell of {user}"))?;
     let (cell, leader) = homes.home_of(key).expect("it has just answered");

@@ -10,7 +10,7 @@ const TOOK_EFFECT: &str = "the change took effect";
 /// The outcome of a change that took effect.
 pub(crate) enum Noted<T> {
     Stored(T),
-    /// With the leader's explanation.
+    /// Holds the leader's explanation.
     NotStored(String),
 }
 

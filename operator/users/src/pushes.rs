@@ -1,4 +1,4 @@
-//! `users pushes`: notifications that no provider took.
+//! `users pushes`: lists and retries the notifications that no provider accepted.
 
 use operator_show::amount::counted;
 use operator_show::output::say;

@@ -1,4 +1,4 @@
-//! `restore CELL...`: the flags, and the checks that precede an order. Storing the order is the caller's job.
+//! `restore CELL...`: the flags, and the checks that precede a restore request. The caller stores the request.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -83,7 +83,7 @@ impl RestoreFlags {
         Ok(self.order_of(sources))
     }
 
-    /// The order for these sources, with what the flags allow.
+    /// The restore request for these sources, with the options from the flags.
     pub fn order_of(&self, cells: BTreeMap<CellName, Source>) -> Order {
         let Self { allow_empty, skip_erasures, .. } = *self;
         Order { cells, allow_empty, empty: self.empty.clone(), skip_erasures, even_if_serving: false }
@@ -105,10 +105,10 @@ impl FromStr for Origin {
     }
 }
 
-/// Asks one replica of each named cell what its source holds. Changes nothing.
+/// Inspects the source of each named cell through one of its replicas. Changes nothing.
 ///
 /// # Errors
-/// If the order cannot be carried out.
+/// If the request cannot be carried out.
 pub async fn check(
     cells: &impl Cells,
     desired: &Desired,

@@ -1,4 +1,4 @@
-//! `users revoke`: tokens from before are refused.
+//! `users revoke`: revokes all tokens that were issued to a user so far.
 
 use anyhow::bail;
 use operator_show::output::say;

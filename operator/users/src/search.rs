@@ -1,5 +1,5 @@
-//! `--search`: a user's conversations as their own homes know them, for when a recovery by release 0.1.0 has left the user's home
-//! without some.
+//! `--search`: collects a user's conversations from the conversations' home cells. It is needed if a recovery by
+//! release 0.1.0 has left the user's home cell without some of them.
 
 use std::io::Write;
 use std::time::Duration;
@@ -12,13 +12,14 @@ use tokio::time::sleep;
 
 use crate::homes::{Cells, Homes, Unanswered};
 
-/// After each page of some hundred conversations: others are served as well.
+/// The pause after each page of a few hundred conversations, which leaves room for other requests.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// With a cell that is down: the search may have taken hours, and would begin anew.
+/// How long to wait for a cell that is down. It is long because the search may have taken hours, and would have to
+/// start over.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// Looks at every conversation of the cluster. Also finds groups from which the user was erased.
+/// Scans every conversation in the cluster. The result includes groups from which the user was erased.
 pub(crate) async fn search(
     homes: &mut Homes<impl Cells>,
     user: &UserId,

@@ -1,4 +1,5 @@
-//! Asks the leaders for a base or a verification, and follows them through elections until each has an outcome.
+//! Requests a base or a verification from the leaders, and follows the jobs through elections until each has an
+//! outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,14 +28,14 @@ pub(super) enum Kind {
 /// One cell's job, until it has an outcome.
 struct Job {
     request: Option<Request>,
-    /// The furthest it has got. An attempt that starts over makes no progress until it gets further.
+    /// The highest progress so far. An attempt that starts over does not count as progress until it exceeds this value.
     bytes_done: u64,
     progressed_at: Instant,
     /// What to report if it stalls.
     obstacle: String,
 }
 
-/// Only the leader that took a request knows it.
+/// A request, which only the leader that accepted it knows.
 struct Request {
     leader: ReplicaName,
     term: u64,
@@ -66,7 +67,7 @@ pub(super) async fn run(cells: &mut impl Cells, kind: Kind, chosen: &BTreeSet<Ce
 }
 
 impl Job {
-    /// The problems, once the job has ended.
+    /// Returns the job's problems once it has finished.
     async fn advance(
         &mut self,
         cells: &impl Cells,
