@@ -1,4 +1,4 @@
-//! The tests' server in memory as a process: measures the generator alone. Prints its addresses.
+//! Runs the tests' in-memory server as a process, to measure the generator alone. It prints its addresses.
 
 #![allow(clippy::unwrap_used, reason = "it runs the server of the tests, which panics where they would fail")]
 

@@ -17,13 +17,13 @@ use crate::net::http::{Http, post, wrong};
 
 const ALLOW: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 18\r\n\r\n{\"action\":\"allow\"}";
 
-/// After a 429 or a 503.
+/// The delay after a 429 or a 503.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// POST requests to one route, with one in flight on each connection.
 #[derive(Debug, Clone)]
 pub struct Posts {
-    /// Connections use them in turn.
+    /// Connections are assigned to them round-robin.
     pub replicas: Vec<SocketAddr>,
     pub key: String,
     pub path: &'static str,
@@ -33,7 +33,7 @@ pub struct Posts {
     pub requests_per_connection: u64,
 }
 
-/// The body of a connection's request with this number.
+/// Returns the request body for a connection's index and a request's number.
 pub type Bodies = Arc<dyn Fn(usize, u64) -> String + Send + Sync>;
 
 impl Posts {

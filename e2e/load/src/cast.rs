@@ -1,5 +1,5 @@
-//! Who sends what in a run: names, message ids and bodies are a function of (run, pair, side, number), so that
-//! the checker keeps no bodies and any process can say what a message must look like.
+//! The data of a run. User names, message IDs and bodies are functions of (run, pair, side, number), so the checker
+//! stores no bodies, and any process can compute the expected message.
 
 use std::io::Write as _;
 
@@ -8,10 +8,10 @@ use cell_types::{KeyRange, PlacementKey};
 use crate::mix::{mix, mix_all};
 use crate::text::passage;
 
-/// Bytes of a body's JSON at least: quotes, number, checksum.
+/// The minimum length of a body's JSON: quotes, number and checksum.
 pub const BODY_LEN_MIN: usize = 40;
 
-/// Message ids begin with a time (UUID version 7), and this is the time of number 0, so that ids sort by number.
+/// The timestamp in the ID of message 0. IDs are UUIDs of version 7, which begin with a time, so they sort by number.
 const MID_TIME_BASE_MS: u64 = 1_790_000_000_000;
 
 /// One of the two users of a pair.
@@ -36,28 +36,28 @@ impl Side {
     }
 }
 
-/// The cast of a run.
+/// Generates the users and messages of a run.
 #[derive(Debug, Clone)]
 pub struct Cast {
     run: String,
-    /// Where all users live.
+    /// The key range in which all users are placed.
     within: KeyRange,
     salt: u64,
 }
 
 impl Cast {
-    /// `run` names the users, so runs with different names never meet.
+    /// `run` is part of every user name, so runs with different names share no users.
     pub fn new(run: &str) -> Self {
         let salt = run.bytes().fold(run.len() as u64, |state, byte| mix(state ^ u64::from(byte)));
         Self { run: run.to_owned(), within: KeyRange::ALL, salt }
     }
 
-    /// Only users of a range, so that others can move meanwhile.
+    /// Restricts the users to a range, so that other ranges can move meanwhile.
     pub fn within(self, within: KeyRange) -> Self {
         Self { within, ..self }
     }
 
-    /// A user's name; needs no escapes in JSON.
+    /// A user's name, which needs no escapes in JSON.
     pub fn user(&self, pair: u32, side: Side) -> String {
         let side = match side {
             Side::A => 'a',
@@ -94,7 +94,7 @@ impl Cast {
         out.push(b'"');
     }
 
-    /// The number that a body claims, if it is a body of this kind.
+    /// The message number in a body, or `None` if the body does not have this format.
     pub fn number(body: &[u8]) -> Option<u32> {
         let digits = body.strip_prefix(b"\"")?;
         let end = memchr::memchr(b'.', digits)?;

@@ -1,4 +1,4 @@
-//! Time as the generator counts it: nanoseconds since its start, and the wall clock where people compare with other logs.
+//! The generator's time: nanoseconds since its start, and the wall clock for comparison with other logs.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ pub type Nanos = u64;
 pub const MILLI: Nanos = 1_000_000;
 pub const SECOND: Nanos = 1_000_000_000;
 
-/// A monotonic clock with a wall-clock time of its start.
+/// A monotonic clock that knows the wall-clock time of its start.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     start: Instant,

@@ -1,7 +1,7 @@
-//! A load generator that is also a checker: real sessions over WebSocket, and every promise of the protocol about
-//! messages checked on every device.
+//! A load generator that is also a checker. It opens real sessions over WebSocket, and checks every message guarantee
+//! of the protocol on every device.
 //!
-//! Tests that break servers use [`chat::Run`]; people use the binary `load`.
+//! Fault-injection tests use [`chat::Run`]. The `load` binary is for manual use.
 
 pub mod backend;
 pub mod cast;

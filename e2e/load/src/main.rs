@@ -1,4 +1,5 @@
-//! `load`: load and checks against a running cluster. Exit code 1: a promise was broken; 2: the run did not take place.
+//! `load`: generates and checks load against a running cluster. It exits with 1 if a guarantee was violated, and with 2
+//! if the run could not be carried out.
 
 mod cli;
 
@@ -8,7 +9,7 @@ use clap::Parser;
 
 fn main() -> ExitCode {
     let arguments = cli::Arguments::parse();
-    // One thread: a second core belongs to the servers, and more processes serve more connections.
+    // A single thread leaves the second core to the servers. More connections are served by more processes.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = match runtime {
         Ok(runtime) => runtime.block_on(cli::run(arguments)),

@@ -1,6 +1,6 @@
-//! A small deterministic mixer: checksums of bodies, message ids, jitter. Not for secrets.
+//! A small deterministic hash and random number generator, for body checksums, message IDs and jitter. Not for secrets.
 
-/// Mixes a state to 64 bits that look random (splitmix64's finaliser).
+/// Mixes a state into 64 pseudorandom bits (splitmix64's finaliser).
 pub const fn mix(state: u64) -> u64 {
     let mut z = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -13,7 +13,7 @@ pub fn mix_all(parts: &[u64]) -> u64 {
     parts.iter().fold(0, |state, part| mix(state ^ part))
 }
 
-/// A stream of numbers from a seed: jitter and random choices, the same for the same seed.
+/// A seeded pseudorandom number generator for jitter and random choices.
 #[derive(Debug, Clone)]
 pub struct Dice(u64);
 
@@ -25,7 +25,7 @@ impl Dice {
     /// A number below `bound`; 0 for a bound of 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        // The bias is below bound / 2^64: nothing here is that fine.
+        // The modulo bias is below bound / 2^64, which is negligible here.
         if bound == 0 { 0 } else { mix(self.0) % bound }
     }
 }

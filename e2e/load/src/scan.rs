@@ -1,7 +1,7 @@
-//! Reads a server's frequent frames by a scan that copies nothing: the generator shares its machine with the servers,
-//! so a message may cost it a few microseconds in all. Rare frames are left to `cell_protocol::parse_server`.
+//! A zero-copy scanner for the server's frequent frames. The generator shares its machine with the servers, so it may
+//! spend only a few microseconds per message. Rare frames are left to `cell_protocol::parse_server`.
 
-/// A server's line, as far as the checker looks at it.
+/// The parts of a server's line that the checker needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Line<'a> {
     /// `ev` with `k: msg`.
@@ -20,7 +20,7 @@ pub enum Line<'a> {
     Other,
 }
 
-/// A message's fields, as they lie in the line.
+/// A message's fields, borrowed from the line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Message<'a> {
     pub conversation: &'a [u8],
@@ -37,7 +37,7 @@ pub enum Watermark {
     Read,
 }
 
-/// The line is not the JSON that the protocol promises.
+/// The line is not the JSON that the protocol specifies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("not one JSON object")]
@@ -149,13 +149,13 @@ fn fields(line: &[u8]) -> Result<Found<'_>, Error> {
     }
 }
 
-/// Without white space, and without one of `also` among it.
+/// Skips leading white space and any bytes in `also`.
 fn skip<'a>(text: &'a [u8], also: &[u8]) -> &'a [u8] {
     let start = text.iter().position(|b| !matches!(b, b' ' | b'\t' | b'\r' | b'\n') && !also.contains(b));
     &text[start.unwrap_or(text.len())..]
 }
 
-/// Bytes of the JSON value that the text begins with.
+/// The length of the JSON value at the start of the text.
 fn value_len(text: &[u8]) -> Option<usize> {
     match text.first()? {
         b'"' => string_len(text),
@@ -196,7 +196,7 @@ fn string_len(text: &[u8]) -> Option<usize> {
     }
 }
 
-/// The inside of a JSON string; a value of another type stays as it is and equals no text of ours.
+/// The contents of a JSON string. A value of another type is returned unchanged, and equals no expected text.
 fn text(raw: &[u8]) -> &[u8] {
     raw.strip_prefix(b"\"").and_then(|inner| inner.strip_suffix(b"\"")).unwrap_or(raw)
 }

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use crate::mix::Dice;
 
-/// The longest passage: the largest body that the protocol takes.
+/// The longest passage, which is the largest body that the protocol accepts.
 pub const PASSAGE_LEN_MAX: usize = cell_protocol::limits::BODY_LEN_MAX;
 
 /// Where passages start. Two of 150 bytes overlap once in 3,500 times, so a compressor gains nothing from the repetition.
@@ -45,7 +45,8 @@ const SENTENCE_ENDS: [&str; 6] = [". ", ". ", ". ", ", ", "? ", "! "];
 
 static TEXT: LazyLock<Vec<u8>> = LazyLock::new(|| compose(OFFSETS + PASSAGE_LEN_MAX));
 
-/// `len` bytes, at most [`PASSAGE_LEN_MAX`], of ASCII text that needs no escapes in JSON. `choice` should look random.
+/// `len` bytes, at most [`PASSAGE_LEN_MAX`], of ASCII text that needs no escapes in JSON. `choice` should be
+/// pseudorandom.
 pub fn passage(choice: u64, len: usize) -> &'static [u8] {
     &TEXT[(choice % OFFSETS as u64) as usize..][..len]
 }

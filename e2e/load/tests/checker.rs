@@ -1,4 +1,5 @@
-//! The checker can fail: each lie of a server is seen, and a server that tells none passes through any disorder.
+//! Tests the checker: it detects each planted bug of the fake server, and passes a correct server through any
+//! disruption.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, its helpers too")]
 
@@ -33,12 +34,12 @@ async fn report_on(manners: Manners, change: impl FnOnce(&mut Config)) -> Report
     run(config).await.unwrap()
 }
 
-/// For who counts every message: the time must not be over first, though the machine stalls.
+/// For tests that count every message: the time limit must not end the run first, even if the machine stalls.
 fn ends_by_count(config: &mut Config) {
     config.seconds = 60.0;
 }
 
-/// Runs against a server that lies and breaks connections now and then.
+/// Runs against a server that has this bug and regularly breaks connections.
 async fn lied_to(lie: Lie) -> Report {
     report_on(Manners { lie: Some(lie), breaks_every: Some(101), ..Manners::default() }, |_| {}).await
 }
@@ -127,7 +128,8 @@ async fn an_open_loop_keeps_its_schedule() {
     })
     .await;
     report.assert_clean();
-    // 6 senders, 50/s each, 2 s. Times to an ack count from when a message was due, so a stall of the machine is in them.
+    // 6 senders at 50/s each, for 2 s. Ack latency counts from when a message was due, so it includes any stall of the
+    // machine.
     assert_eq!(report.total.sent, 600);
     let (to_ack, seconds) = (report.to_ack.quantiles(), report.measured_seconds);
     assert!(began.elapsed().as_secs_f64() >= 1.97, "{seconds} s");
@@ -157,7 +159,7 @@ async fn two_events_in_each_others_place_are_seen() {
 
 #[tokio::test]
 async fn two_messages_stored_in_the_wrong_order_are_seen() {
-    // Between two senders there is no order to keep.
+    // Uses one sender, because no order is guaranteed between two.
     let manners = Manners { lie: Some(Lie::SwapsTwoMessages), ..Manners::default() };
     assert_saw(&report_on(manners, |config| config.senders = Senders::One).await, &[Kind::Reordered]);
 }

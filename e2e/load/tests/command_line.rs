@@ -1,4 +1,4 @@
-//! The binary: several processes as one, its output, its exit codes.
+//! Tests the binary: multiple processes, its output and its exit codes.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, its helpers too")]
 

@@ -1,4 +1,4 @@
-//! Idle sessions, resumes and pages against the server in memory.
+//! Tests idle sessions, resumes and history pages against the in-memory server.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, its helpers too")]
 

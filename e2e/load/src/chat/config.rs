@@ -1,4 +1,4 @@
-//! What a chat run does.
+//! The configuration of a chat run.
 
 use cell_types::KeyRange;
 use serde::{Deserialize, Serialize};
@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use crate::cast::BODY_LEN_MIN;
 use crate::net::{Target, Transport};
 
-/// The largest body that the protocol takes.
+/// The largest body that the protocol accepts.
 const BODY_LEN_MAX: usize = cell_protocol::limits::BODY_LEN_MAX;
 
-/// The server announces its own limit; more than this is of no use with any.
+/// The server announces its own limit, and no server can use more than this.
 const INFLIGHT_MAX: usize = 1024;
 
-/// The configuration makes no sense.
+/// The configuration is invalid.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum Error {
     #[error("at least one pair is needed")]
@@ -31,23 +31,23 @@ pub enum Error {
     Seconds,
 }
 
-/// Who sends.
+/// Which users send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Senders {
     /// One user of each pair.
     One,
-    /// Both, into the same conversation.
+    /// Both users, into the same conversation.
     Both,
 }
 
-/// How sends follow each other.
+/// How sends are paced.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Load {
-    /// A new send whenever fewer than `inflight` of a sender are unanswered.
+    /// Sends whenever fewer than `inflight` of a sender's messages are unacknowledged.
     Closed { inflight: usize },
-    /// Sends at fixed times; latency counts from those, however late the send goes out.
+    /// Sends on a fixed schedule. Latency counts from the scheduled time, however late the message is sent.
     Open { inflight: usize, per_sender_per_s: f64 },
 }
 
@@ -59,55 +59,55 @@ impl Load {
     }
 }
 
-/// A chat run, or one process' share of it.
+/// A chat run, or one process's share of it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Config {
     pub target: Target,
     pub transport: Transport,
-    /// Names the users: a run needs a name that its cluster has not seen.
+    /// The prefix of the user names. A run needs a name that is new to its cluster.
     pub run: String,
-    /// Keys of all users.
+    /// The key range of all users.
     pub within: KeyRange,
     /// The pairs of this process are `first_pair..first_pair + pairs`.
     pub first_pair: u32,
     pub pairs: u32,
-    /// Connections of each user; the first one sends.
+    /// Connections per user. Only the first one sends.
     pub devices: u32,
     pub senders: Senders,
     pub load: Load,
-    /// Bytes of a body's JSON.
+    /// The length of a body's JSON in bytes.
     pub body_len: usize,
     /// How long new messages are sent, warm-up included.
     pub seconds: f64,
-    /// What is sent in this time counts for the checker, not for the figures.
+    /// Messages that are sent during the warm-up are checked, but not measured.
     pub warmup_seconds: f64,
-    /// All connections end at once, without a word, when messages were sent for so long.
+    /// Drops all connections at once, without a close frame, after sending for this long.
     pub break_at_seconds: Option<f64>,
-    /// A sender stops after this many.
+    /// A sender stops after this many messages.
     pub messages_per_sender: Option<u32>,
-    /// Until every session is live at the start.
+    /// The time limit for all sessions to become live at the start.
     pub connect_limit_ms: u64,
-    /// For an opening, an answer, and any sign of life.
+    /// The time limit for a handshake, for a response, and for any frame from the server.
     pub answer_limit_ms: u64,
-    /// After the last send, until everything has arrived.
+    /// The time limit, after the last send, for all messages to arrive.
     pub tail_limit_ms: u64,
     /// Cap of the back-off between connection attempts.
     pub backoff_max_ms: u64,
-    /// A gap between acks that is worth a line in the report.
+    /// The shortest gap between acks that is reported.
     pub gap_ms: u64,
-    /// Events that are acked together, and how long the first may wait.
+    /// How many events are acknowledged together, and how long the first may wait.
     pub ack_every: u32,
     pub ack_after_ms: u64,
-    /// Servers whose CPU time and memory count.
+    /// The servers whose CPU time and memory are measured.
     pub server_pids: Vec<u32>,
     /// Whether the stored histories are read at the end.
     pub verify: bool,
-    /// Of jitter and schedules.
+    /// The seed for jitter and schedules.
     pub seed: u64,
 }
 
 impl Config {
-    /// Closed loop, 8 in flight for each of the pairs' senders, 10 seconds.
+    /// The defaults: a closed loop with 8 messages in flight per sender, for 10 seconds.
     pub fn new(target: Target, run: &str, pairs: u32) -> Self {
         Self {
             target,
@@ -170,7 +170,7 @@ impl Config {
         u64::from(self.pairs) * if self.senders == Senders::Both { 2 } else { 1 }
     }
 
-    /// The shares of this many processes. The first one watches the servers.
+    /// Splits the run between processes. The first one samples the servers.
     pub fn split(&self, processes: u32) -> Vec<Self> {
         let share = |i: u32| (u64::from(self.pairs) * u64::from(i) / u64::from(processes)) as u32;
         let part = |i: u32| Self {
@@ -183,7 +183,7 @@ impl Config {
     }
 }
 
-/// Names go into user ids and JSON as they are.
+/// Checks a run's name, which is used in user IDs and JSON without escaping.
 pub fn check_run_name(name: &str) -> Result<(), Error> {
     let fits = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
     if (1..=40).contains(&name.len()) && name.bytes().all(fits) { Ok(()) } else { Err(Error::RunName(name.to_owned())) }

@@ -1,4 +1,4 @@
-//! One device of one user: connects, resumes, and goes on through whatever happens to the servers.
+//! One device of one user. It connects, resumes, and keeps running through any server failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,16 +16,16 @@ use crate::clock::{Nanos, SECOND};
 use crate::mix::{Dice, mix_all};
 use crate::net::{Backoff, Buffers, connect};
 
-/// What makes a device a sender.
+/// The additional state of a device that sends.
 #[derive(Debug)]
 pub(super) struct Sender {
     pub(super) outbox: Outbox,
-    /// Open loop: the first message's time after the start, and the time between two.
+    /// For an open loop: the first message's offset from the start, and the interval between messages.
     pub(super) schedule: Option<(Nanos, Nanos)>,
     pub(super) last_ack: Nanos,
-    /// A refusal for good: nothing more is sent.
+    /// Set after a permanent refusal. Nothing more is sent.
     pub(super) is_broken: bool,
-    /// All of `messages_per_sender` are out and answered.
+    /// All of `messages_per_sender` are sent and acknowledged.
     pub(super) is_finished: bool,
 }
 
@@ -43,14 +43,14 @@ pub(super) struct Device {
     pub(super) dice: Dice,
     pub(super) backoff: Backoff,
     pub(super) resume_token: Option<String>,
-    /// What the last `welcome` allows: a poll that goes on gets none.
+    /// The limit from the last `welcome`. It is kept because a resumed poll gets no `welcome`.
     pub(super) inflight_max: usize,
-    /// Whether it was live before.
+    /// Whether the device had a live session before.
     pub(super) was_live: bool,
     /// When its last live session ended.
     pub(super) lost_at: Option<Nanos>,
     pub(super) scratch: Vec<u8>,
-    /// Lines that go out next.
+    /// The lines to send next.
     pub(super) out: Vec<u8>,
     url: usize,
 }
@@ -88,14 +88,15 @@ impl Device {
             lost_at: None,
             scratch: Vec::new(),
             out: Vec::new(),
-            // Neighbours go to different servers, so each server has senders, recipients and pairs across servers.
+            // Adjacent devices use different servers, so that every server has senders and recipients, and pairs span
+            // servers.
             url: (pair_index as usize + index.0) % config.target.urls.len(),
             shared,
             pair,
         }
     }
 
-    /// Until the run ends.
+    /// Connects and reconnects until the run ends.
     pub(super) async fn run(mut self) {
         let mut phase = self.shared.phase.subscribe();
         let limit = Duration::from_millis(self.shared.config.answer_limit_ms);
@@ -125,19 +126,19 @@ impl Device {
         }
     }
 
-    /// The back-off, cut short by the run's end. The next attempt goes to any server.
+    /// Waits for the backoff or the end of the run, and picks a random server for the next attempt.
     async fn wait(&mut self, phase: &mut watch::Receiver<Phase>) {
         let urls = self.shared.config.target.urls.len() as u64;
         self.url = self.dice.below(urls) as usize;
         let wait = self.backoff.next(&mut self.dice);
-        // A run that ended while we waited is seen by the caller, and so is a sender that is gone.
+        // The caller handles both the end of the run and a closed phase channel.
         tokio::select! {
             () = tokio::time::sleep(wait) => {}
             _ = phase.wait_for(|phase| *phase == Phase::End) => {}
         }
     }
 
-    /// What the end of a connection means for the next one.
+    /// Updates the device's state and the counters after a connection has ended.
     fn ended(&mut self, end: End) {
         self.out.clear();
         if let Some(sender) = &mut self.sender {
@@ -160,7 +161,7 @@ impl Device {
             4200..=4299 => self.resume_token = None,
             4300..=4399 => {
                 pair.mailbox_mut(self.index).drop_cursor();
-                // Nothing of a run is old enough to be trimmed.
+                // No event of a run is old enough to be trimmed.
                 pair.blame(self.index, Kind::ResumeRefused, format_args!("closed with {code}"), &mut stats.violations);
             }
             4400..=4499 => {
@@ -176,9 +177,9 @@ fn schedule(load: Load, place: u64) -> Option<(Nanos, Nanos)> {
     match load {
         Load::Closed { .. } => None,
         Load::Open { per_sender_per_s, .. } => {
-            // A rate of one message in years is a schedule without a second message.
+            // A rate of one message in years yields a schedule without a second message.
             let interval = ((SECOND as f64 / per_sender_per_s) as Nanos).max(1);
-            // Senders start anywhere in the first interval, so that the whole load is even.
+            // Senders start at random offsets in the first interval, so that the total load is even.
             Some((place % interval, interval))
         }
     }

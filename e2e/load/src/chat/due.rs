@@ -1,4 +1,4 @@
-//! What a connection has to write, and when it has to wake up for it.
+//! Decides what a connection has to write, and when it has to wake up to do so.
 
 use cell_protocol::limits::FRAME_LEN_MAX;
 
@@ -12,17 +12,17 @@ use crate::check::{DeviceIndex, Ledger, Pair};
 use crate::clock::{MILLI, Nanos};
 use crate::net::Transport;
 
-/// Messages of a sender that may be underway to slow devices: bounds what the checker remembers.
+/// The most messages of one sender that may be in transit to slow devices. It bounds the checker's memory.
 const UNDERWAY_MAX: u32 = 10_000;
 
-/// Timers here and in the runtime are this coarse: a message this close to its time is sent.
+/// The granularity of timers here and in the runtime. A message that is due within this time is sent now.
 const TIMER_GRAIN: Nanos = MILLI;
 
-/// A message's envelope: two ids, two names, the rest.
+/// An upper bound for a message's envelope: two IDs, two names and the other fields.
 const ENVELOPE_LEN: usize = 512;
 
 impl Link {
-    /// All that is due, as one message.
+    /// Collects everything that is due into one outgoing message.
     pub(super) fn fill(&mut self, device: &mut Device, phase: Phase, now: Nanos) {
         self.has_more = false;
         let Device { shared, pair, index, side, peer, sender, out, .. } = device;
@@ -40,7 +40,7 @@ impl Link {
         acknowledge(shared, &mut pair, *index, now, out);
     }
 
-    /// A sign of life: of us for the server, and of the server for us.
+    /// Pings after a period of silence in either direction, which shows both sides that the other is alive.
     fn ping(&mut self, config: &Config, now: Nanos, out: &mut Vec<u8>) {
         let is_silent = now >= self.heard_at + config.answer_limit_ms * MILLI || now >= self.wrote_at + self.heartbeat;
         if is_silent && !self.pinged {
@@ -49,7 +49,7 @@ impl Link {
         }
     }
 
-    /// New messages, as far as the load and the server's limit allow.
+    /// Issues new messages, as far as the load and the server's limit allow.
     fn issue(&self, shared: &Shared, sender: &mut Sender, ledger: &mut Ledger, start: Nanos, now: Nanos) {
         let config = &shared.config;
         let inflight = config.load.inflight().min(self.inflight_max);
@@ -68,7 +68,7 @@ impl Link {
         }
     }
 
-    /// What waits in the outbox, as far as one message holds it.
+    /// Writes the waiting sends from the outbox, as far as they fit into one message.
     #[expect(clippy::too_many_arguments, reason = "the parts of a device, of which some are borrowed elsewhere")]
     fn send(
         &mut self,
@@ -81,7 +81,7 @@ impl Link {
         out: &mut Vec<u8>,
     ) {
         let body_len = shared.config.body_len;
-        // Half of the pairs name their conversation, once they know it: both ways mean the same.
+        // Half of the pairs address their conversation by ID once they know it, because both forms must be equivalent.
         let conversation = if pair.index % 2 == 1 { pair.conversation() } else { None };
         let to = conversation.map_or(To::User(peer), To::Conversation);
         let (mut sent, mut retries) = (0, 0);
@@ -102,7 +102,7 @@ impl Link {
         }
     }
 
-    /// When there is something to do, if nothing is heard before.
+    /// When the connection next has work, unless a frame arrives earlier.
     pub(super) fn wakes_at(&self, device: &Device, phase: Phase, now: Nanos) -> Nanos {
         let config = &device.shared.config;
         let limit = config.answer_limit_ms * MILLI;
@@ -124,7 +124,7 @@ impl Link {
             {
                 at = at.min(match sender.schedule {
                     Some((first, interval)) => start + first + u64::from(ledger.issued()) * interval,
-                    // A closed loop has room only when too much is underway to slow devices.
+                    // A closed loop has free slots only when too many messages are in transit to slow devices.
                     None => now + 10 * MILLI,
                 });
             }
@@ -133,13 +133,14 @@ impl Link {
     }
 }
 
-/// An ack, if enough events came or the first has waited long enough: half as long when something goes out anyway.
+/// Writes an ack if enough events have arrived or the first has waited long enough. The wait is halved if other lines
+/// are being sent anyway.
 fn acknowledge(shared: &Shared, pair: &mut Pair, device: DeviceIndex, now: Nanos, out: &mut Vec<u8>) {
     let config = &shared.config;
     let mailbox = pair.mailbox_mut(device);
     let Some((since, count)) = mailbox.unacked() else { return };
     let wait = match config.transport {
-        // The next poll is the ack.
+        // The next poll serves as the ack.
         Transport::Poll => 0,
         _ => config.ack_after_ms * MILLI / if out.is_empty() { 1 } else { 2 },
     };

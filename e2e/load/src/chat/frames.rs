@@ -1,4 +1,4 @@
-//! What a device does with each of a server's lines: the checker first, then the figures.
+//! Handles each line that a device receives: checks it, and then updates the statistics.
 
 use cell_protocol::{ErrorFrame, ServerFrame, Snapshot, Welcome, parse_server};
 
@@ -14,10 +14,10 @@ use crate::mix::Dice;
 use crate::net::Backoff;
 use crate::scan::{Line, scan};
 
-/// The wait after a temporary refusal that names none, and as much again at random.
+/// The delay after a temporary refusal that specifies none. Up to the same again is added as jitter.
 const RETRY_MS: u64 = 20;
 
-/// A device with what it shares locked, for the lines of one message.
+/// A device with its shared state locked, for the lines of one message.
 struct Reader<'a> {
     shared: &'a Shared,
     pair: &'a mut Pair,
@@ -37,7 +37,7 @@ struct Reader<'a> {
 }
 
 impl Link {
-    /// A message came.
+    /// Handles a message from the server.
     pub(super) fn take(&mut self, device: &mut Device, text: &str, now: Nanos) {
         let Device { shared, pair, index, side, sender, dice, backoff, .. } = device;
         let Device { resume_token, inflight_max, was_live, lost_at, scratch, .. } = device;
@@ -185,14 +185,14 @@ impl Reader<'_> {
         self.link.head = welcome.head.get();
         self.link.ep = welcome.ep;
         self.link.heartbeat = welcome.heartbeat_ms.max(1) * MILLI;
-        // One is kept for the ping.
+        // One slot is reserved for the ping.
         self.link.inflight_max = (welcome.limits.inflight as usize).saturating_sub(1).max(1);
         *self.inflight_max = self.link.inflight_max;
         *self.resume_token = Some(welcome.resume_token);
     }
 
     fn snapshot(&mut self, snapshot: &Snapshot) {
-        // It would stand for whatever was left out.
+        // An unannounced snapshot could hide missing events.
         if !std::mem::take(&mut self.link.awaits_snapshot) {
             self.blame(Kind::BadFrame, "a snapshot that no welcome has announced");
         }

@@ -1,4 +1,4 @@
-//! The lines that a device writes, without a tree in between.
+//! Writes a device's frames directly as JSON lines, without building a JSON value.
 
 use std::io::Write as _;
 
@@ -9,19 +9,19 @@ use cell_types::Useq;
 use crate::cast::{Cast, Side};
 use crate::check::Cursor;
 
-/// Ids of sends are their numbers; those of pings lie above.
+/// A send's request ID is its message number, so pings use the highest ID.
 pub(super) const PING_ID: u32 = u32::MAX;
 
 const IN_MEMORY: &str = "writing to memory does not fail";
 
-/// Where a message goes.
+/// The recipient of a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum To<'a> {
     User(&'a str),
     Conversation(&'a str),
 }
 
-/// A message on its way out.
+/// A message to be sent.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Send<'a> {
     pub(super) pair: u32,
@@ -29,7 +29,7 @@ pub(super) struct Send<'a> {
     pub(super) number: u32,
     pub(super) body_len: usize,
     pub(super) to: To<'a>,
-    /// Whether the one before is still unanswered: then this one says that it comes after it.
+    /// Whether the previous message is still unacknowledged. If so, this one names it in `after`.
     pub(super) is_pipelined: bool,
 }
 

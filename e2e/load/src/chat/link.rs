@@ -1,4 +1,4 @@
-//! One connection of a device: reads all that is there, then writes all that is due in one message.
+//! One connection of a device. It reads all available frames, and then writes everything that is due in one message.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -13,18 +13,18 @@ use super::shared::{Phase, lock};
 use crate::clock::{MILLI, Nanos, SECOND};
 use crate::net::{Connection, Heard};
 
-/// Messages handled before it is written again: a flood must not keep acks from going out.
+/// The most messages that are read between two writes, so that a flood cannot delay acks.
 const READS_MAX: usize = 64;
 
 /// Why a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum End {
     RunOver,
-    /// We left, as `goaway` asked.
+    /// The device left because of a `goaway`.
     Left,
-    /// The run broke it.
+    /// The run dropped the connection deliberately.
     Broke,
-    /// The server said nothing for too long.
+    /// The server sent nothing for too long.
     Silent,
     /// The socket failed.
     Broken,
@@ -34,25 +34,25 @@ pub(super) enum End {
 /// A connection's state.
 #[derive(Debug)]
 pub(super) struct Link {
-    /// Held until live: the server opens so many sessions at a time.
+    /// Held until the session is live, which limits the number of concurrent handshakes.
     pub(super) permit: Option<OwnedSemaphorePermit>,
     pub(super) began_at: Nanos,
     pub(super) is_live: bool,
     pub(super) awaits_snapshot: bool,
     pub(super) ep: String,
-    /// The head that `welcome` promised.
+    /// The head that `welcome` announced.
     pub(super) head: u64,
     pub(super) offered_resume: bool,
     pub(super) heartbeat: Nanos,
     pub(super) inflight_max: usize,
-    /// `goaway`: when to go.
+    /// When to disconnect after a `goaway`.
     pub(super) leaves_at: Option<Nanos>,
     pub(super) heard_at: Nanos,
     pub(super) wrote_at: Nanos,
     pub(super) pinged: bool,
-    /// Written, and not yet taken by the socket.
+    /// Data was written but is not flushed to the socket yet.
     is_dirty: bool,
-    /// More is due than one message holds.
+    /// More is due than fits into one message.
     pub(super) has_more: bool,
 }
 
@@ -77,7 +77,7 @@ impl Link {
         }
     }
 
-    /// Until the connection or the run ends.
+    /// Serves the connection until it or the run ends.
     pub(super) async fn hold(
         mut self,
         device: &mut Device,
@@ -128,7 +128,7 @@ impl Link {
             device.lost_at = Some(clock.now());
         }
         if end == End::RunOver {
-            // The run is over: whether the goodbye arrives changes nothing.
+            // The run is over, so a failed close does not matter.
             drop(connection.close().await);
         }
         end
@@ -138,7 +138,7 @@ impl Link {
         let mut pair = lock(&device.pair);
         let mailbox = pair.mailbox_mut(device.index);
         self.offered_resume = mailbox.cursor().is_some();
-        // A resume acks.
+        // A resume acknowledges everything up to its cursor.
         if self.offered_resume {
             mailbox.ack();
         }
@@ -147,7 +147,8 @@ impl Link {
         lines::hello(&device.name, token, mailbox.cursor(), &mut device.out);
     }
 
-    /// Reads what is there. `Some(end)` when the connection ended, `None` when something may have to be written.
+    /// Reads the available frames. Returns `Some(end)` if the connection has ended, and `None` if there may be
+    /// something to write.
     fn poll(&mut self, device: &mut Device, connection: &mut Connection, cx: &mut Context<'_>) -> Poll<Option<End>> {
         let mut handled = 0;
         if self.is_dirty {
@@ -157,7 +158,7 @@ impl Link {
                     handled += usize::from(self.has_more);
                 }
                 Poll::Ready(Err(_)) => return Poll::Ready(Some(End::Broken)),
-                // What comes due meanwhile is written when the socket has room.
+                // Whatever becomes due meanwhile is written when the socket has room.
                 Poll::Pending => self.has_more = true,
             }
         }
@@ -179,7 +180,7 @@ impl Link {
         Poll::Ready(None)
     }
 
-    /// Whether this connection is to end now.
+    /// The reason to end this connection now, if any.
     fn verdict(&self, device: &Device, phase: Phase, now: Nanos) -> Option<End> {
         let limit = device.shared.config.answer_limit_ms * MILLI;
         if phase == Phase::End {
@@ -196,12 +197,12 @@ impl Link {
         (waits || now >= self.heard_at + self.silence_max(limit)).then_some(End::Silent)
     }
 
-    /// When the run breaks this connection.
+    /// When the run deliberately drops this connection.
     pub(super) fn breaks_at(&self, device: &Device, phase: Phase) -> Option<Nanos> {
         phase.breaks_at(&device.shared.config).filter(|at| self.began_at < *at)
     }
 
-    /// An open session says something at each of our pings; half of the limit passes before the ping.
+    /// The longest tolerated silence. A live session responds to every ping, which is sent after half of this time.
     pub(super) fn silence_max(&self, limit: Nanos) -> Nanos {
         if self.is_live { limit * 2 } else { limit }
     }

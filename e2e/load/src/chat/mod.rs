@@ -1,4 +1,4 @@
-//! One-to-one chat under load with the checker on: [`run`], or [`Run`] for tests that break servers meanwhile.
+//! One-to-one chat under load, with the checker. Use [`run`], or [`Run`] for tests that inject faults meanwhile.
 
 pub mod config;
 pub mod report;

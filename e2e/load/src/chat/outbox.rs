@@ -1,4 +1,4 @@
-//! A sender's unanswered sends: what goes out next, in order, through refusals and reconnects. Sans-I/O.
+//! A sender's unacknowledged sends. It keeps their order through refusals and reconnects. Sans-I/O.
 
 use std::collections::VecDeque;
 
@@ -18,14 +18,14 @@ struct Slot {
     state: State,
 }
 
-/// The unanswered sends of one user, oldest first.
+/// The unacknowledged sends of one user, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     slots: VecDeque<Slot>,
     hold_until: Nanos,
 }
 
-/// A send that is to go out now.
+/// A send to be written now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Outgoing {
     pub(super) number: u32,
@@ -37,17 +37,17 @@ impl Outbox {
         self.slots.len()
     }
 
-    /// A new message; numbers grow.
+    /// Adds a new message. Numbers must increase.
     pub(super) fn push(&mut self, number: u32) {
         self.slots.push_back(Slot { number, tries: 0, state: State::Waiting });
     }
 
-    /// Whether sends may go out: after a refusal they wait.
+    /// Whether sends may be written. They are held back after a refusal.
     pub(super) fn is_open(&self, now: Nanos) -> bool {
         now >= self.hold_until
     }
 
-    /// What waits, oldest first; it counts as sent now.
+    /// Returns the waiting sends, oldest first, and marks them as sent at `now`.
     pub(super) fn take_waiting(&mut self, now: Nanos) -> impl Iterator<Item = Outgoing> {
         let is_open = self.is_open(now);
         self.slots.iter_mut().filter(move |slot| is_open && slot.state == State::Waiting).map(move |slot| {
@@ -57,14 +57,14 @@ impl Outbox {
         })
     }
 
-    /// An answer for good came. Whether there was such a send on its way.
+    /// Removes a send after its final response. Returns whether it was in flight.
     pub(super) fn answered(&mut self, number: u32) -> bool {
         let Some(at) = self.position(number) else { return false };
         self.slots.remove(at);
         true
     }
 
-    /// The server asks to try again later. Whether there was such a send on its way.
+    /// Requeues a send after a temporary refusal. Returns whether it was in flight.
     pub(super) fn refused(&mut self, number: u32, until: Nanos) -> bool {
         let Some(at) = self.position(number) else { return false };
         self.slots[at].state = State::Waiting;
@@ -72,7 +72,7 @@ impl Outbox {
         true
     }
 
-    /// The connection is gone: all that is unanswered goes out again on the next one.
+    /// Requeues all unacknowledged sends for the next connection.
     pub(super) fn disconnected(&mut self) {
         self.hold_until = 0;
         for slot in &mut self.slots {
@@ -80,19 +80,19 @@ impl Outbox {
         }
     }
 
-    /// When the longest unanswered send went out.
+    /// When the oldest send in flight was written.
     pub(super) fn oldest_sent(&self) -> Option<Nanos> {
         let sent = |slot: &Slot| if let State::Sent(at) = slot.state { Some(at) } else { None };
         self.slots.iter().filter_map(sent).min()
     }
 
-    /// When waiting sends may go out.
+    /// When the waiting sends may be written.
     pub(super) fn wakes_at(&self) -> Option<Nanos> {
         self.slots.iter().any(|slot| slot.state == State::Waiting).then_some(self.hold_until)
     }
 
     fn position(&self, number: u32) -> Option<usize> {
-        // Answers mostly come in order, so the first slot is it.
+        // Responses mostly arrive in order, so this is usually the first slot.
         self.slots.iter().position(|slot| slot.number == number && matches!(slot.state, State::Sent(_)))
     }
 }

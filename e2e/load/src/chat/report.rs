@@ -1,4 +1,4 @@
-//! What a run found: figures that add up over processes, and their summary for people.
+//! The results of a run: measurements that can be merged across processes, and their summary.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,17 +9,17 @@ use super::stats::Counters;
 use crate::check::Violations;
 use crate::measure::{Calm, Gap, Histogram, Quantiles, Waits, common_gaps};
 
-/// A server's use of its machine in the measured time.
+/// A server's resource usage during the measured time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerUse {
     pub pid: u32,
-    /// `None` when it was gone at the end.
+    /// `None` if the process had exited by the end.
     pub cpu_ms: Option<u64>,
     pub rss_start_kib: u64,
     pub rss_end_kib: u64,
 }
 
-/// What the check of the stored histories read.
+/// How much the verification of the stored histories read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryFigures {
     pub conversations: u64,
@@ -35,33 +35,33 @@ impl HistoryFigures {
     }
 }
 
-/// A run's result. [`Report::add`] joins those of several processes.
+/// A run's result. [`Report::add`] merges those of several processes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Report {
     pub run: String,
     pub connections: u64,
     pub seed: u64,
-    /// From the warm-up's end to the last new message.
+    /// The time from the end of the warm-up to the last new message.
     pub measured_seconds: f64,
-    /// In the measured time.
+    /// The counters for the measured time.
     pub measured: Counters,
-    /// From the start to the end of the tail.
+    /// The counters from the start to the end of the tail.
     pub total: Counters,
     pub to_ack: Histogram,
     pub to_deliver: Histogram,
     pub to_done: Histogram,
-    /// From the end of a live session to the device's next one.
+    /// The time from the end of a live session to the device's next one.
     pub to_return: Histogram,
-    /// When the run broke all connections: how busy the servers were before, and for how long more so afterwards.
+    /// If the run dropped all connections: the servers' CPU load before, and how long it stayed higher afterwards.
     pub calm: Option<Calm>,
-    /// Times without any ack while messages were sent, oldest first.
+    /// The periods without any ack while messages were being sent, oldest first.
     pub gaps: Vec<Gap>,
     pub gap_ms: u64,
     /// The longest time that each sender waited for its next ack.
     pub sender_gaps: Histogram,
-    /// The same by time, of all senders together.
+    /// The longest wait of any sender, over time.
     pub waits: Waits,
-    /// Sends that were never answered: what became of them is not known, and not promised.
+    /// Sends that never got a response. Their outcome is unknown, and no guarantee applies to them.
     pub unanswered: u64,
     pub errors: BTreeMap<String, u64>,
     pub closes: BTreeMap<u16, u64>,
@@ -72,7 +72,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// Adds another process' part of the same run.
+    /// Merges another process's part of the same run.
     pub fn add(&mut self, other: Self) {
         self.connections += other.connections;
         self.measured_seconds = self.measured_seconds.max(other.measured_seconds);
@@ -99,7 +99,7 @@ impl Report {
         self.violations.add(other.violations);
     }
 
-    /// Panics with the examples if a promise was broken. For tests.
+    /// Panics with the examples if a guarantee was violated. For tests.
     #[track_caller]
     pub fn assert_clean(&self) {
         let examples: Vec<_> = self.violations.examples.iter().map(ToString::to_string).collect();
@@ -143,7 +143,7 @@ impl Report {
     }
 }
 
-/// What people and scripts read (`--json`).
+/// The summary that is printed, as text or with `--json`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Summary {
     pub run: String,
@@ -153,24 +153,25 @@ pub struct Summary {
     pub sent_per_s: f64,
     pub acked_per_s: f64,
     pub delivered_per_s: f64,
-    /// Sent, acked, shown to every device of both, acked by the recipient.
+    /// Messages that were sent, acked, delivered to every device of both users, and acked by the recipient.
     pub done_per_s: f64,
     pub send_to_ack: Quantiles,
     pub send_to_deliver: Quantiles,
     pub send_to_done: Quantiles,
-    /// Of devices that came back.
+    /// The time that disconnected devices took to become live again.
     pub lost_to_live: Quantiles,
     pub calm: Option<Calm>,
-    /// CPU-seconds of all servers for 1,000 done messages.
+    /// CPU-seconds of all servers per 1,000 done messages.
     pub server_cpu_s_per_1000: Option<f64>,
     pub generator_cpu_us_per_message: Option<f64>,
     pub servers: Vec<ServerUse>,
     pub gaps: Vec<Gap>,
     pub longest_gap_ms: u64,
-    /// Of a hundred senders, 99 never waited longer for their next ack.
+    /// The 99th percentile, over senders, of the longest wait for an ack.
     pub sender_gap_p99_ms: f64,
     pub sender_gap_max_ms: f64,
-    /// When some sender waited as long as a gap is, though others may have been answered; of those that overlap the longest.
+    /// The periods in which one sender waited at least as long as a gap, even if others got acks. Where they overlap,
+    /// only the longest is listed.
     pub long_waits: Vec<Gap>,
     pub total: Counters,
     pub unanswered: u64,
@@ -180,7 +181,7 @@ pub struct Summary {
     pub violations: Violations,
 }
 
-/// Gaps that the table shows; `--json` has all.
+/// The most gaps that the table shows. `--json` has all.
 const GAPS_SHOWN: usize = 20;
 
 impl fmt::Display for Summary {

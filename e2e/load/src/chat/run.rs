@@ -18,16 +18,16 @@ use crate::check::{DeviceIndex, Kind, Pair};
 use crate::clock::{MILLI, Nanos, SECOND};
 use crate::measure::{Histogram, LoadCurve, ProcessSample, own_cpu_ms};
 
-/// How often progress is told, and the tail is looked at.
+/// How often progress is published, and the tail is polled.
 const TICK: Duration = Duration::from_millis(50);
 
-/// Between looks at how busy the servers are.
+/// The interval between samples of the servers' CPU load.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// For sessions to say goodbye.
+/// How long sessions have to close.
 const GOODBYE: Duration = Duration::from_secs(2);
 
-/// The run did not take place.
+/// The run could not start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the configuration makes no sense")]
@@ -36,14 +36,14 @@ pub enum Error {
     NotConnected { live: u64, wanted: u64, limit: Duration, last: Option<String> },
 }
 
-/// Connects, chats, checks.
+/// Connects, sends and checks a whole run.
 pub async fn run(config: Config) -> Result<Report, Error> {
     let run = Run::connect(config).await?;
     run.start();
     Ok(run.finish().await)
 }
 
-/// A run whose sessions are live, for tests that do something to the servers meanwhile.
+/// A run whose sessions are live, for tests that inject faults meanwhile.
 #[derive(Debug)]
 pub struct Run {
     shared: Arc<Shared>,
@@ -53,7 +53,7 @@ pub struct Run {
     stop: Arc<Notify>,
 }
 
-/// Ends a run's sending before its time.
+/// Stops a run's sending early.
 #[derive(Debug, Clone)]
 pub struct Stopper(Arc<Notify>);
 
@@ -100,14 +100,14 @@ impl Run {
         Ok(Self { shared, pairs, devices, progress, stop: Arc::new(Notify::new()) })
     }
 
-    /// From now on messages are sent.
+    /// Starts sending messages.
     pub fn start(&self) {
         let now = self.shared.clock.now();
         self.shared.stats().gaps.start(now);
         self.shared.phase.send_replace(Phase::Send(now));
     }
 
-    /// Changes every 50 ms until the run ends.
+    /// The run's progress, which is updated every 50 ms until the run ends.
     pub fn progress(&self) -> watch::Receiver<Progress> {
         self.progress.clone()
     }
@@ -116,7 +116,7 @@ impl Run {
         Stopper(Arc::clone(&self.stop))
     }
 
-    /// Until all is sent, has arrived and is checked.
+    /// Waits until all messages are sent, delivered and checked.
     pub async fn finish(mut self) -> Report {
         let config = &self.shared.config;
         let warmup = Duration::from_secs_f64(config.warmup_seconds);
@@ -153,7 +153,7 @@ impl Run {
         Report { calm, ..self.report(&start, &end, unanswered, history) }
     }
 
-    /// Sends go on for this long, or until a stop or until all senders have sent all they have.
+    /// Lets senders run for this long, until a stop, or until all have sent their messages.
     async fn send_for(&self, time: Duration) {
         let senders = self.shared.config.senders_count();
         let per_sender = self.shared.config.messages_per_sender;
@@ -177,7 +177,7 @@ impl Run {
     async fn wait_for_tail(&self) {
         let limit = Duration::from_millis(self.shared.config.tail_limit_ms);
         let mut tick = interval(TICK);
-        // Nothing is on its way from a sender that cannot come back.
+        // Disconnected devices count too, because a sender that cannot reconnect has nothing in transit.
         let away = || self.shared.config.connections() - self.shared.stats().live;
         let settled = async {
             while !self.pairs.iter().all(|pair| lock(pair).is_settled()) || away() > 0 {
@@ -194,7 +194,7 @@ impl Run {
         }
     }
 
-    /// What the devices were shown. Returns the sends that were never answered.
+    /// Checks what the devices received. Returns the number of sends that never got a response.
     fn check_pairs(&self) -> u64 {
         let mut unanswered = 0;
         for pair in &self.pairs {
@@ -249,7 +249,7 @@ impl Run {
     }
 }
 
-/// Counters and processes at one moment.
+/// The counters and the processes' usage at one moment.
 struct Sample {
     at: Nanos,
     counters: Counters,
@@ -277,7 +277,7 @@ async fn follow(shared: &Shared, curve: &mut LoadCurve) -> Infallible {
     }
 }
 
-/// Until the run ends or nobody listens.
+/// Publishes the progress until the run ends.
 async fn tell_progress(shared: Arc<Shared>, teller: watch::Sender<Progress>) {
     let mut tick = interval(TICK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Skip);

@@ -1,4 +1,4 @@
-//! What the devices of a run share.
+//! The state that the devices of a run share.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -10,16 +10,17 @@ use crate::cast::Cast;
 use crate::check::Pair;
 use crate::clock::{Clock, Nanos, SECOND};
 
-/// First openings at a time: more only queue up in the server and time out together. Devices that come back ask nobody.
+/// The most concurrent first handshakes. More would only queue in the server and time out together. Reconnects need no
+/// permit.
 const OPENINGS_MAX: usize = 256;
 
-/// Where a run stands.
+/// The phase of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     Connect,
     /// Messages are sent from this moment on.
     Send(Nanos),
-    /// Nothing new is sent; what is on its way arrives.
+    /// No new messages are sent, and those in transit arrive.
     Tail,
     /// Sessions end.
     End,
@@ -32,13 +33,13 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     pub(super) phase: watch::Sender<Phase>,
     pub(super) openings: Arc<Semaphore>,
-    /// A session became live, or a sender sent all it has.
+    /// Notified when a session becomes live, or a sender has sent all its messages.
     pub(super) moved: Notify,
     stats: Mutex<Stats>,
 }
 
 impl Phase {
-    /// When all connections break that were there before.
+    /// When the run drops all connections that exist by then.
     pub(super) fn breaks_at(self, config: &Config) -> Option<Nanos> {
         let Self::Send(start) = self else { return None };
         config.break_at_seconds.map(|seconds| start + (seconds * SECOND as f64) as Nanos)
@@ -64,10 +65,10 @@ impl Shared {
     }
 }
 
-/// A panic while a lock was held fails the run anyway; what was counted is still worth reporting.
+/// Ignores poisoning. The panic fails the run anyway, and the counts are still worth reporting.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A pair that its devices share. Locked before the stats.
+/// A pair that its devices share. It is locked before the stats.
 pub(super) type SharedPair = Mutex<Pair>;

@@ -1,4 +1,4 @@
-//! Figures of a run, counted as it goes.
+//! The statistics of a run, which are updated while it runs.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -19,7 +19,7 @@ macro_rules! counters {
                 $(self.$name += other.$name;)*
             }
 
-            /// What came since `earlier`.
+            /// The increase since `earlier`.
             #[must_use]
             pub fn since(&self, earlier: &Self) -> Self {
                 Self { $($name: self.$name.saturating_sub(earlier.$name)),* }
@@ -32,20 +32,20 @@ pub(crate) use counters;
 counters! {
 /// Counts since the start.
 Counters {
-    /// Messages that went out for the first time.
+    /// Messages that were sent for the first time.
     sent,
-    /// Sends that went out again.
+    /// Sends that were repeated.
     retries,
     acked,
-    /// Acks that said `dup`.
+    /// Acks with `dup` set.
     acked_again,
-    /// Messages shown to the recipient's devices.
+    /// Messages delivered to the recipient's devices.
     delivered,
-    /// Messages shown to the sender's devices.
+    /// Messages delivered to the sender's devices.
     echoed,
-    /// Acked, shown to all devices of both, and acked by all of the recipient's.
+    /// Messages that were acked, delivered to all devices of both users, and acked by all of the recipient's.
     done,
-    /// All events, receipts among them.
+    /// All events, including receipts.
     events,
     /// Sessions that became live, the first ones included.
     opened,
@@ -53,17 +53,17 @@ Counters {
     fresh,
     reconnects,
     connect_failures,
-    /// Connections given up because the server said nothing.
+    /// Connections that were abandoned because the server sent nothing.
     timeouts,
     goaways,
-    /// Closes with 4105: a slow server took our older connection for the newer.
+    /// Closes with 4105: a slow server mistook the older connection for the newer one.
     replaced,
     /// Temporary refusals.
     refusals,
 }
 }
 
-/// What a run looks like from outside while it runs.
+/// A snapshot of a running run's state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     pub elapsed_ms: u64,
@@ -74,7 +74,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Several processes as one.
+    /// Merges the progress of another process.
     pub fn add(&mut self, other: &Self) {
         self.elapsed_ms = self.elapsed_ms.max(other.elapsed_ms);
         self.live += other.live;
@@ -83,7 +83,7 @@ impl Progress {
     }
 }
 
-/// Everything that the devices of a process count together.
+/// The statistics that the devices of a process share.
 #[derive(Debug)]
 pub(super) struct Stats {
     pub(super) live: u64,
@@ -91,7 +91,7 @@ pub(super) struct Stats {
     pub(super) to_ack: Histogram,
     pub(super) to_deliver: Histogram,
     pub(super) to_done: Histogram,
-    /// From the end of a live session to the device's next one.
+    /// The time from the end of a live session to the device's next one.
     pub(super) to_return: Histogram,
     pub(super) gaps: GapFinder,
     /// The longest time that each sender waited for its next ack, by pair and side.
@@ -100,7 +100,7 @@ pub(super) struct Stats {
     clock: Clock,
     /// Temporary refusals by name.
     pub(super) errors: BTreeMap<String, u64>,
-    /// Close codes; 1006 is a connection that broke.
+    /// Counts by close code. 1006 is a broken connection.
     pub(super) closes: BTreeMap<u16, u64>,
     pub(super) last_connect_error: Option<String>,
     pub(super) violations: Violations,
@@ -126,14 +126,14 @@ impl Stats {
         }
     }
 
-    /// The sender of this pair and side has waited so long for its next ack, until now.
+    /// Records that the sender of this pair and side waited for `gap` until the ack at `now`.
     pub(super) fn waited(&mut self, sender: (u32, u8), gap: Nanos, now: Nanos) {
         let longest = self.sender_gaps.entry(sender).or_default();
         *longest = gap.max(*longest);
         self.waits.note(self.clock.unix_ms(now), gap / MILLI);
     }
 
-    /// The warm-up is over: latencies count from here.
+    /// Discards the latencies of the warm-up.
     pub(super) fn clear_latencies(&mut self) {
         self.to_ack.clear();
         self.to_deliver.clear();

@@ -1,4 +1,4 @@
-//! After a run: reads each pair's history from the first message to the last and compares it with what was acked.
+//! Reads each pair's whole history after a run, and compares it with the acknowledged messages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,13 +16,13 @@ use crate::mix::Dice;
 use crate::net::session::{Error, Opened, Opening};
 use crate::net::{Backoff, Buffers, Session};
 
-/// Pairs at a time: enough to keep the servers busy.
+/// Enough concurrent pairs to keep the servers busy.
 const AT_A_TIME: usize = 32;
 
-/// The largest page there is.
+/// The protocol's largest page.
 const PAGE_LIMIT: u64 = cell_protocol::limits::HISTORY_LIMIT_MAX;
 
-/// A device of its own, so that the run's cursors stay as they are.
+/// A separate device, so that the run's cursors are not changed.
 const DEVICE: &str = "check";
 
 /// Reads the histories of all pairs.
@@ -35,15 +35,15 @@ pub(super) async fn verify(shared: &Shared, pairs: &[Arc<SharedPair>]) -> Histor
     figures
 }
 
-/// Reads one history, whatever happens to the servers meanwhile, within the limit for the tail.
+/// Reads one history, retrying through server failures within the tail's time limit.
 async fn verify_pair(shared: &Shared, shared_pair: &SharedPair) -> HistoryFigures {
     let (index, conversation) = {
         let pair = lock(shared_pair);
         (pair.index, pair.conversation().map(str::to_owned))
     };
-    // Without a conversation nothing was ever acked or shown.
+    // Without a conversation, no message was ever acked or delivered.
     let Some(conversation) = conversation else { return HistoryFigures::default() };
-    // Both sides see the same history; half of the runs' pairs are asked from each.
+    // Both sides see the same history, so half of the pairs are read from each side.
     let side = if index.is_multiple_of(2) { Side::A } else { Side::B };
     let mut check = HistoryCheck::new(format!("history of {}", shared.cast.user(index, side)));
     let mut figures = HistoryFigures { conversations: 1, ..HistoryFigures::default() };
@@ -76,7 +76,7 @@ fn blame(shared: &Shared, kind: Kind, index: u32, detail: &str) {
     shared.stats().violations.push(kind, &shared.cast.user(index, Side::A), detail);
 }
 
-/// Goes on where the last attempt stopped.
+/// Continues where the previous attempt stopped.
 async fn attempt(
     shared: &Shared,
     shared_pair: &SharedPair,
@@ -120,12 +120,12 @@ async fn attempt(
             return Err(Error::OutOfPlace("an empty page that promises more".into()));
         }
     }
-    // Everything is read: how the session ends changes nothing.
+    // Everything is read, so a failed close does not matter.
     drop(session.close().await);
     Ok(())
 }
 
-/// A new device's snapshot must show the conversation with everything that was acked.
+/// Checks that a new device's snapshot shows the conversation with all acknowledged messages.
 fn check_snapshot(shared: &Shared, shared_pair: &SharedPair, conversation: ConversationId, opened: &Opened) {
     let pair = lock(shared_pair);
     let last_acked = |side: Side| {
@@ -133,7 +133,7 @@ fn check_snapshot(shared: &Shared, shared_pair: &SharedPair, conversation: Conve
         ledger.acked_below().checked_sub(1).and_then(|number| ledger.cseq(number)).map_or(0, u64::from)
     };
     let acked = last_acked(Side::A).max(last_acked(Side::B));
-    // A snapshot is refused only to a cursor, and this device has one if an attempt before it failed.
+    // Only a device with a cursor gets no snapshot, and this device has one if an earlier attempt failed.
     let Some(snapshot) = &opened.snapshot else { return };
     let shown = snapshot.conversations.iter().find(|view| view.id == conversation).map(|view| view.head.get());
     if shown.unwrap_or(0) < acked {

@@ -1,17 +1,17 @@
-//! What one member hears of a group: every message once and in order, or heads that only rise.
+//! Checks what one group member receives: every message once and in order, or heads that never decrease.
 
 use cell_types::UserId;
 
 use super::{Kind, Violations};
 use crate::clock::Nanos;
 
-/// A member who was there before the first message.
+/// The check for a member who joined before the first message.
 #[derive(Debug)]
 pub struct Hearing {
     member: UserId,
-    /// Each number that was higher than all before it, and when it came.
+    /// Each number that was higher than all before it, and when it arrived.
     news: Vec<(u64, Nanos)>,
-    /// The numbers that came as messages, ascending.
+    /// The numbers that arrived as messages, ascending.
     shown: Vec<u64>,
     pub violations: Violations,
 }
@@ -21,12 +21,12 @@ impl Hearing {
         Self { member, news: Vec::new(), shown: Vec::new(), violations: Violations::default() }
     }
 
-    /// The highest number that was heard of; 0 before the first.
+    /// The highest number received, or 0 before the first.
     pub fn newest(&self) -> u64 {
         self.news.last().map_or(0, |(cseq, _)| *cseq)
     }
 
-    /// When this number or a later one was first heard of.
+    /// When this number or a later one first arrived.
     pub fn knew(&self, cseq: u64) -> Option<Nanos> {
         self.news.get(self.news.partition_point(|(known, _)| *known < cseq)).map(|(_, at)| *at)
     }
@@ -46,7 +46,7 @@ impl Hearing {
         self.violations.push(kind, &self.member, format_args!("message {cseq} after {newest}"));
     }
 
-    /// A head comes again with the same number when members have changed.
+    /// Records a head. The same number is repeated when the membership changes.
     pub fn head(&mut self, cseq: u64, at: Nanos) {
         let newest = self.newest();
         if cseq > newest {
@@ -56,7 +56,7 @@ impl Hearing {
         }
     }
 
-    /// Nothing more is waited for, and `last` was acknowledged.
+    /// Finishes the check. `last` is the last acknowledged number.
     pub fn end(&mut self, last: u64) {
         let newest = self.newest();
         if newest != last {

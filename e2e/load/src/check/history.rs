@@ -1,4 +1,4 @@
-//! The stored history of a pair, page by page, against what was acked.
+//! Checks the stored history of a pair, page by page, against the acknowledged messages.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::{Kind, Violations};
 use crate::cast::{Cast, Side};
 use crate::scan::Message;
 
-/// Missing messages that a check remembers: more of them are not seen better.
+/// The most missing messages that a check remembers. More would not improve detection.
 const SKIPPED_MAX: usize = 1_000;
 
 /// Reads a conversation from its first message on.
@@ -16,9 +16,9 @@ const SKIPPED_MAX: usize = 1_000;
 pub struct HistoryCheck {
     place: String,
     next_cseq: u32,
-    /// By sender.
+    /// Indexed by sender.
     next_number: [u32; 2],
-    /// By sender: messages that were not where they belong; they may still come.
+    /// Indexed by sender: messages that were missing at their expected position, and may still appear.
     skipped: [BTreeSet<u32>; 2],
     scratch: Vec<u8>,
 }
@@ -28,12 +28,12 @@ impl HistoryCheck {
         Self { place, next_cseq: 1, next_number: [0; 2], skipped: Default::default(), scratch: Vec::new() }
     }
 
-    /// The number to page on after.
+    /// The `cseq` after which the next page starts.
     pub fn after(&self) -> u32 {
         self.next_cseq - 1
     }
 
-    /// The next message of the history.
+    /// Checks the next message of the history.
     pub fn message(&mut self, cast: &Cast, pair: &mut Pair, message: &Message<'_>, violations: &mut Violations) {
         let Ok(cseq) = u32::try_from(message.cseq) else {
             violations.push(Kind::BadFrame, &self.place, format_args!("cseq {}", message.cseq));
@@ -70,7 +70,7 @@ impl HistoryCheck {
         }
     }
 
-    /// The last page was read: everything acked must have been there.
+    /// Checks, after the last page, that every acknowledged message was present.
     pub fn finish(&self, pair: &Pair, violations: &mut Violations) {
         for from in Side::BOTH {
             let ledger = pair.ledger(from);
@@ -80,7 +80,7 @@ impl HistoryCheck {
                     let cseq = ledger.cseq(number).unwrap_or(0);
                     violations.push(Kind::Lost, &self.place, format_args!("{from:?}'s {number}, acked as {cseq}"));
                 } else if number < self.next_number[from.index()] {
-                    // It was never acked, so the next one said that it comes after it.
+                    // The message was never acked, so the next one named it in `after`.
                     let detail = format_args!("{from:?}'s {} is there without {number} before it", number + 1);
                     violations.push(Kind::Reordered, &self.place, detail);
                 }

@@ -1,39 +1,39 @@
-//! What one sender sent, and which number of the conversation each message got: four bytes a message.
+//! Records one sender's messages and the `cseq` that each got, in four bytes per message.
 
 use std::collections::VecDeque;
 
 use crate::clock::Nanos;
 
-/// Marks a number that an `ok` confirmed; conversations of a run stay far below 2^31 messages.
+/// The flag for a `cseq` that an `ok` confirmed. A run's conversations stay far below 2^31 messages.
 const ACKED: u32 = 1 << 31;
 
 /// One sender's messages, numbered from 0.
 #[derive(Debug, Default)]
 pub struct Ledger {
-    /// By message: its `cseq` (0: not known yet) and whether it was acked.
+    /// Indexed by message: its `cseq` (0 if unknown), and whether it was acked.
     cseqs: Vec<u32>,
-    /// Every message below is acked.
+    /// Every message below this number is acked.
     acked_below: u32,
     acked_total: u64,
-    /// Every message below is acked, delivered to both users' devices and acked by the recipient's.
+    /// Every message below this number is acked, delivered to both users' devices, and acked by the recipient's.
     done_below: u32,
     /// When each message from `done_below` on was due.
     due: VecDeque<Nanos>,
 }
 
-/// What a ledger says to a `cseq` that it is told.
+/// The result of recording a message's `cseq`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Entry {
-    /// The first to say it, or the same as before.
+    /// It is the first `cseq` reported for the message, or the same as before.
     Fits,
-    /// Another place said this number.
+    /// This other `cseq` was reported before.
     Differs(u32),
-    /// Nobody sent such a message.
+    /// No such message was sent.
     NeverSent,
 }
 
 impl Ledger {
-    /// The next message, due now or a while ago.
+    /// Issues the next message, which was due at `due`.
     pub fn issue(&mut self, due: Nanos) -> u32 {
         let number = self.issued();
         self.cseqs.push(0);
@@ -46,7 +46,7 @@ impl Ledger {
         self.cseqs.len() as u32
     }
 
-    /// The `cseq` of a message, if a place said it.
+    /// The `cseq` of a message, if one was reported.
     pub fn cseq(&self, number: u32) -> Option<u32> {
         self.cseqs.get(number as usize).map(|entry| entry & !ACKED).filter(|cseq| *cseq > 0)
     }
@@ -72,7 +72,7 @@ impl Ledger {
         self.due.get(number.checked_sub(self.done_below)? as usize).copied()
     }
 
-    /// A place shows a message under a number of the conversation.
+    /// Records the `cseq` under which an event, a snapshot or a page shows a message.
     pub fn place(&mut self, number: u32, cseq: u32) -> Entry {
         let Some(entry) = self.cseqs.get_mut(number as usize) else { return Entry::NeverSent };
         match *entry & !ACKED {
@@ -85,7 +85,7 @@ impl Ledger {
         }
     }
 
-    /// An `ok` came.
+    /// Records the `ok` for a message.
     pub fn ack(&mut self, number: u32, cseq: u32) -> Entry {
         let entry = self.place(number, cseq);
         if let Some(state) = self.cseqs.get_mut(number as usize)
@@ -100,7 +100,7 @@ impl Ledger {
         entry
     }
 
-    /// Everything below is done; calls `each` with the due time of those that were not yet.
+    /// Marks all messages before `below` as done, and calls `each` with the due time of each that was not done yet.
     pub fn done(&mut self, below: u32, mut each: impl FnMut(Nanos)) {
         while self.done_below < below {
             self.done_below += 1;

@@ -1,4 +1,4 @@
-//! One device's view: its cursor, and what it has seen of the conversation. Says what is wrong with each event.
+//! One device's view: its cursor, and what it has received of the conversation. It checks each event.
 
 use std::collections::VecDeque;
 
@@ -6,35 +6,35 @@ use super::Kind;
 use crate::cast::Side;
 use crate::clock::Nanos;
 
-/// Skipped stretches that a device remembers, to tell a late message from a repeated one.
+/// The most skipped ranges that a device remembers, to distinguish a late message from a repeated one.
 const MISSING_MAX: usize = 64;
 
-/// `(ep, useq)`: the whole sync state.
+/// `(ep, useq)`: a device's entire synchronization state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     pub ep: String,
     pub useq: u64,
 }
 
-/// A device of one of the two.
+/// The state of one device of a pair.
 #[derive(Debug)]
 pub struct Mailbox {
     pub side: Side,
     pub device: u32,
     cursor: Option<Cursor>,
-    /// A snapshot replaced the events up to here: the next message may be any up to `next_cseq`.
+    /// A snapshot replaced the events so far, so the next message may be any up to `next_cseq`.
     after_snapshot: bool,
     announced: bool,
     next_cseq: u32,
-    /// By sender: the number that must come next.
+    /// Indexed by sender: the number that must come next.
     next_number: [u32; 2],
-    /// By sender: a snapshot hid some, so the next number may be any later one.
+    /// Indexed by sender: a snapshot hid some messages, so the next number may be any later one.
     skips_numbers: [bool; 2],
-    /// Messages below were shown by a snapshot, if by no event.
+    /// Messages below this `cseq` are covered by a snapshot, even without an event.
     snapshot_below: u32,
-    /// Stretches of `cseq` that were skipped.
+    /// The ranges of `cseq` that were skipped.
     missing: VecDeque<(u32, u32)>,
-    /// The first event after the last ack came at this time.
+    /// When the first event after the last ack arrived.
     unacked_since: Option<Nanos>,
     unacked: u32,
     acked_number: [u32; 2],
@@ -86,12 +86,12 @@ impl Mailbox {
         self.acked_cseq
     }
 
-    /// Stretches of `cseq` that never came.
+    /// The ranges of `cseq` that never arrived.
     pub fn missing(&self) -> impl Iterator<Item = (u32, u32)> {
         self.missing.iter().copied()
     }
 
-    /// A snapshot stands for everything up to `at`; `head` is its newest message's number.
+    /// Applies a snapshot that covers all events up to `at`. `head` is the `cseq` of its newest message.
     pub fn snapshot(&mut self, ep: &str, at: u64, head: Option<u32>) {
         self.cursor = Some(Cursor { ep: ep.to_owned(), useq: at });
         self.after_snapshot = true;
@@ -100,24 +100,24 @@ impl Mailbox {
             self.skips_numbers = [true; 2];
             self.next_cseq = self.next_cseq.max(head + 1);
             self.snapshot_below = self.next_cseq;
-            // A snapshot delivers like an ack.
+            // A snapshot counts as delivered, like an ack.
             self.acked_cseq = self.acked_cseq.max(head);
         }
     }
 
-    /// Messages below this number of the conversation were shown by a snapshot, if by no event.
+    /// Messages below this `cseq` are covered by a snapshot, even without an event.
     pub fn snapshot_below(&self) -> u32 {
         self.snapshot_below
     }
 
-    /// A message that only a snapshot showed.
+    /// Counts a message that only a snapshot covered.
     pub fn caught_up(&mut self, from: Side) {
         let next = &mut self.next_number[from.index()];
         *next += 1;
         self.acked_number[from.index()] = self.acked_number[from.index()].max(*next);
     }
 
-    /// Any event: its place in the mailbox.
+    /// Checks any event's position in the mailbox.
     pub fn event(&mut self, useq: u64, covers: u64, now: Nanos) -> Result<(), (Kind, String)> {
         self.unacked_since.get_or_insert(now);
         self.unacked += 1;
@@ -139,7 +139,7 @@ impl Mailbox {
         self.announced = true;
     }
 
-    /// A message's place in the conversation, and among its sender's.
+    /// Checks a message's position in the conversation, and among its sender's messages.
     pub fn message(&mut self, from: Side, number: u32, cseq: u32) -> Result<(), (Kind, String)> {
         let next = self.next_number[from.index()];
         self.next_number[from.index()] = next.max(number + 1);
@@ -185,12 +185,12 @@ impl Mailbox {
         true
     }
 
-    /// When the oldest unacked event came, and how many there are.
+    /// When the oldest unacked event arrived, and how many there are.
     pub fn unacked(&self) -> Option<(Nanos, u32)> {
         self.unacked_since.map(|since| (since, self.unacked))
     }
 
-    /// An ack of everything goes out: its number.
+    /// Acknowledges all events, and returns the `useq` to send.
     pub fn ack(&mut self) -> u64 {
         self.unacked_since = None;
         self.unacked = 0;

@@ -1,4 +1,4 @@
-//! Two users, their devices and their conversation: joins what senders were told with what devices were shown.
+//! Two users, their devices and their conversation. It compares the senders' acks with what the devices received.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::cast::{Cast, Side};
 use crate::clock::Nanos;
 use crate::scan::{Message, Watermark};
 
-/// A device among those of a pair: A's first, then B's.
+/// The index of a device in its pair. A's devices come before B's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeviceIndex(pub usize);
 
@@ -26,7 +26,7 @@ pub struct Pair {
     body_len: usize,
 }
 
-/// Where a violation was seen.
+/// The user and device that detected a violation.
 struct Place<'a>(&'a str, u32);
 
 impl fmt::Display for Place<'_> {
@@ -40,7 +40,7 @@ pub fn device_name(device: u32) -> String {
     format!("d{device}")
 }
 
-/// What a message's arrival means for the figures.
+/// Identifies a message that has arrived, for the statistics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Arrival {
     pub from: Side,
@@ -64,7 +64,7 @@ impl Pair {
         &self.names[side.index()]
     }
 
-    /// The conversation's id, once a server said it.
+    /// The conversation's ID, once a server has reported it.
     pub fn conversation(&self) -> Option<&str> {
         std::str::from_utf8(&self.conversation).ok().filter(|id| !id.is_empty())
     }
@@ -85,18 +85,18 @@ impl Pair {
         &mut self.mailboxes[device.0]
     }
 
-    /// For reports: `alice/d0`.
+    /// A device's name for reports, such as `alice/d0`.
     pub fn place(&self, device: DeviceIndex) -> impl fmt::Display {
         let mailbox = self.mailbox(device);
         Place(self.name(mailbox.side), mailbox.device)
     }
 
-    /// Adds a violation that a device saw.
+    /// Records a violation that a device detected.
     pub fn blame(&self, device: DeviceIndex, kind: Kind, detail: impl fmt::Display, violations: &mut Violations) {
         violations.push(kind, &self.place(device), detail);
     }
 
-    /// Which message of which sender this is, after a look at its id and every byte of its body.
+    /// Identifies a message's sender and number, after checking its ID and every byte of its body.
     pub fn identify(
         &self,
         cast: &Cast,
@@ -123,7 +123,7 @@ impl Pair {
         Ok((from, number))
     }
 
-    /// A conversation's id, wherever it is said: the two have one.
+    /// Checks a conversation ID from any frame. A pair has only one conversation.
     pub fn check_conversation(&mut self, device: DeviceIndex, id: &[u8], violations: &mut Violations) {
         if self.conversation.is_empty() {
             self.conversation = id.to_vec();
@@ -133,14 +133,14 @@ impl Pair {
         }
     }
 
-    /// Any event's place in the mailbox.
+    /// Checks any event's position in the mailbox.
     pub fn on_event(&mut self, device: DeviceIndex, useq: u64, covers: u64, now: Nanos, violations: &mut Violations) {
         if let Err((kind, detail)) = self.mailbox_mut(device).event(useq, covers, now) {
             self.blame(device, kind, detail, violations);
         }
     }
 
-    /// A `msg` event, or a message that a snapshot shows.
+    /// Checks a `msg` event, or a message in a snapshot.
     pub fn on_message(
         &mut self,
         cast: &Cast,
@@ -169,7 +169,7 @@ impl Pair {
         Some(Arrival { from, number })
     }
 
-    /// A snapshot, with the conversation of the two if it shows that one.
+    /// Checks a snapshot, and the pair's conversation if the snapshot contains it.
     pub fn on_snapshot(
         &mut self,
         cast: &Cast,
@@ -198,7 +198,7 @@ impl Pair {
         }
     }
 
-    /// An `ok` to a send.
+    /// Checks the `ok` for a send.
     pub fn on_sent(&mut self, device: DeviceIndex, number: u32, cseq: u64, violations: &mut Violations) {
         let from = self.mailbox(device).side;
         let Ok(cseq @ 1..) = u32::try_from(cseq) else {
@@ -230,7 +230,8 @@ impl Pair {
         }
     }
 
-    /// `dlvd` and `read`: the other user cannot have what none of its devices acked.
+    /// Checks a `dlvd` or `read` event. A message cannot be delivered to the other user before one of that user's
+    /// devices has acked it.
     pub fn on_watermark(
         &mut self,
         device: DeviceIndex,
@@ -254,10 +255,11 @@ impl Pair {
         self.mailboxes.iter().filter(move |mailbox| mailbox.side == side)
     }
 
-    /// Moves on what is done: acked, delivered to all devices of both, acked by the recipient's. Calls `each` with due times.
+    /// Marks messages as done once they are acked, delivered to all devices of both users, and acked by the
+    /// recipient's. Calls `each` with their due times.
     pub fn settle(&mut self, from: Side, each: impl FnMut(Nanos)) {
         for mailbox in &mut self.mailboxes {
-            // What only a snapshot showed counts as shown once its number in the conversation is known.
+            // A message that only a snapshot covered counts as delivered once its `cseq` is known.
             let ledger = &self.ledgers[from.index()];
             while ledger.cseq(mailbox.next_number(from)).is_some_and(|cseq| cseq < mailbox.snapshot_below()) {
                 mailbox.caught_up(from);
@@ -269,12 +271,12 @@ impl Pair {
         ledger.done(ledger.acked_below().min(shown).min(taken), each);
     }
 
-    /// Whether nothing that was sent is still on its way.
+    /// Whether no sent message is still in transit.
     pub fn is_settled(&self) -> bool {
         self.ledgers.iter().all(|ledger| ledger.done_below() == ledger.issued())
     }
 
-    /// The run is over: what was acked and is still not everywhere will not come.
+    /// Reports, at the end of the run, the acked messages that have not reached every device.
     pub fn finish(&self, violations: &mut Violations) {
         for (index, mailbox) in self.mailboxes.iter().enumerate() {
             for from in Side::BOTH {

@@ -1,10 +1,10 @@
-//! Messages as `cell_protocol` reads them, in the form that the checker takes.
+//! Converts messages that `cell_protocol` has parsed into the checker's form.
 
 use cell_protocol::MessageView;
 
 use crate::scan::Message;
 
-/// Shows a message of a page or a snapshot to the checker.
+/// Calls `check` with a message from a page or a snapshot.
 pub fn with_message<T>(view: &MessageView, look: impl FnOnce(&Message<'_>) -> T) -> T {
     let conversation = view.conversation.to_string();
     let mid = view.mid.map(|mid| mid.to_string()).unwrap_or_default();

@@ -1,62 +1,62 @@
-//! Broken promises, counted by kind, with examples for people.
+//! Violated guarantees, counted by kind, with examples.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Examples that a report keeps: the first few show the cause, the rest repeat it.
+/// The most examples that a report keeps. The first few show the cause, and the rest repeat it.
 const EXAMPLES_MAX: usize = 50;
 
-/// Which promise was broken.
+/// Which guarantee was violated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Acked, and not in the history.
+    /// A message was acked, but is not in the history.
     Lost,
-    /// Acked, and a device never got it.
+    /// A message was acked, but a device never received it.
     Undelivered,
-    /// Shown twice, or stored under two numbers.
+    /// A message was delivered twice, or stored under two numbers.
     Duplicated,
-    /// Shown after a later one, or stored in another order than sent.
+    /// A message was delivered after a later one, or stored out of its send order.
     Reordered,
-    /// A number of the conversation was skipped.
+    /// A `cseq` was skipped.
     CseqGap,
-    /// A number of the mailbox was skipped.
+    /// A `useq` was skipped.
     UseqGap,
-    /// A number of the mailbox came twice.
+    /// A `useq` arrived twice.
     UseqRepeated,
-    /// Two places say different numbers for one message.
+    /// Two sources report different numbers for one message.
     CseqMismatch,
-    /// Another body, id or sender than what was sent.
+    /// The body, ID or sender differs from what was sent.
     WrongContent,
-    /// Another conversation than that of the two.
+    /// The conversation is not the pair's.
     WrongConversation,
-    /// `msg` before its conversation's `conv`.
+    /// A `msg` arrived before its conversation's `conv`.
     Unannounced,
     /// A cursor was not honoured, though nothing was trimmed.
     ResumeRefused,
-    /// A head or a `live` below what was there or was promised.
+    /// A head or a `live` is below what was received or announced.
     HeadTooLow,
-    /// `dlvd` beyond what the other user's devices acked.
+    /// A `dlvd` exceeds what the other user's devices acked.
     DeliveredTooEarly,
-    /// Not JSON, or not what the protocol says.
+    /// A frame is not JSON, or violates the protocol.
     BadFrame,
-    /// What was changed in a conversation (edits, reactions, timers, whom one blocks) is not as it was answered.
+    /// Changes in a conversation (edits, reactions, timers, blocks) do not match what was acknowledged.
     Amendment,
-    /// A refusal for good of a command that is in order.
+    /// A valid command was refused permanently.
     Refused,
-    /// A close with a verdict of bad behaviour, of which we know none.
+    /// The server closed the connection for misbehavior, although the client knows of none.
     WrongClose,
     /// The tail did not arrive in time, or a history could not be read.
     TimedOut,
 }
 
-/// One broken promise.
+/// One violation of a guarantee.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     pub kind: Kind,
-    /// The device or the place that saw it.
+    /// The device or history in which it was detected.
     pub place: String,
     pub detail: String,
 }
@@ -67,15 +67,15 @@ impl fmt::Display for Violation {
     }
 }
 
-/// All broken promises of a run.
+/// All violations of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violations {
     pub counts: BTreeMap<Kind, u64>,
-    /// The first ones.
+    /// The first violations.
     pub examples: Vec<Violation>,
 }
 
-/// A line with their number, and one for each example.
+/// Prints a line with the total, and one for each example.
 impl fmt::Display for Violations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "violations: {}", self.total())?;

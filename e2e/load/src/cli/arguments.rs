@@ -79,7 +79,7 @@ pub(super) struct Common {
 }
 
 impl Common {
-    /// A name that no other run has, unless one was given.
+    /// The given run name, or else a unique one.
     pub(super) fn run_name(&self) -> String {
         self.run.clone().unwrap_or_else(|| format!("r{:x}-{:x}", unix_ms(), std::process::id()))
     }

@@ -1,4 +1,4 @@
-//! `chat`, `failover` and `fill`: pairs that chat, shared out over processes.
+//! `chat`, `failover` and `fill`: chatting pairs, distributed over processes.
 
 use std::time::Duration;
 
@@ -18,13 +18,13 @@ use super::{Verdict, print};
 /// Below the 20,000 descriptors that a process may hold, with room for reconnects.
 const CONNECTIONS_PER_PROCESS: u64 = 15_000;
 
-/// A rate over less than this says nothing.
+/// A rate over a shorter interval is meaningless.
 const TELL_MS_MIN: u64 = 500;
 
-/// After the last kill: an election, a restart, and some calm.
+/// How long to continue after the last kill: enough for an election, a restart and a quiet period.
 const AFTER_LAST_KILL: Duration = Duration::from_secs(8);
 
-/// A fill ends when all is stored, not by time.
+/// A fill ends when all messages are stored, not after a time.
 const FILL_SECONDS: f64 = 7.0 * 24.0 * 3600.0;
 
 /// `load chat`.
@@ -64,7 +64,7 @@ pub(super) async fn failover(arguments: &FailoverArguments) -> anyhow::Result<Ve
         let mut lines = BufReader::new(tokio::io::stdin()).lines();
         for _ in 0..*kills {
             loop {
-                // Without more lines the run goes on to its end.
+                // If the input ends, the run continues until its time limit.
                 let Ok(Some(line)) = lines.next_line().await else { return std::future::pending().await };
                 if let Some(kill) = parse_mark(&line) {
                     eprintln!("kill at {kill}");
@@ -146,7 +146,8 @@ fn config(common: &Common, shape: &Shape, pairs: u32) -> anyhow::Result<Config> 
     })
 }
 
-/// Shares a chat out, tells progress, and adds up. `stop` and Ctrl-C end the sending early.
+/// Distributes a chat run over workers, prints progress, and merges the reports. `stop` and Ctrl-C end the sending
+/// early.
 async fn run(config: &Config, shape: &Shape, stop: impl Future<Output = ()>) -> anyhow::Result<Report> {
     config.check()?;
     let enough = config.connections().div_ceil(CONNECTIONS_PER_PROCESS);
@@ -186,10 +187,10 @@ async fn run(config: &Config, shape: &Shape, stop: impl Future<Output = ()>) -> 
     Ok(sum)
 }
 
-/// A line a second.
+/// Prints a progress line, about once per second.
 fn tell(last: &Progress, now: &Progress) {
     let elapsed_ms = now.elapsed_ms.saturating_sub(last.elapsed_ms);
-    // While histories are read, nothing moves.
+    // The counters do not advance while histories are read.
     if elapsed_ms < TELL_MS_MIN {
         return;
     }

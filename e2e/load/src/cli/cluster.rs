@@ -1,4 +1,4 @@
-//! Addresses, key and pids of the cluster: from the arguments, or from a local cluster's folder.
+//! Determines the cluster's addresses, key and PIDs, from the arguments or from a local cluster's data directory.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,17 +9,17 @@ use serde::Deserialize;
 
 use super::arguments::Common;
 
-/// `chatctl status` exits so when nothing runs there.
+/// The exit code of `chatctl status` if no cluster is running.
 const NOTHING_RUNS: i32 = 4;
 
-/// What runs where.
+/// The servers of the cluster under test.
 #[derive(Debug)]
 pub(super) struct Cluster {
     pub(super) target: Target,
     pub(super) server_pids: Vec<u32>,
 }
 
-/// The part of `chatctl status -o json` that is of use here.
+/// The part of `chatctl status -o json` that is needed here.
 #[derive(Debug, Deserialize)]
 struct Status {
     cells: Vec<Cell>,
@@ -37,7 +37,7 @@ struct Replica {
 }
 
 impl Cluster {
-    /// What is given wins over what the folder says.
+    /// Explicit arguments override the data directory.
     pub(super) fn find(common: &Common) -> anyhow::Result<Self> {
         let key_file = match (&common.token_key, &common.data) {
             (Some(file), _) => file.clone(),

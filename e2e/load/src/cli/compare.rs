@@ -16,7 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::cluster::beside_us;
 use super::{Verdict, print};
 
-/// Two connections each stay below the 20,000 descriptors that a process may hold.
+/// With two connections per sender, this stays below the 20,000 descriptors that a process may hold.
 const SENDERS_MAX: i64 = 7_500;
 
 #[derive(Debug, Args)]

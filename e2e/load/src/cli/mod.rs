@@ -9,7 +9,7 @@ mod other;
 pub(crate) use arguments::Arguments;
 use arguments::Command;
 
-/// What a run says about the promises.
+/// Whether a run upheld all guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Kept,
@@ -22,7 +22,7 @@ impl Verdict {
     }
 }
 
-/// Does what the command line says.
+/// Runs the command.
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<Verdict> {
     match arguments.command {
         Command::Chat(arguments) => Box::pin(chat::chat(&arguments)).await,
@@ -44,7 +44,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<Verdict> {
     }
 }
 
-/// A report for people or for scripts.
+/// Prints a report as text or as JSON.
 fn print(report: &(impl std::fmt::Display + serde::Serialize), json: bool) -> anyhow::Result<()> {
     if json {
         println!("{}", serde_json::to_string_pretty(report)?);

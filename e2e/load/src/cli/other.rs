@@ -94,7 +94,7 @@ pub(super) async fn idle(arguments: &IdleArguments) -> anyhow::Result<Verdict> {
         servers: idle::costs(&before, &open, &end, connections, *seconds),
     };
     print(&report, common.json)?;
-    // A session that says what it must is not ended by a server that nobody stops.
+    // A running server must not close a session that sends its heartbeats.
     Ok(if lost == 0 { Verdict::Kept } else { Verdict::Broken })
 }
 

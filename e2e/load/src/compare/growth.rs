@@ -25,7 +25,7 @@ use crate::net::{Buffers, Session, Target};
 /// How much worse the large store may be.
 const FACTOR_MAX: f64 = 1.3;
 
-/// A fill ends when all is stored, not by time.
+/// A fill ends when all messages are stored, not after a time.
 const FILL_TIME_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 const FILL_RUN: &str = "fill";
 const FILL_STALL_MAX: Duration = Duration::from_secs(30);
@@ -49,7 +49,7 @@ pub struct Config {
     pub folder: PathBuf,
 }
 
-/// Of one store in one round.
+/// The measurements of one store in one round.
 #[derive(Debug, Clone, Copy, Serialize)]
 struct Figures {
     messages_per_s: f64,

@@ -58,7 +58,7 @@ impl LocalCluster {
         Ok(Self { up, target: Target::new(urls, &key)?, replica_pids })
     }
 
-    /// The replicas and `chatctl up`.
+    /// The PIDs of the replicas and of `chatctl up`.
     pub(super) fn pids(&self) -> Vec<u32> {
         self.replica_pids.iter().copied().chain([self.up.pid()]).collect()
     }

@@ -71,7 +71,7 @@ struct Definition {
     ours: Series,
     baseline: Series,
     figure: fn(&Figures) -> Option<f64>,
-    /// Against NATS.
+    /// The target, which applies only against NATS.
     goal: Goal,
 }
 

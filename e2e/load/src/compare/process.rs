@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 
-/// For a start or a stop, which may replay a log or write a checkpoint of a large store.
+/// The time limit for a start or a stop, which may replay a log or write a checkpoint of a large store.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(300);
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);

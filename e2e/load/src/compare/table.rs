@@ -20,7 +20,7 @@ pub struct Row {
     pub label: String,
     pub value: Spread,
     pub baseline: Spread,
-    /// Of the ratios within each round, which cancel slow changes in the speed of the machine.
+    /// The spread of the per-round ratios, which cancel slow changes in the speed of the machine.
     pub ratio: Spread,
     pub goal: Option<Goal>,
     /// The baseline is another workload of the first column's system.

@@ -17,7 +17,7 @@ use crate::{chat, nats};
 
 pub(super) const BODY_LEN: usize = 150;
 
-/// A saturated server may take this long to answer without the generator giving its connection up.
+/// A saturated server may take this long to respond before the generator abandons its connection.
 pub(super) const ANSWER_LIMIT_MS: u64 = 30_000;
 
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -45,7 +45,7 @@ pub(super) struct Chat {
 pub(super) struct Figures {
     pub(super) messages_per_s: Option<f64>,
     pub(super) cpu_s_per_1000: Option<f64>,
-    /// By the block device if there is one, else the same as the next.
+    /// Measured at the block device if there is one, and otherwise equal to `dirtied_kb_per_message`.
     pub(super) written_kb_per_message: Option<f64>,
     pub(super) dirtied_kb_per_message: Option<f64>,
     pub(super) generator_cpu_us_per_message: Option<f64>,

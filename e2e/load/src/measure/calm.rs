@@ -1,32 +1,32 @@
-//! When servers are as busy as before again, after something happened to them.
+//! Measures how long the servers' CPU load takes to return to its previous level after an event.
 
 use serde::{Deserialize, Serialize};
 
 use super::ProcessSample;
 use crate::clock::{MILLI, Nanos};
 
-/// As busy as before, and so much more: CPU time is counted in ticks of ten milliseconds.
+/// The tolerance above the previous load. It is needed because CPU time is counted in ticks of ten milliseconds.
 const CALM_FACTOR: f64 = 1.2;
 const CALM_EXTRA_PERCENT: f64 = 5.0;
 
-/// How busy some processes are together, from one look to the next.
+/// The combined CPU load of some processes, for each interval between two samples.
 #[derive(Debug, Clone, Default)]
 pub struct LoadCurve {
     last: Option<(Nanos, Vec<ProcessSample>)>,
-    /// Until when, and how many percent of a core.
+    /// The end of each interval, and its load in percent of a core.
     looks: Vec<(Nanos, f64)>,
 }
 
-/// Before and after.
+/// The load before an event, and the time to recover from it.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Calm {
     pub percent_before: f64,
-    /// From then on they were as busy as before; `None`: not while it was looked.
+    /// The time after which the load was back to normal. `None` if that did not happen during the measurement.
     pub after_ms: Option<u64>,
 }
 
 impl LoadCurve {
-    /// Processes that are gone, or new, count from the next look on.
+    /// Records a sample. A process counts only if it is also in the previous sample.
     pub fn look(&mut self, now: Nanos, samples: Vec<ProcessSample>) {
         if let Some((then, before)) = &self.last {
             let used = samples.iter().filter_map(|sample| {
@@ -39,7 +39,7 @@ impl LoadCurve {
         self.last = Some((now, samples));
     }
 
-    /// What an event at this moment meant. `None` if there was no look before it.
+    /// The recovery from an event at this time. `None` if no interval was measured before it.
     pub fn calm(&self, event: Nanos) -> Option<Calm> {
         let (before, after): (Vec<_>, Vec<_>) = self.looks.iter().partition(|(at, _)| *at <= event);
         if before.is_empty() {
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
     use crate::clock::SECOND;
 
-    /// One look a second.
+    /// A curve with one sample per second.
     fn curve(percents: &[u64]) -> LoadCurve {
         let (mut curve, mut cpu_ms) = (LoadCurve::default(), 0);
         curve.look(0, vec![ProcessSample { pid: 1, cpu_ms, rss_kib: 1 }]);

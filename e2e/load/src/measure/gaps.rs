@@ -1,13 +1,13 @@
-//! Gaps between acks: how long nobody's send was answered.
+//! Gaps between acks: periods in which no send was acknowledged.
 
 use serde::{Deserialize, Serialize};
 
 use crate::clock::{Clock, MILLI, Nanos};
 
-/// Gaps that a run remembers; more than this is not a run with faults but a server that crawls.
+/// The most gaps that a run keeps. More indicate a server that is slow throughout, rather than individual faults.
 const GAPS_MAX: usize = 10_000;
 
-/// A time without an ack.
+/// A period without an ack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     pub start_unix_ms: u64,
@@ -34,7 +34,7 @@ impl GapFinder {
         Self { clock, at_least: at_least_ms * MILLI, last: None, gaps: Vec::new() }
     }
 
-    /// From now on an ack is expected.
+    /// Starts expecting acks.
     pub fn start(&mut self, now: Nanos) {
         self.last = Some(now);
     }
@@ -47,7 +47,7 @@ impl GapFinder {
         }
     }
 
-    /// No more acks are expected.
+    /// Stops expecting acks.
     pub fn stop(&mut self, now: Nanos) {
         self.ack(now);
         self.last = None;
@@ -58,7 +58,7 @@ impl GapFinder {
     }
 }
 
-/// The times that lie in a gap of both: of two generators, neither was answered.
+/// The intersections of two generators' gaps, in which neither got an ack.
 pub fn common_gaps(one: &[Gap], other: &[Gap], at_least_ms: u64) -> Vec<Gap> {
     let mut common = Vec::new();
     let (mut i, mut j) = (0, 0);

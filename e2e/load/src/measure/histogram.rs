@@ -1,4 +1,4 @@
-//! A histogram of latencies in microseconds, exact to 2 %, that travels between processes and adds up.
+//! A histogram of latencies in microseconds, accurate to 2 %, that can be serialized and merged.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub struct Histogram {
     max_us: u64,
 }
 
-/// A histogram in the numbers that people compare, in milliseconds.
+/// The usual quantiles of a histogram, in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct Quantiles {
     pub count: u64,
@@ -61,7 +61,7 @@ impl Histogram {
         }
     }
 
-    /// The value that this many of a thousand do not exceed.
+    /// The quantile for this rank, in thousandths.
     fn quantile_us(&self, per_mille: u64) -> u64 {
         let rank = (self.total * per_mille).div_ceil(1000).max(1);
         let mut seen = 0;

@@ -1,4 +1,4 @@
-//! What is measured: latencies, gaps between acks, stalls of the machine, CPU time and memory of processes.
+//! Measurements: latencies, gaps between acks, stalls of the machine, and the CPU time and memory of processes.
 
 pub mod calm;
 pub mod gaps;

@@ -1,4 +1,4 @@
-//! CPU time and memory of processes, as /proc tells them.
+//! The CPU time and memory of processes, from /proc.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ const TICK_MS: u64 = 10;
 /// `utime` and `stime` in /proc/PID/stat, counted after the command's name: fields 14 and 15 of proc_pid_stat(5).
 const UTIME_AFTER_NAME: usize = 11;
 
-/// Reading /proc failed: mostly the process is gone.
+/// Reading /proc failed, usually because the process has exited.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to read {path}")]
@@ -19,11 +19,11 @@ pub enum Error {
     Form { path: String },
 }
 
-/// One look at a process.
+/// One sample of a process's usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessSample {
     pub pid: u32,
-    /// User and system time since it began.
+    /// User and system time since the process started.
     pub cpu_ms: u64,
     /// Resident memory.
     pub rss_kib: u64,
@@ -37,7 +37,7 @@ impl ProcessSample {
         Ok(Self { pid, cpu_ms, rss_kib })
     }
 
-    /// Those of the processes that live.
+    /// Samples those of the processes that are still running.
     pub fn take_all(pids: &[u32]) -> Vec<Self> {
         pids.iter().filter_map(|pid| Self::take(*pid).ok()).collect()
     }
@@ -58,7 +58,7 @@ fn read(path: &str) -> Result<String, Error> {
     std::fs::read_to_string(Path::new(path)).map_err(|source| Error::Read { path: path.to_owned(), source })
 }
 
-/// The name is in brackets and may hold anything, so the fields are counted from its end.
+/// The name is in parentheses and may contain any character, so the fields are counted from its end.
 fn cpu_ms(stat: &str) -> Option<u64> {
     let (_, fields) = stat.rsplit_once(')')?;
     let mut fields = fields.split_whitespace().skip(UTIME_AFTER_NAME);

@@ -1,7 +1,8 @@
-//! Stalls of the machine: times in which it makes nothing durable, whatever runs on it.
+//! Detects stalls of the machine: periods in which it makes nothing durable, whatever runs on it.
 //!
-//! A virtual machine loses its cores for half a second at times, and on a file system that discards what is deleted, every sync waits
-//! for whoever removes a large folder. No server acks then, so a limit on gaps between acks holds for the rest of a gap only.
+//! A virtual machine sometimes loses its cores for half a second. On a file system that discards deleted blocks, every
+//! sync waits while any process removes a large directory. No server can ack during a stall, so a limit on gaps between
+//! acks applies only to the rest of a gap.
 
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -12,13 +13,13 @@ use std::time::Duration;
 use super::{Gap, GapFinder, common_gaps};
 use crate::clock::Clock;
 
-/// Between two syncs. A stall seems longer than it was by this at most.
+/// The pause between two syncs. A stall is overestimated by at most this much.
 const REST: Duration = Duration::from_millis(20);
 
-/// Less is what a busy machine takes.
+/// Shorter delays are normal on a busy machine.
 const STALL_MS_MIN: u64 = 100;
 
-/// A thread that writes and syncs one page in the folder for temporary files, again and again. It ends when this is dropped.
+/// A thread that repeatedly writes and syncs one page in the temporary directory. It stops when this value is dropped.
 #[derive(Debug)]
 pub struct StallProbe {
     stop: Sender<()>,
@@ -27,7 +28,7 @@ pub struct StallProbe {
 
 impl StallProbe {
     /// # Errors
-    /// If no file or no thread can be made.
+    /// If the file or the thread cannot be created.
     pub fn start() -> io::Result<Self> {
         let file = tempfile::tempfile()?;
         Self::of(move || file.write_all_at(&[1; 4096], 0).and_then(|()| file.sync_data()))
@@ -48,7 +49,7 @@ impl StallProbe {
         Ok(Self { stop, thread })
     }
 
-    /// The stalls since the start, in order. Blocks until a sync that is under way has ended.
+    /// Returns the stalls since the start, in order. Blocks until a sync in progress has finished.
     ///
     /// # Errors
     /// If the page could not be written.
@@ -58,12 +59,12 @@ impl StallProbe {
     }
 }
 
-/// Milliseconds of a gap in which the machine stood still.
+/// The milliseconds of a gap during which the machine was stalled.
 pub fn stalled_ms(gap: Gap, stalls: &[Gap]) -> u64 {
     common_gaps(&[gap], stalls, 0).iter().map(|common| common.length_ms).sum()
 }
 
-/// The longest of the gaps, each without the time in which the machine stood still.
+/// The longest of the gaps, after subtracting the stalls from each.
 pub fn longest_without_stalls(gaps: &[Gap], stalls: &[Gap]) -> Duration {
     Duration::from_millis(gaps.iter().map(|gap| gap.length_ms - stalled_ms(*gap, stalls)).max().unwrap_or(0))
 }

@@ -72,7 +72,7 @@ fn of_exited_children(folder: &Path) -> anyhow::Result<Usage> {
     Ok(Usage { cpu_ms: children_cpu_ms, written_bytes, device_bytes })
 }
 
-/// Since the machine started, including what was still in the page cache.
+/// The bytes written to the device since the machine started, including those that were still in the page cache.
 fn device_bytes(folder: &Path) -> anyhow::Result<Option<u64>> {
     let folder = File::open(folder)?;
     let device = folder.metadata()?.dev();

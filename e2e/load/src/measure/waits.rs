@@ -1,4 +1,4 @@
-//! The longest wait of any sender, moment by moment: to hold against what happened then.
+//! The longest wait of any sender over time, for correlation with other events.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -9,10 +9,10 @@ use super::Gap;
 
 const SLOT_MS: u64 = 50;
 
-/// The last hour.
+/// Enough slots for the last hour.
 const SLOTS_MAX: usize = 72_000;
 
-/// Milliseconds, by the slot of Unix time in which the wait ended.
+/// The longest wait in milliseconds, keyed by the slot of Unix time in which it ended.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Waits(BTreeMap<u64, u64>);
 
@@ -25,18 +25,18 @@ impl Waits {
         }
     }
 
-    /// Those of another process.
+    /// Merges the waits of another process.
     pub fn add(&mut self, other: &Self) {
         other.0.iter().for_each(|(slot, length_ms)| self.note(slot * SLOT_MS, *length_ms));
     }
 
-    /// Of all waits that touch these Unix milliseconds, or come within 50 ms of them.
+    /// The longest wait that overlaps this range of Unix milliseconds, or comes within 50 ms of it.
     pub fn longest_ms(&self, during: RangeInclusive<u64>) -> Option<u64> {
         let later = self.0.range(during.start() / SLOT_MS..);
         later.filter(|(slot, length_ms)| *slot * SLOT_MS <= during.end() + *length_ms).map(|(_, ms)| *ms).max()
     }
 
-    /// [`Self::longest_ms`] of each part of this time, which has parts of so many milliseconds; the shortest first.
+    /// [`Self::longest_ms`] for each part of `part_ms` in this range, in ascending order.
     pub fn longest_by_part_ms(&self, during: RangeInclusive<u64>, part_ms: u16) -> Vec<u64> {
         let parts = during.step_by(part_ms.into()).map(|start| start..=start + u64::from(part_ms) - 1);
         let mut longest: Vec<_> = parts.filter_map(|part| self.longest_ms(part)).collect();
@@ -44,7 +44,8 @@ impl Waits {
         longest
     }
 
-    /// Waits of so many milliseconds or more, in order; of those that overlap the longest. Their times are right to 50 ms.
+    /// The waits of at least this length, in order. Where they overlap, only the longest is kept. Their times are
+    /// accurate to 50 ms.
     pub fn at_least(&self, length_ms_min: u64) -> Vec<Gap> {
         let (mut found, mut last_end) = (Vec::<Gap>::new(), 0);
         for (slot, &length_ms) in self.0.iter().filter(|(_, length_ms)| **length_ms >= length_ms_min) {

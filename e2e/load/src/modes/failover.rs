@@ -1,24 +1,26 @@
-//! How long nobody was answered after each kill.
+//! Measures how long no send was acknowledged after each kill.
 
 use serde::Serialize;
 
 use crate::measure::Gap;
 
-/// A gap that begins this long after a kill is its: a follower's death is noticed later than the leader's.
+/// A gap that begins up to this long after a kill is attributed to it, because a follower's death is noticed later than
+/// the leader's.
 const BELONGS_MS: u64 = 2_000;
 
-/// Clocks of two processes on one machine, and the last answers that were on their way.
+/// A gap may begin this long before its kill. That allows for the clocks of two processes on one machine, and for the
+/// last acks in flight.
 const BEFORE_MS: u64 = 200;
 
 /// A kill and the gap that followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Outage {
     pub kill_unix_ms: u64,
-    /// From the kill to the first ack after the gap; 0 when there was no gap worth the name.
+    /// The time from the kill to the first ack after the gap, or 0 if there was no reportable gap.
     pub until_ack_ms: u64,
 }
 
-/// The moment of a line `kill <unix_ms>`.
+/// Parses the time from a line `kill <unix_ms>`.
 pub fn parse_mark(line: &str) -> Option<u64> {
     line.trim().strip_prefix("kill ")?.trim().parse().ok()
 }
@@ -35,7 +37,7 @@ pub fn outages(kills: &[u64], gaps: &[Gap]) -> Vec<Outage> {
     kills.iter().map(|kill| of(*kill)).collect()
 }
 
-/// Median and largest, in milliseconds.
+/// The median and the longest outage, in milliseconds.
 pub fn median_and_max(outages: &[Outage]) -> Option<(u64, u64)> {
     let mut all: Vec<_> = outages.iter().map(|outage| outage.until_ack_ms).collect();
     all.sort_unstable();

@@ -1,7 +1,8 @@
-//! A group in which somebody writes: how long it takes until the last member knows, and whether each hears all in order.
+//! One user writes to a group. This measures how long a message takes to reach the last member, and checks that every
+//! member receives all of them in order.
 //!
-//! Members of a large group get its head instead of each message, and one head may stand for several: a member knows of a
-//! message when it hears of that number or a later one. Members send `inline`, so that a head brings its messages along.
+//! Members of a large group get its head instead of each message, and one head may cover several. A message has reached
+//! a member once that number or a later one has. Members send `inline`, so that a head includes its messages.
 
 use std::fmt;
 use std::time::Duration;
@@ -20,13 +21,13 @@ use crate::measure::{Histogram, Quantiles};
 use crate::net::session::{self, Opening};
 use crate::net::{Buffers, Session, Target};
 
-/// Users that one command takes.
+/// The most users in one command.
 const USERS_MAX: usize = 256;
 
-/// Openings at a time.
+/// The most concurrent handshakes.
 const OPENINGS_MAX: usize = 64;
 
-/// Before the first message, so that what the group's growing has stirred up is not measured.
+/// The pause before the first message, so that the load from adding the members is not measured.
 const WARM_UP: Duration = Duration::from_secs(2);
 
 /// A member acknowledges one of so many batches of events. At 20 messages per second that is every 200 ms, as the client libraries do.
@@ -36,7 +37,7 @@ const BATCHES_PER_ACK: usize = 4;
 pub struct Config {
     pub target: Target,
     pub run: String,
-    /// Besides the one who writes.
+    /// The number of members besides the writer.
     pub members: u32,
     pub rate_per_s: f64,
     pub seconds: f64,
@@ -55,7 +56,7 @@ pub enum Error {
 pub struct Report {
     pub members: u32,
     pub messages: u64,
-    /// Messages that some member never heard of.
+    /// Messages that never reached some member.
     pub unheard: u64,
     /// Heads with new messages that a member would have had to fetch.
     pub heads_without_messages: u64,
@@ -64,16 +65,16 @@ pub struct Report {
     pub violations: Violations,
 }
 
-/// Nothing more is written.
+/// Signals that no more messages are sent.
 #[derive(Clone, Copy)]
 struct End {
     /// The number of the last message.
     last: u64,
-    /// Who has not heard of it by then never does.
+    /// A member that has not received it by then has missed it.
     deadline: Instant,
 }
 
-/// Makes the group, writes to it, and asks everybody when they heard.
+/// Creates the group, writes to it, and collects each member's arrival times.
 pub async fn run(config: &Config) -> Result<Report, Error> {
     let clock = Clock::start();
     let name = |index: u32| format!("{}-m{index}", config.run);
@@ -93,7 +94,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
     for (index, member) in users.iter().cloned().zip(sessions).enumerate() {
         listening.spawn(listen(index, member, group, clock, end.clone()));
     }
-    // While all listen: else the first messages would wait behind what they have not read of its growing.
+    // Members are added while all listen. Otherwise the first messages would queue behind unread membership events.
     add(&mut writer, group, others).await?;
     let mut ticks = interval_at(Instant::now() + WARM_UP, Duration::from_secs_f64(1.0 / config.rate_per_s));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -172,12 +173,13 @@ async fn add(writer: &mut Session, conversation: ConversationId, others: &[UserI
     Ok(())
 }
 
-/// Every run makes other ones.
+/// A message ID that differs between runs.
 fn mid(number: u64) -> MessageId {
     MessageId::from_u128(u128::from(unix_ms()) << 64 | u128::from(number))
 }
 
-/// Until the member knows of the last message, or it is too late for that. Also counts the heads without their messages.
+/// Receives until the member has the last message, or the deadline passes. Also counts the heads without their
+/// messages.
 async fn listen(
     index: usize,
     (member, mut session): (UserId, Session),
@@ -189,7 +191,7 @@ async fn listen(
     loop {
         let newest = hearing.newest();
         let is_over = async {
-            // Nobody tells the end only when the run has failed.
+            // The channel closes without an end only if the run has failed.
             let End { last, deadline } = (*end.wait_for(Option::is_some).await.ok()?)?;
             if newest < last {
                 sleep_until(deadline).await;

@@ -1,4 +1,4 @@
-//! Random pages of the conversations that `load fill` made: how long one takes, and that it is right.
+//! Reads random pages of the conversations that `load fill` created, measures their latency, and checks their contents.
 
 use std::fmt;
 use std::time::Duration;
@@ -16,19 +16,19 @@ use crate::mix::Dice;
 use crate::net::session::{self, Opening};
 use crate::net::{Buffers, Session, Target};
 
-/// Sessions for one lane: each reads its share of the pages of one conversation.
+/// Sessions per concurrent reader. Each session reads its share of the pages from one conversation.
 const SESSIONS_PER_LANE: u64 = 16;
 
 #[derive(Debug, Clone)]
 pub struct Config {
     pub target: Target,
-    /// The name of the run that filled the store, its pairs and its bodies' size.
+    /// The name, the number of pairs and the body size of the run that filled the store.
     pub run: String,
     pub pairs: u32,
     pub body_len: usize,
     pub pages: u64,
     pub limit: u64,
-    /// Pages asked for at a time.
+    /// The number of concurrent page requests.
     pub at_a_time: u32,
     pub answer_limit_ms: u64,
     pub seed: u64,
@@ -96,7 +96,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
     })
 }
 
-/// Pages of one random conversation.
+/// Reads pages of one random conversation.
 async fn read_pages(config: &Config, cast: &Cast, clock: Clock, reader: u64, pages: u64) -> Result<Tally, Error> {
     let mut dice = Dice::new(config.seed.wrapping_mul(1_000_003).wrapping_add(reader));
     let index = dice.below(u64::from(config.pairs)) as u32;
@@ -104,7 +104,7 @@ async fn read_pages(config: &Config, cast: &Cast, clock: Clock, reader: u64, pag
     let failed = |source| Error::Session { user: user.clone(), source };
     let opening = Opening {
         url: &config.target.urls[dice.below(config.target.urls.len() as u64) as usize],
-        // A device of each reader: two may meet at one user.
+        // Each reader has its own device, because two readers may pick the same user.
         device: &format!("r{reader}"),
         token: config.target.token(&user),
         resume: None,
@@ -130,7 +130,7 @@ async fn read_pages(config: &Config, cast: &Cast, clock: Clock, reader: u64, pag
         let due = expected(page, conversation.head.get(), config.limit);
         checker.check(conversation.id, &messages, due, &mut tally.violations);
     }
-    // Everything is read: how the session ends changes nothing.
+    // Everything is read, so a failed close does not matter.
     drop(session.close().await);
     Ok(tally)
 }
@@ -140,7 +140,7 @@ fn random_page(head: u64, dice: &mut Dice) -> Page {
     if dice.below(2) == 0 { Page::Before(at) } else { Page::After(at) }
 }
 
-/// The first number of the page and how many it has.
+/// The first `cseq` of the page, and its number of messages.
 fn expected(page: Page, head: u64, limit: u64) -> (u64, u64) {
     match page {
         Page::Before(at) => {

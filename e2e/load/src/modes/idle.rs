@@ -1,4 +1,4 @@
-//! Many sessions that say nothing: what one costs a server.
+//! Holds many idle sessions, and measures what each costs a server.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use crate::mix::Dice;
 use crate::net::session::{self, Opening};
 use crate::net::{Backoff, Buffers, Session, Target};
 
-/// Openings at a time in one process.
+/// The most concurrent handshakes in one process.
 const OPENINGS_MAX: usize = 64;
 
 /// Attempts for one session before the run fails.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// One process' sessions.
+/// The sessions of one process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Config {
     pub target: Target,
@@ -30,7 +30,7 @@ pub struct Config {
     /// Users are `first..first + count`.
     pub first: u32,
     pub count: u32,
-    /// Each session watches the presence of so many others.
+    /// Each session watches the presence of this many other users.
     pub watching: u32,
     pub answer_limit_ms: u64,
     pub seed: u64,
@@ -44,11 +44,11 @@ pub struct Error {
     source: session::Error,
 }
 
-/// How it ended.
+/// The result of one process.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct Outcome {
     pub opened: u64,
-    /// Sessions that the server ended while they were held.
+    /// Sessions that the server closed while they were held.
     pub lost: u64,
 }
 
@@ -126,7 +126,7 @@ async fn open_one(config: &Config, index: u32) -> Result<(Session, Duration), Er
     }
 }
 
-/// What the servers needed for the sessions.
+/// The servers' resource usage for the sessions.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
     pub connections: u64,
@@ -142,13 +142,13 @@ pub struct ServerCost {
     pub pid: u32,
     pub rss_before_kib: u64,
     pub rss_after_kib: u64,
-    /// Of all connections, wherever they went: meaningful for the one server that has them all.
+    /// Averaged over all connections, whichever server they went to. It is meaningful only if one server has them all.
     pub kib_per_connection: f64,
-    /// While the sessions were held.
+    /// The CPU load while the sessions were held.
     pub cpu_percent: f64,
 }
 
-/// Looks at the servers before, with all sessions open, and at the end.
+/// Computes the costs from samples taken before the run, with all sessions open, and at the end.
 pub fn costs(
     before: &[ProcessSample],
     open: &[ProcessSample],

@@ -1,4 +1,5 @@
-//! What `load` does besides chat: amended messages, large groups, idle sessions, resumes, pages, and what it says about kills.
+//! The modes of `load` besides `chat`: amended messages, failover reports, large groups, history pages, idle sessions,
+//! presence and resumes.
 
 pub mod amend;
 pub mod failover;

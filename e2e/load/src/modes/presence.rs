@@ -1,4 +1,4 @@
-//! What it costs to tell who is online: users come and go once a minute, each of them watched by some others.
+//! Measures the cost of presence. Users connect and disconnect once a minute, and each is watched by several others.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,37 +18,37 @@ use crate::net::session::{self, Opened, Opening};
 use crate::net::{Buffers, Session, Target};
 use crate::processes::worker::with_causes;
 
-/// Everybody comes once in this time.
+/// Every user connects once in this period.
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// And stays so long: whoever is away for the rest is called offline, which takes 30 to 40 s.
+/// How long a user stays connected. The rest of the period is enough to be reported offline, which takes 30 to 40 s.
 const STAY: Duration = Duration::from_secs(15);
 
-/// From the first `watch` until everybody who is away was called so.
+/// The time from the first `watch` until all disconnected users have been reported offline.
 const KNOWN_AFTER: Duration = Duration::from_secs(45);
 
-/// Openings at a time.
+/// The most concurrent handshakes.
 const OPENINGS_MAX: usize = 64;
 
 #[derive(Debug, Clone)]
 pub struct Config {
     pub target: Target,
     pub run: String,
-    /// Those who come and go.
+    /// The users who connect and disconnect.
     pub users: u32,
-    /// Sessions that are there all the time.
+    /// The watching sessions, which stay connected.
     pub watchers: u32,
     /// Users whom each of them watches.
     pub watching: u32,
-    /// Of each measurement.
+    /// The duration of each measurement.
     pub seconds: f64,
-    /// Measurements with watching, each followed by one without.
+    /// The number of measurements with watching, each followed by one without.
     pub rounds: u32,
     pub answer_limit_ms: u64,
     pub server_pids: Vec<u32>,
 }
 
-/// A watcher failed.
+/// A watcher failed to connect.
 #[derive(Debug, thiserror::Error)]
 #[error("{user} did not open")]
 pub struct Error {
@@ -56,12 +56,12 @@ pub struct Error {
     source: session::Error,
 }
 
-/// All servers together, in percent of a core.
+/// The CPU load of all servers together, in percent of a core.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Round {
     pub watched_percent: f64,
     pub unwatched_percent: f64,
-    /// How often a watcher was told of a user, in a second.
+    /// Presence updates per second, counted per watcher and user.
     pub told_per_s: f64,
 }
 
@@ -70,22 +70,22 @@ pub struct Report {
     pub users: u32,
     pub watched_by: f64,
     pub rounds: Vec<Round>,
-    /// Sessions that did not open, or ended before their time.
+    /// Sessions that did not open, or were closed early.
     pub lost: u64,
     pub last_failure: Option<String>,
 }
 
-/// What all sessions share.
+/// The state that all sessions share.
 #[derive(Debug)]
 struct Scene {
     config: Config,
     told: AtomicU64,
     lost: Mutex<(u64, Option<String>)>,
-    /// Watchers who do what was last asked of them.
+    /// The number of watchers that have applied the latest switch between watching and not watching.
     obedient: watch::Sender<u32>,
 }
 
-/// Opens all sessions and measures by turns.
+/// Opens all sessions, and measures alternately with and without watching.
 pub async fn run(config: Config) -> Result<Report, Error> {
     let (obedient, mut obeying) = watch::channel(0);
     let scene = Arc::new(Scene { config, told: AtomicU64::new(0), lost: Mutex::default(), obedient });
@@ -110,7 +110,7 @@ pub async fn run(config: Config) -> Result<Report, Error> {
         for (percent, is_on) in percents.iter_mut().zip([true, false]) {
             scene.obedient.send_replace(0);
             watches.send_replace(is_on);
-            // An error means that the channel is gone, which the scene holds.
+            // This cannot fail, because `shared` holds the channel's sender.
             drop(obeying.wait_for(|obedient| *obedient == config.watchers).await);
             if is_on {
                 sleep(KNOWN_AFTER).await;
@@ -170,12 +170,12 @@ impl Scene {
     }
 }
 
-/// A count is worth reporting whatever became of who counted.
+/// Ignores poisoning, because the count is worth reporting even after a panic.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// One user, who comes at the same moment of each minute.
+/// Runs one user, who connects at the same offset in each period.
 async fn come_and_go(scene: Arc<Scene>, index: u32, start: Instant) {
     let user = scene.user(index);
     let mut comes_at = start + PERIOD * index / scene.config.users;
@@ -188,7 +188,7 @@ async fn come_and_go(scene: Arc<Scene>, index: u32, start: Instant) {
                     scene.lose(&why);
                 }
                 known = Some(opened);
-                // Whether the goodbye arrives changes nothing.
+                // A failed close does not matter.
                 drop(session.close().await);
             }
             Err(why) => scene.lose(&why),
@@ -197,7 +197,7 @@ async fn come_and_go(scene: Arc<Scene>, index: u32, start: Instant) {
     }
 }
 
-/// One watcher, who watches the next few users while `is_watching`.
+/// Runs one watcher, which watches the next few users while `is_watching`.
 async fn look_on(
     scene: Arc<Scene>,
     index: u32,

@@ -1,4 +1,4 @@
-//! How many devices come back per second: connect, hello, replay, live.
+//! Measures how many devices can resume per second: connect, `hello`, replay, `live`.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::measure::{Histogram, ProcessSample, Quantiles, own_cpu_ms};
 use crate::net::session::{self, Opening};
 use crate::net::{Buffers, Session, Target};
 
-/// Users prepared at a time.
+/// The number of users that are prepared concurrently.
 const PREPARING_MAX: usize = 32;
 
-/// A body like that of a chat.
+/// The same body length as in a chat run.
 const BODY_LEN: usize = 150;
 const _: () = assert!(BODY_LEN >= BODY_LEN_MIN, "bodies say their number");
 
@@ -26,13 +26,13 @@ const _: () = assert!(BODY_LEN >= BODY_LEN_MIN, "bodies say their number");
 pub struct Config {
     pub target: Target,
     pub run: String,
-    /// Devices that come and go.
+    /// The number of devices that resume.
     pub users: u32,
     /// Events that each resume replays.
     pub events: u32,
-    /// Openings at a time.
+    /// The number of concurrent resumes.
     pub at_a_time: u32,
-    /// All together; as fast as it goes when `None`.
+    /// Resumes per second over all devices. `None` is as fast as possible.
     pub rate_per_s: Option<f64>,
     pub seconds: f64,
     pub answer_limit_ms: u64,
@@ -63,7 +63,7 @@ pub struct Report {
     pub violations: Violations,
 }
 
-/// A user with a cursor that lies some events back.
+/// A disconnected device whose cursor is some events behind.
 #[derive(Debug)]
 struct Sleeper {
     user: String,
@@ -129,7 +129,7 @@ impl Tally {
     }
 }
 
-/// Fills a mailbox: somebody sends, the device takes everything and goes.
+/// Fills a mailbox: another user sends, and the device receives everything and disconnects.
 async fn prepare(config: &Config, cast: &Cast, index: u32) -> Result<Sleeper, Error> {
     let user = cast.user(index, Side::B);
     fill_and_leave(config, cast, index, &user).await.map_err(|source| Error { user, source })
@@ -148,7 +148,7 @@ async fn fill_and_leave(config: &Config, cast: &Cast, index: u32, user: &str) ->
         let to = SendTo::User(user_id.clone());
         sender.ask(Command::Send { to, mid, body: Body::from_checked(body.into()), after: None, re: None }).await?;
     }
-    // The conversation itself and the messages.
+    // One event for the conversation, and one for each message.
     let head = opened.useq + u64::from(config.events) + 1;
     device.wait_for(head).await?;
     device.close().await?;
@@ -173,16 +173,17 @@ fn opening(config: &Config, index: u32, token: String, resume: Option<Resume>) -
     }
 }
 
-/// One lane has every `step`-th user, so that no device is opened twice at a time.
+/// Each lane handles every `step`-th user, so that no device is opened twice at the same time.
 async fn resume_in_turn(config: &Config, sleepers: &[Sleeper], lane: u32, step: u32, clock: Clock) -> Tally {
     let end = (config.seconds * SECOND as f64) as u64;
-    // Turns that are overdue at the end are still taken, or a stall then would not show in the times.
+    // Turns that are overdue at the end are still taken, because a stall at the end would otherwise not show in the
+    // times.
     let end_of_overdue = end + config.answer_limit_ms * MILLI;
     let interval = config.rate_per_s.map(|rate| (SECOND as f64 * f64::from(step) / rate) as u64);
     let mut tally = Tally::default();
     for (turn, index) in (lane..config.users).step_by(step as usize).cycle().enumerate() {
         let now = clock.now();
-        // With a rate, time counts from when the device was to come back.
+        // With a rate, latency counts from the scheduled time.
         let due =
             interval.map_or(now, |interval| interval * turn as u64 + interval * u64::from(lane) / u64::from(step));
         if due >= end || now >= end_of_overdue {
@@ -202,7 +203,7 @@ async fn resume_in_turn(config: &Config, sleepers: &[Sleeper], lane: u32, step: 
                     let detail = format_args!("{} events up to {}, not {}", opened.events, opened.useq, sleeper.head);
                     tally.violations.push(Kind::HeadTooLow, &sleeper.user, detail);
                 }
-                // Whether the goodbye arrives changes nothing.
+                // A failed close does not matter.
                 drop(session.close().await);
             }
             Err(session::Error::Gap { last, useq }) => {

@@ -38,7 +38,7 @@ pub struct Config {
 pub struct Report {
     /// Messages that were both acknowledged and delivered in the measured time.
     pub done_per_s: f64,
-    /// From the start to the end.
+    /// All messages from the start to the end.
     pub messages: u64,
     pub generator_cpu_us_per_message: f64,
     pub violations: Violations,
@@ -60,7 +60,7 @@ struct Shared {
     progress: Vec<Progress>,
 }
 
-/// Of one pair.
+/// The progress of one pair.
 #[derive(Default)]
 struct Progress {
     acked: AtomicU32,

@@ -52,7 +52,7 @@ impl Client {
         Ok(())
     }
 
-    /// Sends what waits, reads one frame, and passes on the messages that it completes.
+    /// Flushes the pending output, reads one frame, and passes on the messages that it completes.
     pub(super) async fn exchange(&mut self, mut on_message: impl FnMut(Message<'_>)) -> anyhow::Result<()> {
         self.flush().await?;
         match self.socket.next().await.transpose().context("failed to read from NATS")? {

@@ -28,7 +28,7 @@ pub struct Config {
     /// The WebSocket addresses of all servers.
     pub servers: Vec<SocketAddr>,
     pub run: String,
-    /// Besides the sender.
+    /// The number of members besides the sender.
     pub members: u32,
     pub rate_per_s: f64,
     pub seconds: f64,

@@ -13,11 +13,11 @@ mod stream;
 
 use std::time::Duration;
 
-/// For a connection, an answer, and the last deliveries.
+/// The time limit for a connection, a response, and the last deliveries.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Between two checks of a condition.
+/// The interval between two checks of a condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Connections that are opened at a time.
+/// The most concurrent handshakes.
 const OPENINGS_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! How long to wait before the next attempt: doubling with full jitter, as the protocol asks of clients.
+//! The delay before the next attempt: exponential backoff with full jitter, as the protocol requires of clients.
 
 use std::time::Duration;
 
@@ -15,17 +15,17 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// `max_ms`: the protocol's cap is 30 s; a run that lasts a minute wants less.
+    /// The protocol's cap is 30 s, but a run that lasts a minute needs a lower `max_ms`.
     pub fn new(max_ms: u64) -> Self {
         Self { bound_ms: FIRST_MS.min(max_ms), max_ms }
     }
 
-    /// A session became live.
+    /// Resets the bound after a session became live.
     pub fn reset(&mut self) {
         self.bound_ms = FIRST_MS.min(self.max_ms);
     }
 
-    /// An attempt failed: wait this long.
+    /// Returns the delay after a failed attempt.
     pub fn next(&mut self, dice: &mut Dice) -> Duration {
         let wait = dice.below(self.bound_ms + 1);
         self.bound_ms = (self.bound_ms * 2).min(self.max_ms);

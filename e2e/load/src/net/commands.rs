@@ -1,4 +1,4 @@
-//! What a client without a WebSocket says: its `hello` once, then commands by POST, all that have gathered at a time.
+//! The sending side of a client without a WebSocket. It keeps the `hello`, and posts the queued commands in batches.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ pub(super) struct Commands {
     http: Http,
     hello: Option<Hello>,
     waiting: Vec<Box<str>>,
-    /// The next ones go when these are answered, so that they keep their order.
+    /// A batch is in flight. The next one waits for its response, so that commands keep their order.
     is_asked: bool,
 }
 
@@ -39,7 +39,7 @@ impl Commands {
         self.hello.as_ref()
     }
 
-    /// Sends what waits, and reads the answer.
+    /// Sends the queued commands, and reads the response.
     pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Answer>> {
         if !self.is_asked {
             let Some(hello) = self.hello.as_ref().filter(|_| !self.waiting.is_empty()) else { return Poll::Pending };

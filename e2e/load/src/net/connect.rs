@@ -16,7 +16,7 @@ use super::polls::Polls;
 use super::stream::EventStream;
 use super::target::Url;
 
-/// Connections from one source address: far below the 28,000 ports that one has, so that closed ones may linger.
+/// Far below the 28,000 ports of one source address, so that closed connections may linger.
 const CONNECTIONS_PER_SOURCE: u32 = 8_000;
 
 /// The first of the source addresses 127.16.0.0/12, which nothing else on a machine uses.
@@ -29,13 +29,13 @@ pub(crate) const CHAT_READ_BUFFER_LEN: usize = 8 * 1024;
 /// How much memory a connection may take for its buffers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Buffers {
-    /// Many events in one read.
+    /// Large enough for many events in one read.
     Chat,
-    /// 10,000 of them that say little.
+    /// Small enough for 10,000 mostly idle connections.
     Idle,
 }
 
-/// The connection did not come about.
+/// The connection could not be established.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to connect to {url}")]
@@ -48,7 +48,8 @@ pub enum Error {
     TimedOut { url: Url, limit: Duration },
 }
 
-/// Connects and shakes hands within `limit`. Without a WebSocket there is no handshake: the first request connects.
+/// Connects and completes the handshake within `limit`. The HTTP transports have no handshake, and connect with their
+/// first request.
 pub async fn connect(url: &Url, transport: Transport, buffers: Buffers, limit: Duration) -> Result<Connection, Error> {
     match transport {
         Transport::WebSocket => {}
@@ -72,7 +73,7 @@ async fn open(url: &Url, buffers: Buffers) -> Result<Connection, Error> {
     };
     let config = WebSocketConfig::default()
         .read_buffer_size(read)
-        // Frames are coalesced by the callers, so each goes out at once.
+        // Callers coalesce frames, so each is written immediately.
         .write_buffer_size(0)
         .max_message_size(Some(SERVER_FRAME_LEN_MAX))
         .max_frame_size(Some(SERVER_FRAME_LEN_MAX));
@@ -87,7 +88,7 @@ async fn open(url: &Url, buffers: Buffers) -> Result<Connection, Error> {
 }
 
 pub(crate) async fn tcp(address: SocketAddr) -> std::io::Result<TcpStream> {
-    // Another machine may lose its power: then this is to feel what our own client would.
+    // A remote machine may lose power, and this connection must then behave as the client library's would.
     if !address.ip().is_loopback() {
         return cell_client::dial(address).await;
     }
@@ -100,7 +101,8 @@ pub(crate) async fn tcp(address: SocketAddr) -> std::io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// The first connections leave the choice to the kernel; later ones to loopback take an address for every few thousand.
+/// The source address for a connection to loopback. The first connections leave the choice to the kernel, and later
+/// ones use a new address for every few thousand.
 fn source_for(server: IpAddr) -> Option<SocketAddr> {
     static CONNECTIONS: AtomicU32 = AtomicU32::new(0);
     if server.is_ipv6() {
@@ -110,7 +112,7 @@ fn source_for(server: IpAddr) -> Option<SocketAddr> {
     if block == 0 {
         return None;
     }
-    // Processes start at different places, so that they rarely share an address.
+    // Processes start at different offsets, so that they rarely share an address.
     let address = SOURCE_BASE + (std::process::id().wrapping_mul(977) + block) % SOURCES;
     Some(SocketAddr::new(IpAddr::V4(Ipv4Addr::from(address)), 0))
 }

@@ -1,4 +1,4 @@
-//! Lines of frames out, lines of frames in, whatever carries them.
+//! Sends and receives frames as lines, over any transport.
 
 use std::io;
 use std::str::FromStr;
@@ -13,14 +13,14 @@ use tokio_tungstenite::tungstenite::{self, Message, Utf8Bytes};
 use super::polls::Polls;
 use super::stream::EventStream;
 
-/// What carries a session's frames.
+/// The transport of a session's frames.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transport {
     #[default]
     WebSocket,
     /// Server-sent events, and commands by POST.
     Stream,
-    /// One HTTP request after the other.
+    /// Long polling: one HTTP request after the other.
     Poll,
 }
 
@@ -37,7 +37,7 @@ impl FromStr for Transport {
     }
 }
 
-/// The connection broke, or the server said what is none of its transport.
+/// The connection broke, or the server violated the transport's protocol.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the WebSocket failed")]
@@ -46,12 +46,12 @@ pub enum Error {
     Http(#[from] io::Error),
 }
 
-/// What a server said.
+/// What was received from a server.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Heard {
-    /// One frame a line.
+    /// One frame per line.
     Lines(Utf8Bytes),
-    /// It is over, with this code.
+    /// The connection was closed with this code.
     Closed(u16),
 }
 
@@ -64,7 +64,7 @@ pub enum Connection {
 }
 
 impl Connection {
-    /// Takes lines to be sent, once [`Self::poll_flush`] is ready.
+    /// Queues lines for sending. Call it only once [`Self::poll_flush`] is ready.
     pub fn start_send(&mut self, lines: String) -> Result<(), Error> {
         match self {
             Self::WebSocket(socket) => Ok(socket.start_send_unpin(Message::text(lines)).map_err(Box::new)?),
@@ -73,7 +73,8 @@ impl Connection {
         }
     }
 
-    /// Whether more may be sent. HTTP requests go out by [`Self::poll_next`], with all that was said until then.
+    /// Ready when more may be sent. HTTP requests are sent by [`Self::poll_next`], with all lines that are queued by
+    /// then.
     pub fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Error>> {
         match self {
             Self::WebSocket(socket) => Ok(ready!(socket.poll_flush_unpin(cx)).map_err(Box::new)?).into(),
@@ -99,7 +100,7 @@ impl Connection {
         }
     }
 
-    /// Says goodbye, where there is a word for it.
+    /// Sends a close frame, if the transport has one.
     pub async fn close(&mut self) -> Result<(), Error> {
         match self {
             Self::WebSocket(socket) => Ok((**socket).close(None).await.map_err(Box::new)?),

@@ -1,4 +1,5 @@
-//! A kept HTTP/1.1 connection with one request at a time: as much of HTTP as the protocol's answers need.
+//! A persistent HTTP/1.1 connection with one request at a time. It implements only as much of HTTP as the protocol's
+//! responses need.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -14,7 +15,7 @@ use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::connect;
 
-/// Bytes of one read.
+/// The size of one read.
 const READ_LEN: usize = 16 << 10;
 
 type Connecting = Pin<Box<dyn Future<Output = io::Result<TcpStream>> + Send>>;
@@ -23,7 +24,7 @@ pub(crate) struct Http {
     address: SocketAddr,
     way: Way,
     out: Vec<u8>,
-    /// What came and is not taken yet.
+    /// Bytes that were received and not consumed yet.
     pub(super) received: Vec<u8>,
 }
 
@@ -32,17 +33,17 @@ enum Way {
     Open(TcpStream),
 }
 
-/// An answer's first lines.
+/// The status line and headers of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Head {
     pub(super) status: u16,
-    /// With the empty line.
+    /// The head's length, including the empty line.
     pub(super) len: usize,
-    /// `None`: until the connection ends.
+    /// `None` if the body lasts until the connection closes.
     pub(super) body_len: Option<usize>,
 }
 
-/// A whole answer.
+/// A complete response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -59,7 +60,7 @@ impl Http {
         self.address
     }
 
-    /// Sends a request: over another connection if the server ended this one meanwhile, as it may between two requests.
+    /// Queues a request. It reconnects first if the server has closed the connection, as it may between two requests.
     pub(crate) fn ask(&mut self, request: Vec<u8>) {
         if let Way::Open(stream) = &self.way
             && !matches!(stream.try_read(&mut [0]), Err(error) if error.kind() == ErrorKind::WouldBlock)
@@ -69,7 +70,7 @@ impl Http {
         self.out = request;
     }
 
-    /// Until the answer is there.
+    /// Polls until the response is complete.
     pub(crate) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Answer>> {
         loop {
             if let Some(head) = read_head(&self.received)? {
@@ -84,7 +85,7 @@ impl Http {
         }
     }
 
-    /// Writes what waits, then reads once.
+    /// Writes the pending output, and then reads once.
     pub(super) fn poll_more(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if let Way::Connecting(connecting) = &mut self.way {
             self.way = Way::Open(ready!(connecting.as_mut().poll(cx))?);
@@ -111,7 +112,7 @@ impl fmt::Debug for Http {
     }
 }
 
-/// `None` while it is not all there.
+/// Returns `None` while the head is incomplete.
 pub(super) fn read_head(received: &[u8]) -> io::Result<Option<Head>> {
     let Some(len) = received.windows(4).position(|bytes| bytes == b"\r\n\r\n").map(|at| at + 4) else {
         return Ok(None);
@@ -127,14 +128,14 @@ pub(super) fn read_head(received: &[u8]) -> io::Result<Option<Head>> {
         }
         is_in_pieces |= name.eq_ignore_ascii_case("transfer-encoding");
     }
-    // Only a stream comes in pieces, and it has no length.
+    // Only a stream is chunked, and it has no length.
     if is_in_pieces && body_len.is_some() {
         return Err(wrong("a body in pieces"));
     }
     Ok(Some(Head { status, len, body_len }))
 }
 
-/// The frames of an answer, one a line; of a refusal its `err` frame and the code that closes.
+/// The frames of a response, one per line. For a refusal, its `err` frame and its close code.
 pub(super) fn read_frames(answer: &Answer) -> io::Result<(Utf8Bytes, Option<u16>)> {
     #[derive(Deserialize)]
     struct Frames<'a> {
@@ -152,7 +153,7 @@ pub(super) fn read_frames(answer: &Answer) -> io::Result<(Utf8Bytes, Option<u16>
     }
     let Refusal { close } = serde_json::from_slice(&answer.body)?;
     let frame = String::from_utf8(answer.body.clone()).map_err(|_| wrong("a refusal that is no text"))?;
-    // Without a code of its own it is as good as a connection that broke.
+    // A refusal without a close code is treated like a broken connection.
     Ok((frame.into(), Some(close.unwrap_or(1006))))
 }
 

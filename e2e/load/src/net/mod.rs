@@ -1,4 +1,4 @@
-//! The way to the servers: addresses, tokens, connections of each transport, simple sessions.
+//! The client side of the network: addresses, tokens, connections for each transport, and simple sessions.
 
 pub mod backoff;
 mod commands;

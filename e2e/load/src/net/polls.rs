@@ -1,4 +1,5 @@
-//! A session by polls: each waits at the server until there is something new, and says what the client has. Commands go by POST.
+//! A session over long polling. Each poll carries the client's cursor, and waits at the server for new events. Commands
+//! are sent by POST.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,11 +21,11 @@ pub struct Polls {
     news: Http,
     is_asked: bool,
     commands: Commands,
-    /// Up to here the client has everything: the next poll says so.
+    /// The position up to which the client has all events. The next poll sends it.
     cursor: Option<Resume>,
-    /// Events came, and the client has not acked them.
+    /// Events have arrived that the client has not acked.
     owes_ack: bool,
-    /// The first `live` was there: later ones only say that there is nothing else.
+    /// The first `live` has arrived. Later ones only mean that there is nothing new.
     is_live: bool,
     closed: Option<u16>,
 }
@@ -92,7 +93,7 @@ impl Polls {
         Some(post(POLL_PATH, self.news.address(), "", &body))
     }
 
-    /// What is in an answer, if anything.
+    /// The frames of a response, or `None` if it has nothing to pass on.
     fn answered(&mut self, answer: &Answer) -> io::Result<Option<Heard>> {
         let (lines, closed) = read_frames(answer)?;
         self.closed = closed;
@@ -121,7 +122,7 @@ impl Polls {
 }
 
 fn parse_ack(line: &str) -> Option<Useq> {
-    // Sends are many, and long.
+    // Checks the prefix first, because sends are frequent and long.
     if !line.starts_with("{\"t\":\"ack\"") {
         return None;
     }

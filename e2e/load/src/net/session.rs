@@ -1,4 +1,4 @@
-//! A simple session: one command at a time, each answered before the next. For all that is not the chat itself.
+//! A simple session with one command in flight at a time. Every mode except the chat workload uses it.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether another attempt may succeed: the server is gone or busy, rather than of another opinion.
+    /// Whether a retry may succeed, because the server is down or busy rather than rejecting the request.
     pub fn is_temporary(&self) -> bool {
         match self {
             Self::Connect(_) | Self::Socket(_) | Self::TimedOut(_) => true,
@@ -48,7 +48,7 @@ impl Error {
     }
 }
 
-/// What the opening said.
+/// The result of the handshake.
 #[derive(Debug, Clone)]
 pub struct Opened {
     pub ep: String,
@@ -58,9 +58,9 @@ pub struct Opened {
     pub snapshot: Option<Snapshot>,
     pub heartbeat: Duration,
     pub limits: Limits,
-    /// Events before `live`.
+    /// The number of events before `live`.
     pub events: u64,
-    /// The last event's number, or where the cursor stood.
+    /// The last event's `useq`, or the cursor's if there was none.
     pub useq: u64,
 }
 
@@ -71,11 +71,11 @@ pub struct Session {
     limit: Duration,
     next_id: u32,
     useq: u64,
-    /// What came, if somebody wants to see it.
+    /// The received events, if the caller wants them.
     kept: Option<Vec<Event>>,
 }
 
-/// How a session opens.
+/// The options for opening a session.
 #[derive(Debug)]
 pub struct Opening<'a> {
     pub url: &'a Url,
@@ -83,17 +83,17 @@ pub struct Opening<'a> {
     pub token: String,
     pub resume: Option<Resume>,
     pub buffers: Buffers,
-    /// For connecting, and for each answer.
+    /// The time limit for connecting, and for each response.
     pub limit: Duration,
 }
 
 impl Session {
-    /// Connects, says hello and reads up to `live`.
+    /// Connects, sends `hello` and reads up to `live`.
     pub async fn open(opening: Opening<'_>) -> Result<(Self, Opened), Error> {
         Self::begin(opening, None).await
     }
 
-    /// The same, and keeps every event for [`Self::take_kept`].
+    /// Like [`Self::open`], and records every event for [`Self::take_recorded`].
     pub async fn open_keeping(opening: Opening<'_>) -> Result<(Self, Opened), Error> {
         Self::begin(opening, Some(Vec::new())).await
     }
@@ -156,7 +156,7 @@ impl Session {
         Ok(opened)
     }
 
-    /// Events follow each other without gaps and repeats.
+    /// Checks that events follow each other without gaps or repeats.
     fn event(&mut self, event: &Event) -> Result<(), Error> {
         let (last, useq) = (self.useq, event.useq.get());
         self.useq = useq;
@@ -169,17 +169,17 @@ impl Session {
         Ok(())
     }
 
-    /// What came since this was asked last.
+    /// The events that were recorded since the last call.
     pub fn take_kept(&mut self) -> Vec<Event> {
         self.kept.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// The number of the last event.
+    /// The `useq` of the last event.
     pub fn useq(&self) -> u64 {
         self.useq
     }
 
-    /// Asks, acks what comes meanwhile, and waits for the answer.
+    /// Sends a command together with an ack of the events so far, and waits for its response.
     pub async fn ask(&mut self, command: Command) -> Result<Answer, Error> {
         self.next_id += 1;
         let id = self.next_id;
@@ -207,7 +207,7 @@ impl Session {
         }
     }
 
-    /// Reads until an event with at least this number came, and acks it.
+    /// Reads until an event with at least this `useq` has arrived, and acks it.
     pub async fn wait_for(&mut self, useq: u64) -> Result<(), Error> {
         let limit = self.limit;
         let wait = async {
@@ -225,7 +225,7 @@ impl Session {
         self.acknowledge().await
     }
 
-    /// The next events that come. They are not acknowledged yet.
+    /// Waits for the next events, and does not acknowledge them.
     pub async fn events(&mut self) -> Result<Vec<Event>, Error> {
         let mut events = Vec::new();
         while events.is_empty() {
@@ -245,12 +245,12 @@ impl Session {
         self.write(&ClientFrame { ack: Some(Useq::new(self.useq)), message: ClientMessage::Ack }).await
     }
 
-    /// Answers heartbeats until the server ends the session; `{}` goes out every `every`.
+    /// Keeps the session alive until the server closes it, by sending `{}` at the interval `every`.
     pub async fn hold(&mut self, every: Duration) -> Error {
         self.hold_told(every, |_| {}).await
     }
 
-    /// The same, and calls `told` with the number of users whenever their presence is said.
+    /// Like [`Self::hold`], and calls `on_presence` with the number of users in each presence frame.
     pub async fn hold_told(&mut self, every: Duration, mut told: impl FnMut(usize)) -> Error {
         let mut beat = tokio::time::interval(every);
         beat.tick().await;
@@ -273,7 +273,7 @@ impl Session {
         }
     }
 
-    /// Says goodbye; what the server answers no longer matters.
+    /// Closes the connection, without waiting for the server's reply.
     pub async fn close(mut self) -> Result<(), Error> {
         Ok(self.connection.close().await?)
     }

@@ -1,4 +1,5 @@
-//! A session over server-sent events: what the server says comes in one answer without an end, commands go by POST.
+//! A session over server-sent events. The server's frames arrive in one endless response, and commands are sent by
+//! POST.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,11 +14,11 @@ use super::commands::Commands;
 use super::connection::Heard;
 use super::http::{Answer, Http, read_frames, read_head, wrong};
 
-/// A stream, and the connection beside it.
+/// An event stream, and the connection for its commands.
 #[derive(Debug)]
 pub struct EventStream {
     events: Http,
-    /// What has come of them, out of its chunks.
+    /// The received event text, after removing the chunk framing.
     text: Vec<u8>,
     stage: Stage,
     commands: Commands,
@@ -57,7 +58,7 @@ impl EventStream {
         }
         while let Poll::Ready(answer) = self.commands.poll_answer(cx) {
             let heard = self.answered(&answer?)?;
-            // Acks are not answered.
+            // The response to an ack has no frames.
             if heard != Heard::Lines(Utf8Bytes::default()) {
                 return Ok(heard).into();
             }
@@ -108,7 +109,7 @@ impl EventStream {
     }
 }
 
-/// Moves the contents of all chunks that are complete.
+/// Moves the contents of all complete chunks from `received` to `text`.
 fn take_chunks(received: &mut Vec<u8>, text: &mut Vec<u8>) -> io::Result<()> {
     let mut rest = received.as_slice();
     while let httparse::Status::Complete((start, len)) =
@@ -123,7 +124,7 @@ fn take_chunks(received: &mut Vec<u8>, text: &mut Vec<u8>) -> io::Result<()> {
     Ok(())
 }
 
-/// The frames of all events that are complete, one a line, and the code of the last one if it closes.
+/// Takes the frames of all complete events, one per line, and the close code if the last event is a close.
 fn take_events(received: &mut Vec<u8>) -> io::Result<(String, Option<u16>)> {
     #[derive(Deserialize)]
     struct Close {

@@ -1,4 +1,4 @@
-//! Which servers, and the key that makes tokens for them.
+//! The servers under test, and the key that signs tokens for them.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use crate::clock::unix_ms;
 /// Tokens outlive any run.
 const TOKEN_TTL_S: u64 = 24 * 3600;
 
-/// The address or the key is of no use.
+/// The address or the key is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(

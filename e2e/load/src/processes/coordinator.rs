@@ -1,4 +1,4 @@
-//! Starts workers, lets them begin together, adds up what they say.
+//! Starts workers, lets them begin together, and merges their reports.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use super::message::{FromWorker, Outcome, Task, ToWorker};
 use crate::chat::Progress;
 
-/// Lines of workers that wait for the coordinator: a few seconds of progress.
+/// The most worker lines that are queued for the coordinator: a few seconds of progress.
 const LINES_MAX: usize = 256;
 
-/// The work could not be shared out, or a worker failed.
+/// The work could not be distributed, or a worker failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to start a worker")]
@@ -29,7 +29,7 @@ pub enum Error {
     Protocol { worker: usize, line: String },
 }
 
-/// Workers that are ready.
+/// A set of workers that are ready.
 #[derive(Debug)]
 pub struct Team {
     workers: Vec<Worker>,
@@ -42,11 +42,11 @@ struct Worker {
     stdin: ChildStdin,
     last: Progress,
     outcome: Option<Outcome>,
-    /// Ended when dropped.
+    /// The process is killed when this is dropped.
     _child: Child,
 }
 
-/// What a team tells while it works.
+/// An update from the workers.
 #[derive(Debug)]
 pub enum News {
     Progress(Progress),
@@ -59,14 +59,15 @@ impl Team {
         Self::start_with(&std::env::current_exe().map_err(Error::Spawn)?, tasks).await
     }
 
-    /// The same for a caller that is not the `load` binary itself, which `program` names.
+    /// Like [`Self::start`], for a caller that is not the `load` binary. `program` is the path of that binary.
     pub async fn start_with(program: &Path, tasks: Vec<Task>) -> Result<Self, Error> {
         let (sender, lines) = mpsc::channel(LINES_MAX);
         let mut readers = JoinSet::new();
         let mut workers = Vec::new();
         for (index, task) in tasks.into_iter().enumerate() {
             let mut command = Command::new(program);
-            // A process group of its own: Ctrl-C reaches the coordinator, which stops the workers in order.
+            // In its own process group, so that Ctrl-C reaches only the coordinator, which stops the workers
+            // gracefully.
             command.arg("worker").stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0).kill_on_drop(true);
             let mut child = command.spawn().map_err(Error::Spawn)?;
             let stdin = child.stdin.take().expect("stdin is piped");
@@ -102,13 +103,13 @@ impl Team {
         Ok(())
     }
 
-    /// The next news: about once a second, and at the end. Safe to cancel.
+    /// The next update: about once per second, and at the end. Cancel-safe.
     pub async fn news(&mut self) -> Result<News, Error> {
         loop {
             match self.next().await? {
                 (worker, FromWorker::Progress(progress)) => {
                     self.workers[worker].last = progress;
-                    // The first one's clock is everybody's.
+                    // The first worker's reports set the pace for all.
                     if worker == 0 {
                         let mut sum = Progress::default();
                         self.workers.iter().for_each(|worker| sum.add(&worker.last));

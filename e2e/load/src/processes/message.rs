@@ -1,4 +1,4 @@
-//! What coordinator and workers say to each other: JSON lines over the workers' stdin and stdout.
+//! The protocol between the coordinator and its workers: JSON lines over the workers' stdin and stdout.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,9 +16,9 @@ pub enum Task {
 pub enum ToWorker {
     /// The first line.
     Task(Task),
-    /// All workers are ready: messages are sent from now on. Idle sessions end.
+    /// All workers are ready. A chat starts sending, and idle sessions are closed.
     Go,
-    /// Ends the sending before its time.
+    /// Stops the sending early.
     Stop,
 }
 
@@ -29,11 +29,11 @@ pub enum FromWorker {
     Progress(Progress),
     /// The last line.
     Done(Outcome),
-    /// The last line instead.
+    /// The last line after a failure.
     Failed(String),
 }
 
-/// What a worker found.
+/// A worker's result.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Outcome {
     Chat(Box<chat::Report>),

@@ -1,4 +1,4 @@
-//! Several generator processes as one: a process can hold 20,000 descriptors, and uses one core.
+//! Runs several generator processes as one, because a process can hold only 20,000 descriptors and uses one core.
 
 pub mod coordinator;
 pub mod message;

@@ -1,4 +1,4 @@
-//! A worker: one share of a run, told over stdin, reported over stdout.
+//! A worker process. It gets its share of a run over stdin, and reports over stdout.
 
 use std::io::Write as _;
 
@@ -8,7 +8,7 @@ use super::message::{FromWorker, Outcome, Task, ToWorker};
 use crate::chat;
 use crate::modes::idle;
 
-/// The worker can no longer talk with its coordinator.
+/// The worker cannot communicate with its coordinator.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to talk with the coordinator")]
@@ -17,7 +17,7 @@ pub enum Error {
     Protocol(String),
 }
 
-/// Does what the coordinator says, until it is done or the coordinator is gone.
+/// Runs the coordinator's task, until it is done or the coordinator exits.
 pub async fn work() -> Result<(), Error> {
     let mut input = BufReader::new(tokio::io::stdin()).lines();
     let ToWorker::Task(task) = next(&mut input).await? else { return Err(Error::Protocol("no task".into())) };
@@ -80,7 +80,7 @@ async fn work_idle(
     Ok(Ok(held.finish()))
 }
 
-/// An error and what caused it, in one line.
+/// Formats an error and its causes as one line.
 pub fn with_causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")

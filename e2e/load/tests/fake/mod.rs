@@ -1,4 +1,4 @@
-//! A minimal chat server in memory that speaks the protocol's one-to-one part, and lies on demand.
+//! A minimal in-memory chat server. It implements the one-to-one part of the protocol, with optional planted bugs.
 
 pub(crate) mod session;
 pub(crate) mod state;
@@ -14,42 +14,42 @@ use state::State;
 
 pub(crate) const KEY: &str = "a key of a test";
 
-/// What the server does wrong, once, at its `LIE_AT`th chance.
+/// A planted bug. Unless its variant states otherwise, it triggers once, at its `TRIGGER_AT`th opportunity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lie {
     /// Answers `ok` and stores nothing.
     DropsAnAckedMessage,
-    /// Shows one message twice, under a new `useq`.
+    /// Delivers one message twice, under a new `useq`.
     ShowsOneTwice,
     /// Stores a message under two numbers.
     StoresOneTwice,
-    /// Shows two messages in each other's place.
+    /// Delivers two messages in swapped order.
     SwapsTwoEvents,
     /// Stores two messages of a sender in the wrong order.
     SwapsTwoMessages,
-    /// Leaves out a number of the mailbox.
+    /// Skips a `useq`.
     SkipsAUseq,
     /// Replays from one event too late, at every resume.
     ResumesTooLate,
     /// Replays from one event too early, at every resume.
     ResumesTooEarly,
-    /// Says `live` before the last event, at every resume, and never sends it.
+    /// Sends `live` before the last event, at every resume, and never sends that event.
     LosesOneAtReconnect,
-    /// Stores another body than the sent one.
+    /// Stores a body that differs from the one sent.
     ChangesABody,
-    /// Answers with another number than the stored one.
+    /// Acks with a `cseq` that differs from the stored one.
     AcksAnotherCseq,
-    /// Leaves a message out of the history that it showed.
+    /// Omits a delivered message from the history.
     HidesOneFromHistory,
-    /// Takes one device's ack for another message's.
+    /// Reports a delivery beyond what a device has acked.
     ReportsDeliveryTooEarly,
     /// Forgets the newest message of a conversation and gives its number to the next.
     ForgetsTheNewest,
     /// Treats every cursor as unknown.
     RefusesToResume,
-    /// Breaks the connection of whoever has a cursor.
+    /// Breaks every connection that has a cursor.
     TakesNobodyBack,
-    /// Shows a message to one device of two only.
+    /// Delivers a message to only one of two devices.
     SkipsADevice,
 }
 
@@ -57,15 +57,15 @@ pub(crate) enum Lie {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Manners {
     pub(crate) lie: Option<Lie>,
-    /// Breaks the connection at every so many commands, after carrying them out, before answering.
+    /// Breaks the connection at every nth command, after executing it and before responding.
     pub(crate) breaks_every: Option<u64>,
-    /// Refuses every so many sends with 503.
+    /// Refuses every nth send with 503.
     pub(crate) refuses_every: Option<u64>,
-    /// Asks connections to leave after this many commands of each.
+    /// Sends `goaway` to each connection after this many of its commands.
     pub(crate) goaway_after: Option<u64>,
 }
 
-/// A running server; ends when dropped.
+/// A running server, which stops when it is dropped.
 #[derive(Debug)]
 pub(crate) struct FakeServer {
     pub(crate) addresses: Vec<SocketAddr>,
@@ -76,7 +76,7 @@ pub(crate) struct FakeServer {
 #[derive(Debug)]
 pub(crate) struct Shared {
     state: Mutex<State>,
-    /// Tells every session to end without a word.
+    /// Makes every session drop its connection without a close frame.
     cut: Notify,
 }
 

@@ -26,7 +26,7 @@ struct Session {
     shared: Arc<Shared>,
     user: UserId,
     device: String,
-    /// Index of the next event to show.
+    /// The index of the next event to deliver.
     next: usize,
     told: watch::Receiver<usize>,
     commands: u64,
@@ -41,7 +41,7 @@ pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) {
     }
 }
 
-/// Ends with `None` when the connection is to break.
+/// Returns `None` to break the connection.
 async fn talk(stream: TcpStream, shared: Arc<Shared>) -> Option<()> {
     stream.set_nodelay(true).ok()?;
     #[expect(clippy::result_large_err, reason = "the callback's type is the library's")]
@@ -131,7 +131,7 @@ impl Session {
         self.next = end.max(self.next);
     }
 
-    /// Shows what is new.
+    /// Delivers the new events.
     fn events(&mut self) {
         let shared = Arc::clone(&self.shared);
         let mut state = shared.state();

@@ -1,4 +1,4 @@
-//! Users, mailboxes and conversations of the fake server, and the lies that are told while storing.
+//! The users, mailboxes and conversations of the fake server, and the planted bugs that affect storage.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::{Lie, Manners};
 
-/// A lie is told at this chance: late enough that a normal run is under way.
+/// The opportunity at which a bug triggers. It is late enough for a normal run to be in progress.
 const LIE_AT: u64 = 40;
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub(crate) struct State {
 
 #[derive(Debug)]
 struct User {
-    /// Written events by `useq`; a lie may leave a number out or use one twice.
+    /// The serialized events by `useq`. A planted bug may skip a number or use one twice.
     events: Vec<(u64, Arc<str>)>,
     head: u64,
     told: watch::Sender<usize>,
@@ -54,7 +54,7 @@ impl State {
         Self { manners, users: HashMap::new(), conversations: HashMap::new(), commands: 0, sends: 0, chances: 0 }
     }
 
-    /// Whether to lie now.
+    /// Whether this bug triggers now.
     pub(crate) fn lies(&mut self, lie: Lie) -> bool {
         if self.manners.lie != Some(lie) {
             return false;
@@ -71,7 +71,7 @@ impl State {
         self.users.get(user).map_or(0, |user| user.head)
     }
 
-    /// The events from an index on, and the index to go on from.
+    /// The events from `index` on, and the index at which to continue.
     pub(crate) fn events_from(&self, user: &UserId, index: usize) -> (Vec<(u64, Arc<str>)>, usize) {
         let events = &self.users[user].events;
         (events[index.min(events.len())..].to_vec(), events.len())
@@ -140,7 +140,7 @@ impl State {
         let body = if self.lies(Lie::ChangesABody) { change(&body) } else { body };
         let message = message(id, cseq, from, mid, body);
         if self.lies(Lie::ForgetsTheNewest) {
-            // Shown and acked, and its number is given away again.
+            // The message is delivered and acked, and then its number is reused.
             self.deliver(id, message);
             self.conversations.get_mut(&id).unwrap().messages.pop();
             return sent(id, cseq, false);
@@ -189,7 +189,7 @@ impl State {
         }
     }
 
-    /// A device's ack: the others of its conversations get `dlvd`.
+    /// Handles a device's ack: the other member of its conversation gets `dlvd`.
     pub(crate) fn acked(&mut self, user: &UserId, useq: u64) {
         let early = self.lies(Lie::ReportsDeliveryTooEarly);
         let Some(mailbox) = self.users.get(user) else { return };
@@ -250,14 +250,14 @@ impl Conversation {
     }
 }
 
-/// Whom a send names.
+/// The recipient of a send.
 #[derive(Debug, Clone)]
 pub(crate) enum Recipient {
     User(UserId),
     Conversation(ConversationId),
 }
 
-/// An answer to a send.
+/// The response to a send.
 pub(crate) type Outcome = Result<Answer, ErrorFrame>;
 
 fn sent(conversation: ConversationId, cseq: Cseq, again: bool) -> Outcome {

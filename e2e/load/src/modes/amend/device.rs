@@ -1,4 +1,5 @@
-//! One device: asks until it has an answer, through whatever happens to the servers, and remembers what it is shown.
+//! One device. It retries each command through server failures until it has a response, and records the events that it
+//! receives.
 
 use std::time::Duration;
 
@@ -12,13 +13,13 @@ use crate::mix::Dice;
 use crate::net::session::{Error, Opening};
 use crate::net::{Backoff, Buffers, Session};
 
-/// Between attempts at most.
+/// The longest delay between attempts.
 const BACKOFF_MAX_MS: u64 = 1_000;
 
-/// Between looks at whether everything has arrived.
+/// The interval between checks of whether everything has arrived.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// The device gave up.
+/// Why the device stopped retrying.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
     #[error("refused for good: {} {}", .0.code.name(), .0.message)]
@@ -36,12 +37,12 @@ pub(super) struct Device<'a> {
     name: &'static str,
     url: usize,
     session: Option<Session>,
-    /// Where the mailbox was read up to.
+    /// The position up to which the mailbox was read.
     cursor: Option<Resume>,
     pub(super) shown: Shown,
-    /// Messages that came by events, for whoever answers them.
+    /// The messages that arrived as events, for the user who responds to them.
     pub(super) news: Vec<MessageView>,
-    /// Connections after the first.
+    /// The number of connections after the first.
     pub(super) reconnects: u64,
     backoff: Backoff,
     dice: Dice,
@@ -64,7 +65,7 @@ impl<'a> Device<'a> {
         }
     }
 
-    /// Repeats a command until it has an answer.
+    /// Retries a command until it has a response.
     pub(super) async fn ask(&mut self, command: Command) -> Result<Answer, Failure> {
         let limit = Duration::from_millis(self.config.tail_limit_ms);
         let give_up_at = Instant::now() + limit;
@@ -87,7 +88,7 @@ impl<'a> Device<'a> {
         }
     }
 
-    /// Takes what comes in this time.
+    /// Receives events for this long.
     pub(super) async fn listen(&mut self, time: Duration) -> Result<(), Failure> {
         let limit = Duration::from_millis(self.config.tail_limit_ms);
         let until = Instant::now() + time;
@@ -112,7 +113,7 @@ impl<'a> Device<'a> {
         Ok(())
     }
 
-    /// The whole conversation as its pages show it.
+    /// Reads the whole conversation from its history pages.
     pub(super) async fn read(&mut self, conversation: ConversationId) -> Result<Shown, Failure> {
         let mut pages = Shown::default();
         loop {
@@ -129,7 +130,7 @@ impl<'a> Device<'a> {
                 other => return Err(Failure::Broken(Error::OutOfPlace(format!("{other:?}")))),
             }
         }
-        // It is the only one that this user has.
+        // This is the user's only conversation.
         match self.ask(Command::Conversations { cursor: None, limit: Some(1) }).await? {
             Answer::Conversations { conversations, .. } => {
                 pages.own = conversations.first().map(|view| view.own).unwrap_or_default();
@@ -164,7 +165,7 @@ impl<'a> Device<'a> {
         Ok(self.session.as_mut().expect("it was just opened"))
     }
 
-    /// Remembers what the session was told.
+    /// Applies the events that the session has received.
     fn take(&mut self) {
         let (Some(session), Some(cursor)) = (&mut self.session, &mut self.cursor) else { return };
         for event in session.take_kept() {
@@ -176,7 +177,7 @@ impl<'a> Device<'a> {
         }
     }
 
-    /// Waits before the next attempt, on another connection if this one failed.
+    /// Backs off before the next attempt, and drops the connection if it has failed.
     async fn after(&mut self, error: Error, give_up_at: Instant, limit: Duration) -> Result<(), Failure> {
         if !error.is_temporary() {
             return Err(Failure::Broken(error));
@@ -191,7 +192,7 @@ impl<'a> Device<'a> {
         Ok(())
     }
 
-    /// Whether everything has arrived, which may take its time.
+    /// Waits until the device's state satisfies `is_complete`. Returns false on a timeout.
     pub(super) async fn settle(&mut self, is_there: impl Fn(&Shown) -> bool) -> Result<bool, Failure> {
         let until = Instant::now() + Duration::from_millis(self.config.tail_limit_ms);
         while !is_there(&self.shown) && Instant::now() < until {
@@ -200,7 +201,7 @@ impl<'a> Device<'a> {
         Ok(is_there(&self.shown))
     }
 
-    /// For reports.
+    /// The device's name for reports.
     pub(super) fn place(&self) -> String {
         format!("{}/{}", self.user, self.name)
     }

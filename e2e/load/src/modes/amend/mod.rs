@@ -1,5 +1,5 @@
-//! People who change what they wrote, react, answer, hide, let messages end, and block each other: what each device was shown by events has to be
-//! what the pages say, and both what was answered.
+//! Users edit, delete, reply, react, hide, let messages expire, and block each other. The state that each device builds
+//! from events must match the history pages, and both must match the acknowledged commands.
 
 mod device;
 mod pair;
@@ -19,27 +19,27 @@ use crate::net::Target;
 pub struct Config {
     pub target: Target,
     pub run: String,
-    /// Of two users with two devices each.
+    /// Each pair has two users with two devices each.
     pub pairs: u32,
-    /// First messages per second in all; without it as many as go.
+    /// New messages per second over all pairs. `None` is as fast as possible.
     pub rate_per_s: Option<f64>,
     pub seconds: f64,
     pub answer_limit_ms: u64,
-    /// For an answer through any number of attempts, and for everything to arrive at the end.
+    /// The time limit for a response over all retries, and for all events to arrive at the end.
     pub tail_limit_ms: u64,
     pub seed: u64,
 }
 
 counters! {
-    /// What was asked for and answered.
+    /// The commands that were acknowledged.
     Counts {
-        /// Answers among them.
+        /// Messages, including replies.
         sent,
         edited,
         deleted,
         reacted,
         hidden,
-        /// From the pages of both, at the end.
+        /// Messages that were read from both users' histories at the end.
         messages_read,
         reconnects,
     }
@@ -54,7 +54,7 @@ pub struct Report {
     pub violations: Violations,
 }
 
-/// Lets the pairs chat, and checks what they are shown.
+/// Runs all pairs, and checks what they receive.
 pub async fn run(config: Config) -> Report {
     let config = std::sync::Arc::new(config);
     let mut pairs = JoinSet::new();

@@ -1,5 +1,5 @@
-//! Two users: one writes and changes what was written, the other answers, reacts and hides. What each message comes to follows
-//! from its number.
+//! Two users. One writes, edits and deletes messages, and the other replies, reacts and hides. A message's `cseq`
+//! determines what happens to it.
 
 use std::time::Duration;
 
@@ -16,16 +16,16 @@ use crate::clock::{Nanos, unix_ms};
 use crate::measure::Histogram;
 use crate::net::session::Error;
 
-/// Every so many pairs, messages end by themselves.
+/// One in this many pairs uses disappearing messages.
 const TIMED_EVERY: u32 = 4;
 
-/// The shortest timer that there is.
+/// The shortest timer that the protocol allows.
 const TIMER_MS: u64 = 5_000;
 
-/// What two servers' clocks may differ by, and a sweep take.
+/// An allowance for clock skew between two servers, and for the expiry sweep.
 const TIMER_SLACK: Duration = Duration::from_secs(3);
 
-/// What came of a pair.
+/// The result of one pair.
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     pub(super) counts: Counts,
@@ -33,7 +33,7 @@ pub(super) struct Outcome {
     pub(super) violations: Violations,
 }
 
-/// What somebody did, once it was answered.
+/// An operation that was acknowledged.
 enum Deed {
     Sent { body: Body, re: Option<Cseq> },
     Edited { body: Body },
@@ -51,7 +51,7 @@ struct Actor<'a> {
     to_ack: Histogram,
 }
 
-/// Chats until the time is over, and looks at what all four devices and both histories show.
+/// Chats until the time is over, and then checks all four devices and both histories.
 pub(super) async fn run(config: &Config, index: u32) -> Outcome {
     let mut outcome = Outcome::default();
     if let Err(failure) = chat(config, index, &mut outcome).await {
@@ -81,12 +81,12 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
         deeds: Vec::new(),
         to_ack: Histogram::default(),
     });
-    // Everybody is there before the first word.
+    // All devices connect before the first message.
     for device in others.iter_mut().chain([&mut writer.device, &mut reader.device]) {
         device.ask(Command::Ping).await?;
     }
     if is_timed {
-        // There is no conversation to set a timer in before its first message.
+        // A timer can only be set once the first message has created the conversation.
         writer.send(&SendTo::User(users[1].clone()), "first", None).await?;
         let ttl = Ttl::try_from(TIMER_MS).ok();
         writer.ask(Command::SetTimer { conversation: Ok(conversation), ttl }).await?;
@@ -123,7 +123,7 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
     expected[1].own = own;
     for device in &mut devices {
         let expected = &expected[usize::from(device.user == names[1])];
-        // What has ended meanwhile is shown without a word.
+        // A message that has expired meanwhile has no body, so only the counts are compared.
         let is_there = |shown: &Shown| if is_timed { shown.len() == expected.len() } else { shown == expected };
         if !device.settle(is_there).await? {
             let why = device.shown.differs(expected).unwrap_or_default();
@@ -137,7 +137,7 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
         let pages = device.read(conversation).await?;
         outcome.counts.messages_read += pages.len() as u64;
         let wrong = match (pages.len(), pages.legible()) {
-            // The first one is from before the timer.
+            // The first message was sent before the timer was set.
             (all, legible) if is_timed => (all != expected.len() || legible != 1)
                 .then(|| format!("{legible} of {all} messages are legible after the end of all but one")),
             _ => pages.differs(expected),
@@ -150,7 +150,7 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
     Ok(())
 }
 
-/// What a user has to be shown after all that was answered.
+/// The state that a user must see after all acknowledged operations.
 fn expected(deeds: &[(&UserId, Vec<(Cseq, Deed)>)], to: &UserId) -> Shown {
     let mut shown = Shown::default();
     let all = || deeds.iter().flat_map(|(by, deeds)| deeds.iter().map(move |(cseq, deed)| (*by, *cseq, deed)));
@@ -198,7 +198,7 @@ impl Counts {
 }
 
 impl Actor<'_> {
-    /// Writes, and changes some of it.
+    /// Sends messages, and edits or deletes some of them.
     async fn write(&mut self, to: &UserId, until: Instant, config: &Config, is_timed: bool) -> Result<(), Failure> {
         let to = SendTo::User(to.clone());
         let pause = config.rate_per_s.map(|rate| Duration::from_secs_f64(f64::from(config.pairs) / rate));
@@ -227,7 +227,7 @@ impl Actor<'_> {
         Ok(())
     }
 
-    /// Does something with what the other one writes.
+    /// Replies to, reacts to or hides the other user's messages.
     async fn answer(&mut self, other: &UserId, until: Instant, is_timed: bool) -> Result<(), Failure> {
         while Instant::now() < until {
             let news = std::mem::take(&mut self.device.news);
@@ -249,7 +249,7 @@ impl Actor<'_> {
                         self.react(cseq, "😀", false).await?;
                         self.react(cseq, "❤️", true).await?;
                     }
-                    // Those are deleted.
+                    // The writer deletes these messages.
                     _ => {}
                 }
             }
@@ -257,7 +257,8 @@ impl Actor<'_> {
         Ok(())
     }
 
-    /// Has enough: mutes the conversation, puts it away, and blocks the other one. What the user's devices show then.
+    /// Mutes and archives the conversation, and blocks the other user. Returns the settings that this user's devices
+    /// must then show.
     async fn turn_away(&mut self, other: &UserId) -> Result<OwnView, Failure> {
         let own = OwnView { blocked: true, mute_until: Timestamp::from_millis(unix_ms() + 3_600_000), archived: true };
         let (conversation, archived) = (Ok(self.conversation), Some(own.archived));
@@ -301,7 +302,7 @@ impl Actor<'_> {
         Ok(answer)
     }
 
-    /// Every run has other ones.
+    /// A message ID that differs between runs.
     fn mid(&mut self) -> MessageId {
         self.next_mid += 1;
         MessageId::from_u128(u128::from(self.run) << 64 | u128::from(self.next_mid))

@@ -1,4 +1,4 @@
-//! What somebody is shown of a conversation, by events or by pages: both have to come to the same.
+//! One user's view of a conversation, built from events or from pages. Both must give the same result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +14,11 @@ pub(super) enum Message {
     Hidden,
 }
 
-/// A conversation.
+/// The state of a conversation as one user sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Shown {
     messages: BTreeMap<Cseq, Message>,
-    /// What the user has set there.
+    /// The user's settings for the conversation.
     pub(super) own: OwnView,
 }
 
@@ -35,7 +35,7 @@ impl From<MessageView> for Message {
 }
 
 impl Shown {
-    /// The whole conversation, or its next page.
+    /// Adds a page of messages.
     pub(super) fn page(&mut self, messages: Vec<MessageView>) {
         self.messages.extend(messages.into_iter().map(|view| (view.cseq, view.into())));
     }
@@ -44,7 +44,7 @@ impl Shown {
         self.messages.insert(cseq, message);
     }
 
-    /// Changes what a message says; one that says nothing stays as it is.
+    /// Changes a message's content. A deleted or hidden message stays as it is.
     pub(super) fn amend(
         &mut self,
         cseq: Cseq,
@@ -55,10 +55,10 @@ impl Shown {
         }
     }
 
-    /// What the next event tells.
+    /// Applies the next event.
     pub(super) fn event(&mut self, kind: EventKind) {
         match kind {
-            // `hide` may come before what it hides.
+            // A `hide` event may arrive before the message that it hides.
             EventKind::Message(view) if self.messages.get(&view.cseq) != Some(&Message::Hidden) => {
                 self.page(vec![view])
             }
@@ -94,12 +94,12 @@ impl Shown {
         self.messages.len()
     }
 
-    /// The messages that still say something.
+    /// The number of messages that still have a body.
     pub(super) fn legible(&self) -> usize {
         self.messages.values().filter(|message| matches!(message, Message::Says { .. })).count()
     }
 
-    /// The first message that is not as it should be, for people.
+    /// Describes the first difference from `expected`, if any.
     pub(super) fn differs(&self, expected: &Self) -> Option<String> {
         let numbers: BTreeSet<_> = self.messages.keys().chain(expected.messages.keys()).collect();
         let differs = |cseq: &&&Cseq| self.messages.get(cseq) != expected.messages.get(cseq);
