@@ -1,4 +1,4 @@
-//! What a planner may ask of this replica.
+//! A replica's admin API, which the planner calls.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ const NO_TOKEN_KEYS: &str = "clients cannot sign in: no identity provider keys a
 const CONTESTED: &str =
     "another cell owns some of this cell's ranges at a later epoch, as after a volume restore; see the replica's log";
 
-/// Answers planners.
+/// Serves the planner's requests.
 pub struct ReplicaAdmin {
     identity: CellIdentity,
     replica_name: ReplicaName,
@@ -53,7 +53,7 @@ pub struct ReplicaAdmin {
 }
 
 impl ReplicaAdmin {
-    /// For the replica of this name, which `assembly` runs.
+    /// Creates the admin API of the named replica, which `assembly` runs.
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
         let Assembly { replica, health, home, board, ranges, moves, token_keys, backups, restorer, standing, .. } =
             assembly.clone();
@@ -75,13 +75,13 @@ impl ReplicaAdmin {
         }
     }
 
-    /// Reports what is loaded from these files. A simulated replica has none.
+    /// Adds the keys loaded from these files to the status. A simulated replica has no key files.
     #[must_use]
     pub fn with_key_files(self, key_files: KeyFiles) -> Self {
         Self { key_files: Some(key_files), ..self }
     }
 
-    /// Reports these limits. Those of a simulated replica are unknown.
+    /// Adds capacity measurements to the status. A simulated replica has none.
     pub(crate) fn with_capacity(self, monitor: Arc<CapacityMonitor>) -> Self {
         Self { capacity: Some(monitor), ..self }
     }
@@ -120,7 +120,8 @@ impl Admin for ReplicaAdmin {
 
     async fn status(&self) -> Status {
         let status = self.replica.status().borrow().clone();
-        // In one read: a range that is installed in between would be in neither.
+        // Reads ranges and transfers together. Between two reads, a range that is being installed could be missing from
+        // both.
         let holdings = self.replica.holdings();
         let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
         let (ranges, transfers) = holdings.map(|holdings| (holdings.ranges, holdings.transfers)).unwrap_or_default();

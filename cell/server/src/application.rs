@@ -1,4 +1,4 @@
-//! What a replica knows of the application's backend: its rules, and the ways to reach it.
+//! The application's backend as a replica sees it: its permissions and its endpoints.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -33,7 +33,7 @@ pub struct Application {
 /// The settings and the store of attachments.
 #[derive(Clone)]
 pub struct Files {
-    /// Bytes of one file.
+    /// The maximum size of a file, in bytes.
     pub size_max: u64,
     pub store: Arc<dyn FileStore>,
     pub urls: FileUrls,
@@ -44,14 +44,14 @@ pub struct Files {
     pub custody: Arc<Custody>,
 }
 
-/// What decides when a replica deletes an attachment, and what it still has to back up.
+/// The state that decides when a replica may delete an attachment, and the uploads that it still has to back up.
 #[derive(Default)]
 pub struct Custody {
     cluster: Option<(ClusterId, watch::Receiver<Option<u128>>)>,
-    /// For how long a backup outside the cluster can bring an attachment back.
+    /// How long an external backup can restore an attachment.
     pub(crate) backup_reach: Option<Duration>,
     uncopied: Mutex<VecDeque<Uncopied>>,
-    /// Why the cluster may not delete, as of the leader's last check.
+    /// Why the cluster may not delete files, as of the leader's last check.
     pub(crate) foreign: Mutex<Option<String>>,
 }
 
@@ -63,11 +63,12 @@ pub(crate) struct Uncopied {
     pub(crate) since: Instant,
 }
 
-/// The backup also compares all files with its copies from time to time, which finds the uploads beyond this.
+/// The limit of the upload queue. The backup's periodic comparison of all files with their copies finds the uploads
+/// beyond it.
 const UNCOPIED_MAX: usize = 100_000;
 
 impl Files {
-    /// How a backup holds them.
+    /// How a backup stores the attachments.
     pub(crate) fn attachments(&self) -> Attachments {
         self.bucket.clone().map_or(Attachments::Copied, Attachments::Bucket)
     }
@@ -91,7 +92,7 @@ impl Custody {
         Some(ClusterFile { cluster: cluster.clone(), uid: (*uid.borrow())? })
     }
 
-    /// Oldest first.
+    /// The uploads that the backup lacks, oldest first.
     pub(crate) fn uncopied(&self) -> MutexGuard<'_, VecDeque<Uncopied>> {
         self.uncopied.lock().expect("no panic under this lock")
     }
@@ -108,7 +109,7 @@ pub struct Hook {
 #[derive(Clone)]
 pub struct Subscription {
     pub name: SubscriptionName,
-    /// Without one, the events are pulled.
+    /// Without an endpoint, the backend pulls the events.
     pub endpoint: Option<Arc<dyn Endpoint>>,
     /// `None` means all types.
     pub types: Option<Vec<EventType>>,

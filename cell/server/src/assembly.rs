@@ -1,4 +1,4 @@
-//! The parts of a replica's process put together over its machine: production's and a simulated one alike.
+//! Assembles the components of a replica's process on a real or simulated machine.
 
 mod clients;
 mod gateway;
@@ -37,39 +37,39 @@ use crate::transfer::{self, Transfers};
 use crate::uplink::{Arrivals, OwnCell, SessionServer, Uplink};
 use crate::{cut_off, grant, halt, stop, vital};
 
-/// The last entry stays in the log whatever its length. One with a message of copied rows is the longest.
+/// The last entry stays in the log regardless of its length. The longest entry is a batch of rows from a range move.
 const ENTRY_LEN_MAX: u64 = 5 << 20;
 
-/// What a process has of its machine; the runtime is [`cell_raft::runtime`].
+/// The machine's resources that a process uses. The runtime is [`cell_raft::runtime`].
 #[derive(Clone)]
 pub struct Machine {
     pub wire: Arc<dyn Wire>,
     pub volume: Arc<dyn Volume>,
     pub clock: Arc<dyn Clock>,
     pub entropy: Arc<dyn Entropy>,
-    /// The way to devices whose users are away, if there is one.
+    /// Sends push notifications to offline users, if configured.
     pub carrier: Option<Arc<dyn Carrier>>,
     pub stores: Stores,
     pub application: Application,
 }
 
-/// What clients may take.
+/// Resource limits for clients.
 #[derive(Debug, Clone, Default)]
 pub struct Limits {
     pub gateway: cell_gateway::Options,
     pub home: home::Limits,
 }
 
-/// What a process is told of the other cells.
+/// Settings that concern other cells.
 #[derive(Debug, Clone)]
 pub struct Neighbours {
-    /// Replicas to learn of all others from; none for the first cell.
+    /// The replicas through which this process discovers all others. Empty for the first cell.
     pub seeds: Vec<ReplicaName>,
-    /// Of ranges that move out of this cell.
+    /// The copy rate of ranges that move out of this cell.
     pub move_rate: MoveRate,
 }
 
-/// A replica's process that serves: what its ports and its end need of it.
+/// A running replica process, as its ports and its shutdown need it.
 #[derive(Clone)]
 pub struct Assembly {
     pub replica: Replica,
@@ -79,7 +79,7 @@ pub struct Assembly {
     pub meters: Arc<Meters>,
     pub board: Arc<Board>,
     pub ranges: Ranges,
-    /// How far ranges are that move out of this cell.
+    /// The progress of ranges that move out of this cell.
     pub moves: Arc<Progress>,
     pub backups: Arc<Backups>,
     pub restorer: Arc<Restorer>,
@@ -110,7 +110,7 @@ impl Assembly {
     ) -> Result<Self, cell_raft::Error> {
         let Machine { wire, volume, clock, entropy, carrier, stores, application } = machine;
         let (cell, slots) = (options.cell.clone(), options.peers.clone());
-        // About twice what the log has when checkpoints keep up.
+        // About twice the size of the log when checkpoints keep up.
         let log_bytes_max = 2 * (options.checkpoint_bytes + options.log_tail_bytes) + ENTRY_LEN_MAX;
         let room = Room { log_bytes_max };
         let mesh = Mesh::new(wire, belonging);
@@ -246,14 +246,14 @@ impl Assembly {
         })
     }
 
-    /// Ends within 10 s without anybody's noticing. The clients' port is closed already.
+    /// Shuts down within 10 s, transparently to users. The client port is closed already.
     pub async fn stop(&self) {
         self.backups.begin_stop().await;
         stop::gracefully(&*self.health, &self.gateway, Some(&self.replica), self.backups.flush()).await;
     }
 }
 
-/// A replica that finds committed entries missing from its cell's log has found a rollback.
+/// Committed entries that are missing from the cell's log prove a rollback.
 async fn halt_on_lost_commit(replica: Replica, standing: Arc<Standing>) {
     let mut lost = replica.lost_commit();
     if let Some(why) = lost.wait_for(Option::is_some).await.ok().and_then(|why| why.clone()) {
@@ -261,7 +261,7 @@ async fn halt_on_lost_commit(replica: Replica, standing: Arc<Standing>) {
     }
 }
 
-/// Hands every connection of a peer to whom it is for.
+/// Dispatches each incoming peer connection to the service for its purpose.
 async fn take_peers(
     mut accepted: mpsc::Receiver<Accepted>,
     caller: Caller,

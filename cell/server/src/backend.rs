@@ -50,7 +50,7 @@ impl Backend for Services {
 
 impl Host for Services {
     fn serve(&self, request: Request) -> BoxFuture<'_, Outcome> {
-        // The requests about events include those by which a leader brings its subscriptions into force.
+        // Event requests are exempt, because a leader uses some of them to activate its subscriptions.
         if self.home.awaits_settings() && !matches!(request, Request::Events(_)) {
             return Box::pin(async { Err(cell_api::Failure::elsewhere(crate::home::settings::AWAITED)) });
         }

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 const MIB: u64 = 1 << 20;
 
-/// For a process without a memory limit. It is also the default limit of a pod.
+/// The assumed limit of a process without a memory limit. It is also the default limit of a pod.
 const MEMORY_ASSUMED: u64 = 1_024 * MIB;
 
 /// A smaller limit cannot be met.
@@ -33,8 +33,9 @@ impl Budget {
         Self { memory_bytes, disk_bytes: disk_bytes.unwrap_or(u64::MAX) }
     }
 
-    /// What is applied but not yet written must fit into memory, and into the part of the disk that is still free when a cell
-    /// starts to refuse messages (a tenth). Two checkpoints can be outstanding, and each writes about six times its commands.
+    /// Changes that are applied but not yet written must fit into memory, and into the part of the disk that is still
+    /// free when a cell starts to refuse messages (a tenth). Two checkpoints can be outstanding, and each writes about
+    /// six times the size of its commands.
     pub(crate) fn limit_replica(self, options: &mut cell_raft::Options) {
         let checkpoint_bytes = (self.memory_bytes / 64).min(self.disk_bytes / 256);
         options.checkpoint_bytes = checkpoint_bytes.clamp(CHECKPOINT_BYTES_MIN, CHECKPOINT_BYTES_MAX);
@@ -46,17 +47,17 @@ impl Budget {
         options.log_cache_bytes = as_len((self.memory_bytes / 128).min(64 * MIB));
     }
 
-    /// What the shares are derived from.
+    /// The memory limit from which the shares are derived.
     pub(crate) fn memory_bytes(self) -> u64 {
         self.memory_bytes
     }
 
-    /// For HTTP responses that clients have not read.
+    /// The budget for HTTP responses that clients have not read.
     pub(crate) fn unread_bytes(self) -> usize {
         as_len(self.memory_bytes / 8)
     }
 
-    /// For deliveries to cells that are down or slow.
+    /// The budget for deliveries to cells that are down or slow.
     pub(crate) fn backlog_rows(self) -> NonZeroU32 {
         let rows = (self.memory_bytes / MIB).saturating_mul(BACKLOG_ROWS_PER_GIB) / 1_024;
         u32::try_from(rows).ok().and_then(NonZeroU32::new).unwrap_or(NonZeroU32::MAX)

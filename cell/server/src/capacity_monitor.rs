@@ -26,7 +26,7 @@ const SETTLING: Duration = Duration::from_secs(40);
 /// The share of the memory budget that changed rows, caches and buffers take in a busy cell.
 const BUFFERS_PERCENT: u64 = 60;
 
-/// What a process may use.
+/// The resource limits of a process.
 pub(crate) struct Allowance {
     pub(crate) connections_max: usize,
     /// Threads that run tasks.
@@ -99,7 +99,7 @@ impl CapacityMonitor {
             let elapsed = next.at - last.at;
             self.home.traffic.fade(elapsed);
             let mut trends = self.trends();
-            // A follower's entries cost less, so its time passes without evidence.
+            // A follower's entries cost less, so its CPU time is not used for the estimate.
             let cpu = next.cpu.zip(last.cpu).filter(|_| last.leads && next.leads);
             let cpu = cpu.map_or(Duration::ZERO, |(now, before)| now.saturating_sub(before));
             trends.throughput.note(Work { elapsed, cpu, entries: next.entries - last.entries });

@@ -9,13 +9,13 @@ pub(crate) trait CellView: Send + Sync + 'static {
     /// The median of the voters' clocks, so that no single machine's clock decides anything.
     fn time(&self) -> Timestamp;
 
-    /// Once it is raised, every process of the cluster understands its frames.
+    /// The feature level. Once it is raised, every process of the cluster understands its frames.
     fn level(&self) -> Level;
 
     /// The keys for resume tokens, or `None` while they cannot be read.
     fn signing_keys(&self) -> Option<Vec<SigningKey>>;
 
-    /// Whether this process may stay without keys for long while others serve, so that clients should not wait for it.
+    /// Whether this process may lack keys for a long time while others serve, so that clients should not wait for it.
     fn is_joining(&self) -> bool;
 }
 

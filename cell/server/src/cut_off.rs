@@ -7,10 +7,10 @@ use cell_raft::Status;
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-/// Longer than an election on slow disks, or a restart of the other replicas: sessions outlast those.
+/// Longer than an election on slow disks, or a restart of the other replicas. Sessions survive both.
 pub(crate) const CUT_OFF_MAX: Duration = Duration::from_secs(20);
 
-/// Clients go at a random moment within this.
+/// Clients reconnect at a random moment within this time.
 const GO_WITHIN: Duration = Duration::from_secs(10);
 
 /// Why a replica is cut off from its cell, if it is.
@@ -18,7 +18,8 @@ pub(crate) fn of_replica(status: &Status) -> Option<String> {
     status.is_cut_off.then(|| status.messages.join("; "))
 }
 
-/// Runs until the status has no sender. Calls once for each cut: whoever is welcomed here afterwards has a home that answers.
+/// Runs until the status has no sender. Calls `redirect_clients` once per outage: a client that is accepted afterwards
+/// has a home cell that responds.
 pub(crate) async fn watch<T>(
     mut status: Receiver<T>,
     why_cut_off: fn(&T) -> Option<String>,
@@ -34,7 +35,7 @@ pub(crate) async fn watch<T>(
     }
 }
 
-/// False if the sender is gone, whatever it said last.
+/// Returns false if the sender was dropped, whatever its last value was.
 async fn becomes<T>(status: &mut Receiver<T>, why_cut_off: fn(&T) -> Option<String>, is_cut_off: bool) -> bool {
     status.has_changed().is_ok() && status.wait_for(|status| why_cut_off(status).is_some() == is_cut_off).await.is_ok()
 }

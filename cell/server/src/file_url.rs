@@ -1,8 +1,9 @@
-//! The signed URLs through which files are uploaded and downloaded: `/v1/files/<conv>/<file>?exp=<ms>&by=<number>&sig=<hex>`.
-//! From feature level 7 on, `by` is the placement key of the user whose share of the transfers it takes.
+//! The signed URLs through which files are uploaded and downloaded:
+//! `/v1/files/<conv>/<file>?exp=<ms>&by=<number>&sig=<hex>`. From feature level 7 on, `by` is the placement key of the
+//! user against whose share the transfer counts.
 //!
-//! The signature is an HMAC of the method and of everything before it. Its key derives from the peer token, which every replica
-//! and gateway has, so a URL outlives the cell that issued it.
+//! The signature is an HMAC of the method and of everything before it. Its key derives from the peer token, which every
+//! replica and gateway has, so a URL outlives the cell that issued it.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use subtle::ConstantTimeEq;
 /// Separates this key from any other use of the peer token.
 const KEY_PURPOSE: &[u8] = b"chatcells file URLs 1";
 
-/// Signs and verifies.
+/// Signs and verifies file URLs.
 #[derive(Clone)]
 pub struct FileUrls {
     secrets: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
@@ -54,7 +55,8 @@ impl FileUrls {
         self.sign(&Method::GET, key, by, now.plus(DOWNLOAD_WITHIN))
     }
 
-    /// Nothing in `url` is interpreted before its signature is verified. One that names no user counts for its conversation.
+    /// Nothing in `url` is interpreted before its signature is verified. A URL that names no user counts against its
+    /// conversation's share.
     pub(crate) fn verify(&self, method: &Method, url: &str, now: Timestamp) -> Result<(FileKey, PlacementKey), Error> {
         let (signed, shown) = url.rsplit_once("&sig=").ok_or(Error::Signature)?;
         let matches = |secret: &String| signature(secret, method, signed).as_bytes().ct_eq(shown.as_bytes()).into();

@@ -1,4 +1,4 @@
-//! What a process does once it is fenced or rolled back: it sends its clients away, and records a rollback on its volume.
+//! Halts a process that is fenced or rolled back: disconnects its clients, and records a rollback on its volume.
 //!
 //! The record is needed because the evidence does not last: the log grows, and other cells restart.
 
@@ -18,13 +18,13 @@ use crate::vital;
 /// The incarnation on the first line, then the reason.
 const RECORD: &str = "rolled-back";
 
-/// A number and a sentence.
+/// The record holds only a number and a sentence.
 const RECORD_LEN_MAX: u64 = 4_096;
 
-/// Clients leave at a random moment within this.
+/// Clients disconnect at a random moment within this time.
 const GO_WITHIN: Duration = Duration::from_secs(1);
 
-/// Before anything is served: halts a process whose volume records a rollback of its incarnation.
+/// Halts a process whose volume records a rollback of its incarnation. It runs before anything is served.
 pub(crate) async fn recall(standing: &Standing, volume: Arc<dyn Volume>) {
     let incarnation = standing.incarnation();
     match run_blocking(move || read(&*volume, incarnation)).await {

@@ -1,4 +1,4 @@
-//! Whether this replica lives, and whether it can serve clients.
+//! Liveness and readiness of this replica.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -9,20 +9,20 @@ use cell_raft::Replica;
 pub(crate) const STOPPING: &str = "stopping: shutdown requested";
 pub(crate) const NO_SIGNING_KEY: &str = "waiting for the signing key for resume tokens";
 
-/// What the probes ask.
+/// The checks behind the liveness and readiness probes.
 pub trait Health: Send + Sync + 'static {
-    /// `Err` says in words why this process must be restarted.
+    /// `Err` explains why this process must be restarted.
     fn live(&self) -> Result<(), String>;
 
-    /// `Err` says in words why this process cannot serve clients now.
+    /// `Err` explains why this process cannot serve clients now.
     fn ready(&self) -> Result<(), String>;
 
-    /// The process was asked to exit, and is never ready again.
+    /// Records that the process was asked to exit. It is never ready again.
     fn stops(&self);
 }
 
-/// Ready = joined as a voter and able to serve as a gateway; *not* "has a leader": an election must not empty the
-/// Service in front of a cell.
+/// A replica is ready once it is a voter and can serve as a gateway. Readiness does not require a leader, because an
+/// election must not empty the Service in front of a cell.
 pub struct ReplicaHealth {
     replica: Replica,
     gateway: OnceLock<Arc<Gateway>>,
@@ -35,14 +35,14 @@ impl ReplicaHealth {
         Arc::new(Self { replica, gateway: OnceLock::new(), stopping: AtomicBool::new(false), halted: OnceLock::new() })
     }
 
-    /// The gateway takes clients from here on, and answers `/readyz` as the metrics port does.
+    /// Registers the gateway, which then accepts clients and serves `/readyz` as the metrics port does.
     pub fn serves(self: &Arc<Self>, gateway: &Arc<Gateway>) {
         assert!(self.gateway.set(gateway.clone()).is_ok(), "a process has one gateway");
         let health = Arc::downgrade(self);
         gateway.set_readiness(move || health.upgrade().ok_or("the replica has stopped")?.ready());
     }
 
-    /// The process is fenced or rolled back: it lives, and is never ready again.
+    /// Records that the process is fenced or rolled back. It stays live, and is never ready again.
     pub(crate) fn halts(&self, why: String) {
         self.halted.get_or_init(|| why);
     }
@@ -52,7 +52,7 @@ impl ReplicaHealth {
         u32::try_from(open).unwrap_or(u32::MAX)
     }
 
-    /// In words, or nothing when clients can be served.
+    /// The reason, or `None` if clients can be served.
     pub fn why_not_ready(&self) -> Option<String> {
         if self.stopping.load(Ordering::Relaxed) {
             return Some(STOPPING.into());
@@ -82,8 +82,8 @@ impl Health for ReplicaHealth {
 
     fn ready(&self) -> Result<(), String> {
         self.why_not_ready().map_or(Ok(()), Err)?;
-        // A disruption budget lets the next replica go on this word. A new pod has a new address, which its leader may need seconds
-        // to learn: until then the cell cannot spare another one.
+        // A disruption budget allows the next eviction once this replica is ready. A new pod has a new address, which
+        // its leader may need seconds to learn. Until then, the cell cannot spare another replica.
         if self.replica.status().borrow().has_caught_up {
             Ok(())
         } else {

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Between two lines of a [`Seldom`].
+/// The minimum interval between two lines of a [`LogLimiter`].
 const SELDOM_PERIOD: Duration = Duration::from_secs(10);
 
-/// For a line that others can cause at any rate: it would push all else out of the log.
+/// Limits a log line that outside parties can cause at any rate, and that would otherwise flood the log.
 #[derive(Debug, Default)]
 pub(crate) struct Seldom(Mutex<(Option<Instant>, u64)>);
 
 impl Seldom {
-    /// If the line is to be written now: how many were left out since the last one.
+    /// If the line should be written now, returns how many were suppressed since the last one.
     pub(crate) fn left_out(&self) -> Option<u64> {
         let (written, left_out) = &mut *self.0.lock().expect("no panic happens under this lock");
         if written.is_some_and(|at| at.elapsed() < SELDOM_PERIOD) {

@@ -45,7 +45,8 @@ fn main() -> anyhow::Result<()> {
     }
 }
 
-/// In one line, which Kubernetes keeps and the operator reads: nobody can ask a process that has ended whether it needs more room.
+/// Formats the error as one line with the volume's free space. Kubernetes keeps that line and the operator reads it,
+/// because a process that has exited cannot report whether it needs more space.
 fn last_words(error: &anyhow::Error, data: &Path) -> anyhow::Error {
     let space = cell_backup::files::space(data).map(|space| format!(" ({space})")).unwrap_or_default();
     anyhow::anyhow!("{error:#}{space}")

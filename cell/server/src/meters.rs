@@ -20,7 +20,7 @@ use tokio::time::Instant;
 const LATENCY_BUCKETS: [f64; 14] =
     [0.0005, 0.001, 0.002, 0.003, 0.005, 0.01, 0.015, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5];
 
-/// What this process counts as it goes.
+/// The metrics that this process updates as events occur.
 #[derive(Debug)]
 pub struct Meters {
     commit: Histogram,
@@ -103,7 +103,7 @@ impl Meters {
         let contested = "Number of ranges that this cell serves although another cell claims them at a later epoch. \
             Reported by the leader; any value above 0 is an ownership conflict";
         registry.register("ranges_contested", contested, self.ranges_contested.clone());
-        // An empty family is not written at all: nobody could tell a metric that is missing from pushes that are.
+        // An empty family is not exported at all, and a missing metric would be indistinguishable from missing pushes.
         for provider in Provider::ALL {
             drop(self.pushes.get_or_create(&PushLabels { provider: provider.to_string(), outcome: "delivered" }));
         }
@@ -151,7 +151,7 @@ impl Meters {
         HookWait(self.hook_waiting.clone())
     }
 
-    /// A write goes to the log.
+    /// Starts to time a write to the log.
     pub fn commit_begins(self: &Arc<Self>) -> Commit {
         Commit { meters: self.clone(), since: Instant::now() }
     }
@@ -160,27 +160,27 @@ impl Meters {
         self.events.inc_by(events as u64);
     }
 
-    /// A sweep has got to the last key.
+    /// Counts a completed sweep.
     pub fn swept(&self) {
         self.sweeps.inc();
     }
 
-    /// This cell or another refused a range, because what it has of it is not what it should be.
+    /// Counts a range whose copy failed verification, in this cell or another.
     pub fn copy_differs(&self) {
         self.copies_differ.inc();
     }
 
-    /// How often that was so since the process started.
+    /// The number of failed verifications since the process started.
     pub fn copies_differed(&self) -> u64 {
         self.copies_differ.get()
     }
 
-    /// A copy or a hand-over has failed, and the range stays.
+    /// Counts a move whose copy or cutover failed, so that the range stays.
     pub fn move_given_up(&self) {
         self.moves_given_up.inc();
     }
 
-    /// So many ranges that this replica serves as a leader have a later owner.
+    /// Sets the number of ranges that this leader serves although they have a later owner.
     pub fn set_ranges_contested(&self, ranges: usize) {
         self.ranges_contested.set(i64::try_from(ranges).unwrap_or(i64::MAX));
     }
@@ -189,7 +189,7 @@ impl Meters {
         self.ranges_contested.get() > 0
     }
 
-    /// A provider was asked to tell a device.
+    /// Counts an attempt to push to a device through a provider.
     pub fn pushed(&self, provider: &str, outcome: &Outcome) {
         let outcome = match outcome {
             Outcome::Delivered => "delivered",
@@ -200,10 +200,10 @@ impl Meters {
         self.pushes.get_or_create(&PushLabels { provider: provider.to_owned(), outcome }).inc();
     }
 
-    /// A home said something to a session of this process.
+    /// Observes the latency of a home's message to a session of this process.
     pub fn delivered(&self, message: &FromHome, now: Timestamp) {
         let FromHome::Events { events, .. } = message else { return };
-        // Several at once are a replay, whose messages are old.
+        // Several events at once are a replay, whose messages are old.
         if let [event] = &events[..]
             && let EventKind::Message(message) | EventKind::ExtendedMessage(message, _) = &event.kind
         {
@@ -221,7 +221,7 @@ impl Drop for HookWait {
     }
 }
 
-/// A write under way.
+/// Times a write that is in flight.
 pub struct Commit {
     meters: Arc<Meters>,
     since: Instant,

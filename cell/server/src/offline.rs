@@ -33,7 +33,7 @@ pub async fn list(source: &Source) -> anyhow::Result<Summary> {
     Ok(checked_catalog(source).await?.summary(&file.cluster))
 }
 
-/// Verifies one cell or all, and returns the problems of each. `scratch_folder` needs room for the largest cell.
+/// Verifies one cell or all, and returns the problems of each. `scratch_folder` needs space for the largest cell.
 pub async fn verify(
     source: &Source,
     cell: Option<&CellName>,

@@ -24,8 +24,8 @@ use self::http::HttpOptions;
 use self::tokens::TokenOptions;
 use crate::os::peer_address::PeerAddress;
 
-/// Two parts of openraft log as errors what they also return, and what is none here: a call that meets the end of the process, and a
-/// change of members by a leader that has lost its majority.
+/// Two parts of openraft log errors that they also return, and that are expected here: a call during the exit of the
+/// process, and a membership change by a leader that has lost its quorum.
 const LOG_FILTER: &str = "info,openraft=error,openraft::raft::stream_append=off,openraft::raft::api::management=off";
 
 /// Flags of one replica.

@@ -1,4 +1,4 @@
-//! What may be asked of a cell about its ranges, by whoever plans: each call is idempotent and answers when it is committed.
+//! A planner's operations on a cell's ranges. Each call is idempotent, and returns once it is committed.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use cell_types::{CellName, Claim, Epoch, KeyRange, PlacementKey};
 
 use crate::gossip::Board;
 
-/// Asks this replica's cell; only its leader can answer.
+/// Administers the ranges of this replica's cell. Only the leader can execute the calls.
 #[derive(Clone)]
 pub struct Ranges {
     replica: Replica,
     board: Arc<Board>,
 }
 
-/// Why it was not done.
+/// Why an operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -30,12 +30,12 @@ impl Ranges {
         Self { replica, board }
     }
 
-    /// Makes two ranges of the one that holds this key; the key begins the second.
+    /// Splits the range that contains this key. The key becomes the start of the second range.
     pub async fn split(&self, at: PlacementKey) -> Result<(), Error> {
         self.ask(Command::SplitRange(SplitRange { at })).await
     }
 
-    /// Makes one range of the two that meet at this key.
+    /// Merges the two ranges that meet at this key.
     pub async fn merge(&self, at: PlacementKey) -> Result<(), Error> {
         let own = self.replica.read(|state| Some((state.identity()?.cell.clone(), state.ranges().to_vec())));
         if own.flatten().is_some_and(|(cell, ranges)| is_contested_at(at, &cell, &ranges, &self.board)) {
@@ -44,12 +44,12 @@ impl Ranges {
         self.ask(Command::MergeRanges(MergeRanges { at })).await
     }
 
-    /// Begins to hand a whole range over; the move goes on by itself.
+    /// Starts to move a whole range. The move continues in the background.
     pub async fn move_range(&self, range: KeyRange, to: CellName) -> Result<(), Error> {
         self.ask(Command::StartMove(StartMove { range, to })).await
     }
 
-    /// Keeps a range that is on its way out. One that is being handed over at this moment goes.
+    /// Aborts the move of an outgoing range. A range that is already in its cutover still moves.
     pub async fn take_back(&self, range: KeyRange) -> Result<(), Error> {
         let attempt = self.replica.read(|state| {
             let all = &state.transfers().outgoing;
@@ -61,7 +61,7 @@ impl Ranges {
         }
     }
 
-    /// Ends the cell for ever; refused unless it is empty.
+    /// Decommissions the cell permanently. It is refused unless the cell is empty.
     pub async fn retire(&self) -> Result<(), Error> {
         self.ask(Command::RetireCell).await
     }
@@ -75,8 +75,8 @@ impl Ranges {
     }
 }
 
-/// Whether another cell has a later claim to one of the ranges that meet at a key. With its neighbour's epoch, a range of volumes that
-/// have gone back could outrank its true owner.
+/// Whether another cell has a later claim to one of the ranges that meet at a key. With the adjacent range's epoch, a
+/// range on rolled-back volumes could supersede its true owner.
 fn is_contested_at(at: PlacementKey, cell: &CellName, ranges: &[(KeyRange, Epoch)], board: &Board) -> bool {
     let mut meeting = ranges.iter().filter(|(range, _)| range.start() == at || range.end() == at.get().into());
     meeting.any(|&(range, epoch)| board.contests(&Claim { range, cell: cell.clone(), epoch }))

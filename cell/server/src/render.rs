@@ -36,7 +36,7 @@ fn raw(write: impl FnOnce(&mut Vec<u8>)) -> Raw {
     RawValue::from_string(String::from_utf8(json).expect(VALID)).expect(VALID)
 }
 
-/// What is left in the direction that was asked for.
+/// Whether more messages follow in the requested direction.
 pub(crate) fn more(page: HistoryPage, history: &History) -> PageMore {
     match page {
         HistoryPage::Newest | HistoryPage::Before(_) => PageMore::OneWay(history.more_before),
@@ -80,7 +80,7 @@ fn plain_view(conversation: ConversationId, message: Message) -> MessageView {
     }
 }
 
-/// Adds the fields that [`conversation_view`] has no place for.
+/// Adds the fields that [`conversation_view`] cannot hold.
 pub(crate) fn add_extras(summary: &ConversationSummary, extras: &mut Extras) {
     extras.add(Subject::Conversation(summary.id), summary.data.clone().map(Extra::Data));
     summary.last.iter().for_each(|message| add_message_extras(summary.id, message, extras));

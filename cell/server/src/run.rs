@@ -1,4 +1,4 @@
-//! Runs a replica's process on the real machine until it is asked to end or cannot go on.
+//! Runs a replica's process on the real machine until it is asked to exit or fails.
 
 mod common;
 mod gateway;
@@ -38,22 +38,23 @@ use crate::pushes::Carrier;
 use crate::users::ReplicaUsers;
 use crate::{home, traces, vital};
 
-/// An election times out after this many to twice this many heartbeats: one lost heartbeat starts none.
+/// An election times out after one to two times this many heartbeats, so one lost heartbeat starts none.
 const HEARTBEATS_PER_ELECTION: u32 = 3;
 
-/// Open files that clients never get: for the store, peers, planners and probes. A quarter of all at most.
+/// Open files that are reserved for the store, peers, planners and probes, and at most a quarter of all. Clients never
+/// get them.
 const FILES_KEPT: usize = 256;
 
 const PANICKED: &str = "a critical task panicked; this is a bug, please report it with this log";
 
-/// Runs a replica until it is asked to end. Errors if it cannot start, or cannot go on. For a `main`: the process is ended some seconds
-/// after this returns.
+/// Runs a replica until it is asked to exit. Fails if it cannot start or continue. Call it only from a `main`, because
+/// the process is terminated some seconds after this returns.
 pub fn run(options: Options) -> anyhow::Result<()> {
     let (common, cell, replica) = (options.common.clone(), options.cell.clone(), options.replica.clone());
     run_process(&common, &cell, &replica, async |files_max, logs| serve(options, files_max, logs).await)
 }
 
-/// As [`run`], for a gateway without storage.
+/// Like [`run`], for a gateway without storage.
 pub fn run_gateway(options: GatewayOptions) -> anyhow::Result<()> {
     let (common, name) = (options.common.clone(), ReplicaName::of_gateway(&options.name));
     let serve = async |files_max, logs: &logs::Logs| gateway::serve(options, files_max, logs).await;
@@ -87,23 +88,25 @@ fn run_logged(
     let runtime =
         runtime.worker_threads(workers()).enable_all().build().context("failed to start the async runtime")?;
     let result = runtime.block_on(serve(files_max, logs));
-    // Connections that would not end must not keep the process.
+    // Connections that do not close must not keep the process alive.
     runtime.shutdown_timeout(Duration::from_millis(200));
     result
 }
 
-/// Whether a replica could start with this file of push settings; errors as [`run`] would. For whoever starts many.
+/// Checks whether a replica could start with this file of push settings, with the same errors as [`run`]. It is for
+/// callers that start many replicas.
 pub fn check_push(file: &Path) -> anyhow::Result<()> {
     with_push_settings(file, |settings| settings.validate())
 }
 
-/// Threads that run tasks: one core is for what waits for disks, which has threads of its own. With one more on a small machine, every
-/// little task would wake it.
+/// The number of threads that run tasks. One core is left to disk I/O, which has its own threads. With one more worker
+/// on a small machine, every small task would wake it.
 fn workers() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get() - 1).max(1)
 }
 
-/// How many sessions, and sockets in all, clients may have of so many open files. The difference is for telling them to come back.
+/// The most sessions, and the most sockets in total, that clients may have with `files_max` open files. The extra
+/// sockets serve to ask further clients to retry.
 fn share_of_clients(connections_max: usize, files_max: u64) -> (usize, usize) {
     let files_max = usize::try_from(files_max).unwrap_or(usize::MAX);
     let kept = FILES_KEPT.min(files_max / 4);
@@ -216,7 +219,7 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
         }
         failed = status.wait_for(|status| status.fatal.is_some()) => {
             let why = failed.ok().and_then(|status| status.fatal.clone()).unwrap_or_else(|| "the replica has stopped".into());
-            // Never retried: whoever started this process starts it again, from what is durable.
+            // Never retried here. The process's supervisor restarts it from its durable state.
             anyhow::bail!(why)
         }
         why = assembly.standing.superseded() => anyhow::bail!(why),

@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use cell_types::PlacementKey;
 
-/// Users who are counted, at about 20 bytes each. Beyond it, the lighter half is forgotten.
+/// The most users that are counted, at about 20 bytes each. Beyond that, the lighter half is dropped.
 const USERS_MAX: usize = 400_000;
 
-/// What each user holds of one pool, by placement key. Clones share the counts.
+/// The amount that each user holds of one pool, by placement key. Clones share the counts.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shares(Arc<Mutex<HashMap<PlacementKey, u64>>>);
 
-/// Given back when it is dropped.
+/// A user's share, which is released when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Share {
     shares: Shares,
@@ -45,7 +45,7 @@ impl Shares {
 }
 
 impl Share {
-    /// For what is stored: it counts until the process ends.
+    /// Keeps the share until the process exits, for data that is stored.
     pub(crate) fn keep(mut self) {
         self.amount = 0;
     }

@@ -1,4 +1,4 @@
-//! What a browser gets from a cell: the chat page, and on one's own machine a token for whatever name one picks.
+//! The pages that a cell serves to browsers: the chat page and, on a local machine, a token for any user name.
 
 mod fallbacks;
 mod profile;
@@ -20,10 +20,10 @@ pub(crate) use self::profile::ProfileEditor;
 use crate::application::TokenSigner;
 use crate::token_key::TokenIssuer;
 
-/// A page asks again when its token has expired.
+/// A page requests a new token when its token has expired.
 const TOKEN_TTL: Duration = Duration::from_secs(60 * 60);
 
-/// The page, and sign-in where anybody may be anybody.
+/// The chat page, and the development sign-in, where any client may act as any user.
 #[derive(Debug)]
 pub(crate) struct Website {
     sign_in: Option<SignIn>,
@@ -56,14 +56,14 @@ fn policy(store: &str, gateways: &str) -> String {
     )
 }
 
-/// Makes tokens for those who ask.
+/// Issues tokens for the development sign-in.
 pub(crate) struct SignIn {
     pub(crate) issuer: TokenIssuer,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl std::fmt::Debug for SignIn {
-    /// The key stays out.
+    /// Omits the key.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("SignIn")
     }
@@ -72,7 +72,7 @@ impl std::fmt::Debug for SignIn {
 impl Site for Website {
     fn answer(&self, request: &Request<'_>) -> Option<Response> {
         match (request.method, request.path, &self.sign_in) {
-            // Whether a name is enough.
+            // Reports whether a name is enough to sign in.
             ("GET", "/v1/token", Some(_)) if !request.is_proxied => {
                 Some(Response { status: 204, headers: Vec::new(), body: b"".into() })
             }
@@ -140,7 +140,7 @@ impl SignIn {
     }
 }
 
-/// Who may use the development sign-in, and so act as any user.
+/// Checks that a request may use the development sign-in, and so act as any user.
 fn admit(request: &Request<'_>) -> Result<(), Refusal> {
     if request.is_proxied {
         let why = "the development sign-in refuses requests that came through a proxy or use HTTP/1.0";
@@ -152,7 +152,8 @@ fn admit(request: &Request<'_>) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Another site's page must not sign its visitors in here, neither by its own name nor by a name of its that leads to this machine.
+/// Another site's page must not sign its visitors in here, either under its own name or under one of its names that
+/// resolves to this machine.
 fn is_own_page(request: &Request<'_>) -> bool {
     let is_same = |origin: &str| origin.split_once("://").is_some_and(|(_, site)| Some(site) == request.host);
     is_local(request) && request.origin.is_none_or(is_same)

@@ -1,4 +1,5 @@
-//! Ending without anybody noticing: no new clients, leadership handed over, clients asked to go, everything written.
+//! Graceful shutdown: refuses new clients, transfers leadership, asks clients to reconnect elsewhere, and flushes all
+//! data.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -10,27 +11,27 @@ use tokio::time::{sleep, timeout};
 
 use crate::health::Health;
 
-/// Another voter takes over within an election time-out; a cell of one has nobody to hand over to.
+/// Another voter takes over within an election timeout. A cell of one replica has no voter to transfer leadership to.
 const HAND_OVER_MAX: Duration = Duration::from_secs(2);
 
-/// Clients are asked to go at a random moment within this.
+/// Clients are asked to disconnect at a random moment within this time.
 const GO_AWAY_WITHIN: Duration = Duration::from_secs(3);
 
-/// Time for the last of them to be gone.
+/// The time limit for the last client to disconnect.
 const GO_AWAY_MAX: Duration = Duration::from_secs(4);
 
-/// A checkpoint's worth of rows, written and synced.
+/// The time to write and sync a checkpoint's worth of rows.
 const FLUSH_MAX: Duration = Duration::from_secs(3);
 
-/// A balancer needs a moment to hear that this replica takes no more clients; who left sooner might be sent here again. kube-proxy
-/// alone may wait for a second between two changes (`minSyncPeriod`).
+/// A load balancer needs a moment to notice that this replica accepts no more clients, and a client that left sooner
+/// might be sent here again. kube-proxy alone may wait for a second between two changes (`minSyncPeriod`).
 const BALANCER_DELAY: Duration = Duration::from_secs(3);
 
-/// After the moment at which the last client was to go.
+/// The extra wait after the moment at which the last client was due to disconnect.
 const LAST_CLIENT_MAX: Duration = Duration::from_secs(2);
 
-/// Before a planned end: hands leadership over and sends clients away, `rate` a second on average. Takes their number divided by
-/// that, and 7 s more at most. The replica goes on voting, and never takes clients again.
+/// Prepares a planned shutdown: transfers leadership and disconnects clients, `rate` per second on average. It takes
+/// their number divided by `rate`, plus at most 7 s. The replica keeps voting, and never accepts clients again.
 pub(crate) async fn drain(health: &dyn Health, gateway: &Gateway, replica: Option<&Replica>, rate: NonZeroU32) {
     health.stops();
     hand_over(replica).await;
@@ -40,7 +41,8 @@ pub(crate) async fn drain(health: &dyn Health, gateway: &Gateway, replica: Optio
     send_away(gateway, within, within + LAST_CLIENT_MAX).await;
 }
 
-/// Ends this process within 10 s. The clients' port is closed already. `flush` runs once no client can add anything.
+/// Shuts this process down within 10 s. The client port is closed already. `flush` runs once no client can add
+/// anything.
 pub(crate) async fn gracefully(
     health: &dyn Health,
     gateway: &Gateway,
@@ -54,18 +56,19 @@ pub(crate) async fn gracefully(
     if let Some(replica) = replica
         && timeout(FLUSH_MAX, flush.then(|()| replica.shutdown())).await.is_err()
     {
-        // Everything acked is in the log; only the next start takes longer.
+        // Everything that was acked is in the log, so the only cost is a slower next start.
         tracing::warn!("timed out writing the final checkpoint");
     }
 }
 
-/// Whether its cell has ended for good.
+/// Whether the replica's cell is decommissioned.
 pub(crate) fn is_retired(replica: &Replica) -> bool {
     replica.read(|state| state.transfers().is_retired) == Some(true)
 }
 
 async fn hand_over(replica: Option<&Replica>) {
-    // Nobody needs a leader there, and the others end at the same moment: the last one would wait for them in vain.
+    // A decommissioned cell needs no leader, and its other replicas exit at the same time. The last one would wait for
+    // them in vain.
     let Some(replica) = replica.filter(|replica| !is_retired(replica)) else { return };
     match timeout(HAND_OVER_MAX, replica.hand_over(None)).await {
         Ok(Ok(())) => {}

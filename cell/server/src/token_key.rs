@@ -14,7 +14,8 @@ use tokio::sync::watch;
 use crate::application::TokenSigner;
 use crate::os::key_files::{Key, KeyFiles};
 
-/// After a revocation, each client is disconnected at a random moment within this, because all of them need new tokens.
+/// After a revocation, each client is disconnected at a random moment within this time, because all of them need new
+/// tokens.
 const DISCONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 /// The values that are valid now.

@@ -1,4 +1,4 @@
-//! Brings the replicated signing keys to this process's gateway.
+//! Supplies the replicated signing keys to this process's gateway.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +13,17 @@ use crate::cell_view::CellView;
 use crate::gossip::{OtherKeys, PublicKey};
 use crate::vital;
 
-/// A snapshot brings keys without an effect, and a key begins to sign at a time: so they are looked at anyway.
+/// The keys are also polled, because a snapshot installs keys without an effect, and a key begins to sign at a set
+/// time.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Clocks of one cluster are closer together.
+/// The clocks of one cluster differ by less than this.
 const CLOCK_BEHIND_MAX: Duration = Duration::from_secs(1);
 
-/// News reach every cell sooner. Until then a key that is not known may be on its way.
+/// Gossip reaches every cell sooner. Until then, an unknown key may still be propagating.
 const LEARNED_WITHIN: Duration = Duration::from_secs(15);
 
-/// Keeps `keyring` equal to the replicated keys, and those of the other cells, until the process ends.
+/// Keeps `keyring` equal to the replicated keys, and those of the other cells, until the process exits.
 pub(crate) fn follow(
     view: Arc<dyn CellView>,
     keyring: Keyring,
@@ -54,7 +55,7 @@ pub(crate) fn follow(
                     () = others.changed() => false,
                 }
             });
-            // Out of time is as good as a change.
+            // A timeout is treated like a change.
             if ended.await == Ok(true) {
                 return;
             }

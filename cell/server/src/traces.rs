@@ -1,6 +1,7 @@
 //! The trace of a sampled command: a span of the gateway, and below it those of the leader.
 //!
-//! Both derive the trace from the [`TraceId`] that every command carries, so the frames between replicas contain nothing new.
+//! Both derive the trace from the [`TraceId`] that every command carries, so the frames between replicas need no extra
+//! field.
 
 use cell_gateway::home::{HomeCommand, HomeError, TraceId};
 use cell_gateway::traces::{CommandSpan, Tracer};
@@ -33,7 +34,7 @@ impl Tracer for GatewayTracer {
     }
 }
 
-/// Empty once it has ended.
+/// `None` once the span has ended.
 #[derive(Debug)]
 struct GatewaySpan(Option<Span>);
 
@@ -52,7 +53,7 @@ impl Drop for GatewaySpan {
     }
 }
 
-/// From the arrival at the home cell to the answer. Requests that a gateway makes by itself have no trace.
+/// The span from the arrival at the home cell to the answer. Requests that a gateway makes by itself have no trace.
 pub(crate) fn at_home(trace: TraceId, command: &HomeCommand) -> Option<Span> {
     match command {
         HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. } | HomeCommand::Admit { .. } => None,
@@ -60,12 +61,13 @@ pub(crate) fn at_home(trace: TraceId, command: &HomeCommand) -> Option<Span> {
     }
 }
 
-/// Begins when the scheduler lets the command run. A write then ends once it is durable on a majority and applied.
+/// The span that begins when the scheduler lets the command run. For a write, it ends once that is durable on a quorum
+/// and applied.
 pub(crate) fn of_execution(home: Option<Parent>, command: &HomeCommand) -> Option<Span> {
     Span::child(home?, if command.is_query() { "read" } else { "commit" })
 }
 
-/// Makes `answer` end the span first.
+/// Wraps `answer` so that it ends the span first.
 pub(crate) fn ending(
     span: Option<Span>,
     answer: impl FnOnce(Result<Answer, HomeError>),
@@ -76,7 +78,8 @@ pub(crate) fn ending(
     }
 }
 
-/// Records only the code of an error, because its message may quote the command. A client's mistake is no failure.
+/// Records only the code of an error, because its message may quote the command. A client's mistake does not count as a
+/// failure.
 fn end(span: Option<Span>, error: Option<ErrorCode>) {
     let Some(mut span) = span else { return };
     span.set(OUTCOME, error.map_or("ok", ErrorCode::name));

@@ -13,7 +13,7 @@ use crate::admin::unavailable;
 use crate::assembly::Assembly;
 use crate::home::Home;
 
-/// Answers administrators.
+/// Serves administrators' requests.
 pub struct ReplicaUsers {
     identity: CellIdentity,
     data: UserData,
@@ -21,7 +21,7 @@ pub struct ReplicaUsers {
 }
 
 impl ReplicaUsers {
-    /// For the replica that `assembly` runs.
+    /// Creates the service for the replica that `assembly` runs.
     pub fn new(identity: CellIdentity, assembly: &Assembly) -> Self {
         let data = UserData::new(assembly.home.clone(), assembly.backups.clone());
         Self { identity, data, home: assembly.home.clone() }
@@ -91,7 +91,7 @@ impl Users for ReplicaUsers {
     }
 }
 
-/// After `Unavailable`, the caller finds the cell that owns the key now, and asks there.
+/// After `Unavailable`, the caller finds the key's current owner, and retries there.
 fn refusal(error: Error) -> Refusal {
     match &error {
         Error::Unavailable(error) => unavailable(error),

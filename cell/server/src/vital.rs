@@ -1,18 +1,20 @@
-//! Tasks that a process cannot do without: with one of them gone it would seem healthy, and deliver or move nothing any more.
+//! Tasks that a process cannot do without. If one of them died, the process would seem healthy but stop delivering
+//! messages or moving ranges.
 //!
-//! What serves one connection or one request is not vital: a bug that a client can provoke would end replica after replica.
+//! A task that serves one connection or one request is not vital, because a bug that a client can provoke would then
+//! terminate one replica after another.
 
 use cell_raft::runtime::spawn_watched;
 use tokio::sync::Notify;
 
 static PANICKED: Notify = Notify::const_new();
 
-/// Starts a task whose panic ends the process. It may return.
+/// Starts a task whose panic terminates the process. The task may return normally.
 pub(crate) fn spawn(task: impl Future<Output = ()> + Send + 'static) -> tokio::task::JoinHandle<()> {
     spawn_watched(task, || PANICKED.notify_one())
 }
 
-/// Returns once such a task has panicked, also before this call. For one caller.
+/// Returns once a vital task has panicked, even before this call. It supports only one caller.
 pub(crate) async fn panicked() {
     PANICKED.notified().await;
 }

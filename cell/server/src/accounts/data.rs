@@ -1,5 +1,5 @@
-//! One leader's part in revoking, exporting or erasing a user. The admin port and the server API both end here, and
-//! [`cell_admin::Users`] describes each call.
+//! One leader's part in revoking, exporting or erasing a user. The admin port and the server API both call this module,
+//! and [`cell_admin::Users`] describes each call.
 
 use std::sync::Arc;
 
@@ -25,10 +25,10 @@ use crate::backup::{Backups, Refused};
 use crate::home::Home;
 use crate::home::convert;
 
-/// Messages of a page, as clients get them.
+/// Messages per page, the same as for clients.
 const PAGE_LEN: usize = cell_protocol::limits::HISTORY_LIMIT_MAX as usize;
 
-/// A message over the planner's port is below 4 MiB.
+/// A message on the admin port must stay below 4 MiB.
 const PAGE_BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug, thiserror::Error)]
@@ -85,7 +85,7 @@ impl UserData {
     }
 
     pub(crate) async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Error> {
-        // First, so that nothing is written behind the list.
+        // Fences first, so that no delivery is written after the list has been read.
         let is_fenced = self.fence(&user).await?;
         let (conversations, next) = self.read(|state| state.undelivered(&user, from)).await?;
         if is_fenced {
@@ -94,7 +94,7 @@ impl UserData {
         Ok(Undelivered { conversations, next })
     }
 
-    /// Has this cell refuse the user's revoked tokens. False if none was revoked recently.
+    /// Makes this cell refuse the user's revoked tokens. Returns false if none was revoked recently.
     async fn fence(&self, user: &UserId) -> Result<bool, Error> {
         if self.read(|state| Ok(Ok(state.level()))).await? < Level::SEVENTH {
             return Ok(false);
@@ -109,7 +109,8 @@ impl UserData {
         Ok(is_recent)
     }
 
-    /// Below feature level 7, a repeated erasure takes everything.
+    /// The cutoff time of a repeated erasure. Below feature level 7 there is none, and a repeated erasure deletes
+    /// everything.
     async fn repeats(&self, before: Option<Timestamp>) -> Result<Option<Timestamp>, Error> {
         let Some(before) = before else { return Ok(None) };
         self.read(|state| Ok(Ok((state.level() >= Level::SEVENTH).then_some(before)))).await
@@ -223,7 +224,7 @@ impl UserData {
         done(self.replica.propose(command).await)
     }
 
-    /// Reads what a quorum has.
+    /// Performs a linearizable read.
     async fn read<T>(
         &self,
         query: impl FnOnce(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
@@ -240,7 +241,7 @@ fn done(outcome: Result<Reply, Unavailable>) -> Result<Reply, Error> {
     }
 }
 
-/// None where the user is not, or nothing is.
+/// Maps `NoSuchConversation` to `None`: the user is not a member, or the conversation does not exist.
 fn if_there<T>(found: Result<T, Rejection>) -> Result<Option<T>, Rejection> {
     match found {
         Err(Rejection::NoSuchConversation) => Ok(None),
@@ -248,8 +249,9 @@ fn if_there<T>(found: Result<T, Rejection>) -> Result<Option<T>, Rejection> {
     }
 }
 
-/// A page of what was said before the user last joined, then of what they see; of what they said, if they are no member any more.
-/// It lists the files of its messages, and the first page also the user's unattached ones.
+/// One page of the export. It covers the messages that the user sent before last joining, and then the visible history.
+/// A former member gets only their own messages. A page lists the files of its messages, and the first page also lists
+/// the user's unattached files.
 fn messages(
     state: &State,
     user: &UserId,

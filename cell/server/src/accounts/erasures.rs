@@ -1,7 +1,7 @@
 //! The leader runs the erasure jobs of its users.
 //!
-//! The replicated state says which jobs are running, and shuts their users out. A job needs no other state: what it has erased is no
-//! longer listed, so the next leader, or the user's next home, simply runs it again.
+//! The replicated state lists the running jobs and locks their users out. A job needs no other state, because erased
+//! data drops out of the listings. So the next leader, or the user's next home cell, simply runs the job again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,10 +22,10 @@ use crate::rpc::Router;
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 
-/// Jobs that one leader runs at once. Each has one command in flight.
+/// The most jobs that one leader runs at once. Each has one command in flight.
 const JOBS_MAX: usize = 32;
 
-/// After a failed pass. Elections and cutovers do not fail one, so the cause is likely to last.
+/// The delay after a failed pass. Elections and cutovers do not fail a pass, so the cause is likely to last.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
@@ -38,7 +38,7 @@ enum Error {
     Record(#[from] Unavailable),
 }
 
-/// Runs until the process ends.
+/// Runs until the process exits.
 pub(super) async fn run(replica: Replica, router: Arc<Router>) {
     // A job's task ends when its sender is dropped, and closes the channel when it ends.
     let mut jobs = BTreeMap::<UserId, oneshot::Sender<()>>::new();
@@ -82,7 +82,8 @@ async fn pass(replica: &Replica, router: Arc<Router>, user: &UserId) -> Result<(
     let mut erasure = Erasure::new(user, Cluster(router));
     erasure.shut_out(replica.time().since(since), || Ok(())).await?;
     match erasure.erase_all(|_| Ok(())).await? {
-        // What others have sent since the last round is newer than the request, like everything that they will send later.
+        // Messages that others sent since the last round are newer than the request, so they are kept like all later
+        // ones.
         Ending::Empty | Ending::KeptArriving => {}
         Ending::CellMissed(failure) => return Err(failure.into()),
     }

@@ -1,8 +1,8 @@
 //! Users in the server API: profiles, conversation lists, tokens, bans, export and erasure.
 //!
-//! Any replica passes a request to the responsible leader, where `serve` executes it. An export and an erasure consist of many such
-//! requests (`cluster`), each of which one leader executes (`data`). `export` runs on the replica that was asked, and `erasures` on the
-//! leader of the user's home cell.
+//! Any replica passes a request to the responsible leader, where `serve` executes it. An export and an erasure consist
+//! of many such requests (`cluster`), each of which one leader executes (`data`). `export` runs on the replica that
+//! received the request, and `erasures` on the leader of the user's home cell.
 
 mod cluster;
 pub(crate) mod data;
@@ -26,7 +26,7 @@ use crate::rpc::Router;
 use crate::vital;
 use data::UserData;
 
-/// What the service uses of its process.
+/// The service's dependencies.
 pub(crate) struct Parts {
     pub(crate) replica: Replica,
     pub(crate) home: Arc<Home>,

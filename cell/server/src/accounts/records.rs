@@ -1,4 +1,5 @@
-//! What an account's home records for the whole cluster: revocations, erasures, and the owners of push addresses.
+//! Records that an account's home cell keeps for the whole cluster: revocations, erasures, and the owners of push
+//! addresses.
 
 use cell_api::Failure;
 use cell_api::op::{Json, Outcome, RecordOp};

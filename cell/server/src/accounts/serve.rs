@@ -114,7 +114,7 @@ impl Accounts {
     }
 }
 
-/// An erasure continues without its notes, and decides at its end what that means.
+/// An erasure continues when a backup note cannot be stored, and handles the missing note at its end.
 fn noted<T>(outcome: Result<T, Error>) -> Result<Json, Error> {
     match outcome {
         Ok(_) => Ok(Json::of(&BackupNote::Stored)),

@@ -1,4 +1,4 @@
-//! Issues user tokens that earlier revocations do not reach, and later ones do.
+//! Issues user tokens that are unaffected by earlier revocations and covered by later ones.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::Accounts;
 
-/// Rounding up to a whole second never needs more, unless the clock has gone back.
+/// Rounding up to a whole second never needs a longer wait, unless the clock has gone back.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Accounts {
@@ -38,14 +38,14 @@ impl Accounts {
 
 #[derive(Debug, PartialEq, Eq)]
 struct Dates {
-    /// Before the token is handed out.
+    /// The delay before the token is returned.
     wait: Duration,
     issued_at_s: u64,
     expires_at_s: u64,
 }
 
-/// A revocation reaches [`CLOCK_SKEW_MAX`] into the future, so a token that follows one is dated after that. It is held back until its
-/// date is less than that far ahead, or the next revocation could miss it.
+/// A revocation extends [`CLOCK_SKEW_MAX`] into the future, so a token that follows one is dated after that. The token
+/// is delayed until its date is less than that far ahead. Otherwise the next revocation could miss it.
 fn dates(now: Timestamp, valid_from: Timestamp, ttl: Duration) -> Dates {
     let now_s = now.as_millis() / 1_000;
     let issued_at_s = now_s.max(valid_from.as_millis().div_ceil(1_000));

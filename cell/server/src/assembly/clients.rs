@@ -16,10 +16,10 @@ use crate::uplink::Uplink;
 use crate::{tokens, vital};
 
 pub(super) struct Parts {
-    /// Of the replica in this process, if there is one.
+    /// The cell of this process's replica, if it has one.
     pub(super) cell: Option<CellName>,
     pub(super) view: Arc<dyn CellView>,
-    /// Counts up when the view may have other signing keys.
+    /// Increments when the view's signing keys may have changed.
     pub(super) key_changes: watch::Receiver<u64>,
     pub(super) board: Arc<Board>,
     pub(super) uplink: Arc<Uplink>,

@@ -21,7 +21,7 @@ use crate::transfer::{self, Transfers};
 use crate::uplink::{Arrivals, Uplink};
 use crate::{stop, vital};
 
-/// What a gateway needs of its machine.
+/// The machine's resources that a gateway uses.
 #[derive(Clone)]
 pub struct GatewayMachine {
     pub wire: Arc<dyn Wire>,
@@ -43,7 +43,7 @@ pub struct GatewayAssembly {
 }
 
 impl GatewayAssembly {
-    /// Starts everything that needs no port of its own. `seeds` are replicas from which it learns of all others.
+    /// Starts everything that needs no port of its own. The gateway discovers all replicas through `seeds`.
     pub fn start(
         limits: cell_gateway::Options,
         belonging: Belonging,
@@ -96,7 +96,7 @@ impl GatewayAssembly {
 }
 
 impl Health for GatewayAssembly {
-    /// A restart would bring no cell back.
+    /// Always live, because restarting a gateway does not bring an unavailable cell back.
     fn live(&self) -> Result<(), String> {
         Ok(())
     }

@@ -21,7 +21,7 @@ const CHUNK_BYTES: usize = 8 << 20;
 /// A base is abandoned when the store refuses a chunk for this long, because the state file grows while a snapshot is open.
 const STALL_MAX: Duration = Duration::from_secs(60);
 
-/// Every attempt writes a checkpoint.
+/// The pause between attempts, each of which writes a checkpoint.
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
@@ -45,7 +45,7 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
     }
 }
 
-/// A decommissioned cell has nothing left to restore.
+/// Why a base is due, if one is. A decommissioned cell has nothing left to restore.
 fn occasion(leader: &Leader) -> Option<String> {
     let (replica, time) = (&leader.parts.replica, leader.parts.replica.time());
     let present = replica.read(|state| {
@@ -61,7 +61,7 @@ async fn write(leader: &Leader, session: &Session) -> Result<Base, Error> {
     let name = session.writer.base(mark.index, mark.time);
     let chunks = write_chunks(leader, session, &name, snapshot).await?;
     super::copies::caught_up(leader).await;
-    // The occasion for this base may be an emptied store.
+    // This base may be due because the store was emptied, so the settings are stored again.
     leader.ledger().settings = None;
     super::settings::store_if_changed(leader, session).await?;
     let (done, path) = (Done { state: state_after(&mark), chunks }, name.done());

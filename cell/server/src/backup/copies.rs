@@ -1,4 +1,5 @@
-//! Copies the attachments of a folder into the backup: each right after its upload, and from time to time whatever is missing.
+//! Copies attachments from a folder into the backup: each one right after its upload, and periodically all that are
+//! missing.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use crate::application::{Files, Uncopied};
 use crate::home::trash;
 use crate::restore::Uploads;
 
-/// Between two comparisons of all files with their copies.
+/// The interval between comparisons of all files with their copies.
 const PERIOD: Duration = Duration::from_secs(3_600);
 
 pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
@@ -31,7 +32,7 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
             }
             copy_uploaded(&leader.parts, session).await?;
             if Instant::now() >= expire_at {
-                // Not repeated at once after a failure, because it asks every cell.
+                // A failure is not retried at once, because this step queries every cell.
                 expire_at = Instant::now() + PERIOD;
                 if let Err(error) = expire(&leader.parts, session, files).await {
                     tracing::warn!(%error, "failed to delete the expired copies of attachments; will retry");
@@ -51,7 +52,7 @@ pub(super) fn folder<'a>(parts: &'a Parts, session: &Session) -> Option<&'a File
     parts.files.as_ref().filter(|files| is_on && files.bucket.is_none())
 }
 
-/// No upload that the backup lacks is older.
+/// A lower bound on the upload times of the files that the backup lacks.
 pub(super) fn oldest_uncopied(leader: &Leader) -> Option<Instant> {
     let files = leader.parts.files.as_ref().filter(|_| leader.parts.replica.level() >= Level::SEVENTH)?;
     let uploaded = files.custody.uncopied().front().map(|upload| upload.since);
@@ -83,7 +84,7 @@ async fn copy_missing(leader: &Leader, session: &Session, files: &Files) -> Resu
     while let Some(page) = uploads.next().await.map_err(|_| cell_raft::archive::Error::Stopped)? {
         for (object, len) in page.into_iter().filter(|(object, _)| !whole.contains(object)) {
             copy(session, files, object, len).await?;
-            // A base waits for this, and `backup now` for progress.
+            // A base waits for this copy, and `backup now` expects to see progress.
             leader.ledger().base_progress.iter_mut().for_each(|progress| progress.add(len));
         }
     }
@@ -92,7 +93,7 @@ async fn copy_missing(leader: &Leader, session: &Session, files: &Files) -> Resu
 
 async fn copy(session: &Session, files: &Files, object: Object, len: u64) -> Result<(), Error> {
     match session.copies().save(&*files.store, object, len, || session.salt()).await {
-        // Its message was deleted meanwhile. If not, a verification names it.
+        // The file's message was deleted in the meantime. Otherwise, a verification reports the file.
         Err(CopyError::Files(error)) if Error::Store(error.clone()).is_damage() => {
             tracing::debug!(%error, "an attachment was not copied");
             Ok(())

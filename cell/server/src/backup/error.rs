@@ -16,7 +16,7 @@ pub(crate) enum Error {
     Seal(#[from] seal::Error),
     #[error(transparent)]
     Replica(#[from] archive::Error),
-    /// The store knows a part of the cell's history that the cell does not.
+    /// The store holds a part of the cell's history that the cell lacks.
     #[error("{0}")]
     RolledBack(String),
     #[error("{0}")]

@@ -19,7 +19,7 @@ pub(super) async fn run(parts: &Parts, config: &Settings) -> Result<(), Error> {
     let Some((era, node)) = era.zip(node) else { return Ok(()) };
     let session = Session::new(parts, config, Writer { cell: parts.cell.clone(), era: era.get().into(), term, node })?;
     session.check_claim().await?;
-    // It comes first, because it shows a wrong key.
+    // The entries come first, because storing them detects a wrong key.
     store_entries(parts, &session).await?;
     settings::store(parts, config, &session).await?;
     copies::copy_uploaded(parts, &session).await

@@ -22,7 +22,7 @@ use super::{Backups, Parts, Settings, base, copies, log, resume, settings, surve
 /// How often a task checks whether it has work.
 pub(super) const TICK: Duration = Duration::from_millis(200);
 
-/// After a failed call. The stores retry on their own before they fail.
+/// The pause after a failed call. The stores retry on their own before they fail.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 const UNSENT_BYTES_MAX: u64 = 1 << 30;
@@ -30,7 +30,7 @@ const UNSENT_BYTES_MAX: u64 = 1 << 30;
 /// A cell refuses messages when only a tenth of its volume is free, so unsent log takes at most a third of that.
 const UNSENT_VOLUME_PARTS: u64 = 32;
 
-/// What lasts for a term.
+/// The backup's state for one term of leadership.
 pub(super) struct Leader {
     pub(super) parts: Parts,
     pub(super) settings: Settings,
@@ -125,7 +125,7 @@ impl Leader {
         self.parts.pieces.note_stored(Vec::new());
     }
 
-    /// Ends only with the evidence of a rollback.
+    /// Returns only when it detects a rollback, with the evidence.
     async fn lead(&self, term: u64, node: NodeId, has_claimed: &AtomicBool) -> String {
         let era = loop {
             match self.parts.replica.read(era_if_ready).flatten() {
@@ -173,7 +173,7 @@ impl Leader {
                 }
     }
 
-    /// The next session finds out whether the store takes the new key.
+    /// Ends the session when the key changes. The next session checks whether the store accepts the new key.
     async fn watch_key(&self, session: &Session) -> Result<Infallible, Error> {
         while self.settings.key.borrow().as_ref() == Ok(&session.source.key) {
             sleep(TICK).await;
@@ -181,7 +181,7 @@ impl Leader {
         Err(Error::KeyReplaced)
     }
 
-    /// The source of a move keeps its copy until the range is among these.
+    /// Publishes the restorable ranges. The source of a move keeps its copy until the range is among them.
     async fn publish_ranges(&self) -> Infallible {
         loop {
             let ranges = self.ledger().restorable_ranges();

@@ -38,7 +38,7 @@ pub(super) enum Task {
     Copies,
 }
 
-/// What is wrong with the newest chain. A new base fixes each.
+/// A defect of the newest chain. A new base fixes each kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Flaw {
     /// The stored log does not continue a base. Nothing has been restorable since this instant.
@@ -59,7 +59,7 @@ pub(super) struct Placement {
     pub(super) replicas: BTreeSet<ReplicaName>,
 }
 
-/// The cell, as far as it matters for the next base.
+/// The cell's current state, as far as it determines whether a base is due.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Present {
     pub(super) time: Timestamp,
@@ -70,7 +70,7 @@ pub(super) struct Present {
 /// The latest requests of an administrator.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Requests {
-    /// A base after this entry answers `backup now`.
+    /// A base after this entry satisfies `backup now`.
     pub(super) base_after: Option<u64>,
     /// The number of the latest `backup verify`, or zero.
     pub(super) verification: u64,
@@ -82,19 +82,19 @@ pub(super) struct Ledger {
     base: Option<Base>,
     /// The end of the stored log, whether or not a chain reaches it.
     log: Position,
-    /// Of the log since the newest base.
+    /// The size of the log since the newest base.
     log_bytes: u64,
     /// How far the newest chain reached when it was last intact.
     end: Option<Position>,
-    /// What the cell owned after the last stored entry, and the index of that entry.
+    /// The index of the last stored entry, and the ranges that the cell owned after it.
     ranges: (u64, Vec<OwnedRange>),
-    /// Each with the index that was applied when it was found. Only a base after that entry fixes it.
+    /// Each defect has the applied index at which it was detected. Only a base after that entry fixes it.
     flaws: Vec<(u64, Flaw)>,
     problems: BTreeMap<Task, (BackupProblem, String)>,
-    /// No entry that is missing from the stored log is older.
+    /// A lower bound on the time at which any entry missing from the stored log was applied.
     pub(super) unsent_since: Option<Instant>,
     pub(super) bytes: u64,
-    /// What this leader has stored, or found stored.
+    /// The settings that this leader has stored, or has read from the store.
     pub(super) settings: Option<ClusterSettings>,
     /// Set while the attachments are compared with their copies.
     pub(super) comparing_since: Option<Instant>,
@@ -139,7 +139,7 @@ impl Ledger {
         self.advance();
     }
 
-    /// Keeps one flaw of each kind. A repeated break keeps the start of the first.
+    /// Keeps one defect of each kind. A repeated break keeps the start time of the first.
     pub(super) fn add_flaw(&mut self, applied: u64, flaw: Flaw) {
         let same_kind = |known: &Flaw| std::mem::discriminant(known) == std::mem::discriminant(&flaw);
         match self.flaws.iter_mut().find(|(_, known)| same_kind(known)) {
@@ -148,7 +148,7 @@ impl Ledger {
         }
     }
 
-    /// Notes the ranges that a stored object states.
+    /// Records the ranges that a stored object lists.
     pub(super) fn add_ranges(&mut self, index: u64, state: &State) {
         if index >= self.ranges.0 {
             self.ranges = (index, state.ranges.iter().map(|owned| (owned.range, owned.epoch)).collect());

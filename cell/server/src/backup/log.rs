@@ -28,7 +28,7 @@ const OBJECT_BYTES_MAX: u64 = 96 << 20;
 
 const HEARTBEAT_PERIOD: Duration = Duration::from_secs(60);
 
-/// A heartbeat claims a time this far in the past, because an entry may have its stamp but not be in the log yet.
+/// A heartbeat's time lies this far in the past, because an entry may have its timestamp but not be in the log yet.
 const HEARTBEAT_MARGIN: Duration = Duration::from_secs(2);
 
 /// Consecutive entries that become one object.
@@ -36,7 +36,7 @@ const HEARTBEAT_MARGIN: Duration = Duration::from_secs(2);
 struct Batch {
     first: u64,
     last: Mark,
-    /// None of its entries was applied earlier.
+    /// No entry of the batch was applied before this instant.
     since: Instant,
     is_closed: bool,
 }
@@ -69,7 +69,8 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Result<Infallible
     }
 }
 
-/// From `first` to `last`. `None` if the log no longer has them, or they do not fit into one object.
+/// The entries from `first` to `last`. `None` if the log does not have them any more, or they do not fit into one
+/// object.
 pub(super) async fn entries(replica: &Replica, first: u64, last: &Mark) -> Result<Option<Entries>, Error> {
     let fits = !replica.entries_exceed(first..=last.index, OBJECT_BYTES_MAX);
     Ok(if fits { replica.entries(first..=last.index).await? } else { None })
@@ -142,7 +143,7 @@ impl LogWriter<'_> {
         self.cut()
     }
 
-    /// Breaks the chain, and continues at the present.
+    /// Breaks the chain, and continues from the last applied entry.
     fn skip(&self) -> Result<(), Error> {
         let Mark { index, time, .. } = self.leader.parts.replica.mark()?;
         tracing::warn!(index, "the log no longer has the entries that the backup lacks; writing a new base");
@@ -152,7 +153,7 @@ impl LogWriter<'_> {
         Ok(())
     }
 
-    /// Returns false if the cell is not certainly idle.
+    /// Returns false unless the cell is certainly idle.
     async fn send_heartbeat(&self) -> Result<bool, Error> {
         let (replica, stored) = (&self.leader.parts.replica, self.leader.ledger().log());
         let time = replica.time().minus(HEARTBEAT_MARGIN);

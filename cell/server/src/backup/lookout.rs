@@ -1,4 +1,5 @@
-//! Reads the store for a replica that is empty or a copy. The planner must not start a cell that would hide its own backup.
+//! Polls the store for a replica that is empty or a copy. The planner must not start a cell that would hide its own
+//! backup.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +13,10 @@ use tokio::time::sleep;
 use super::Backups;
 use super::error::Error;
 
-/// An administrator may be repairing the store, or emptying it.
+/// The poll interval. An administrator may be repairing the store, or emptying it.
 const PERIOD: Duration = Duration::from_secs(2);
 
-/// At most one of these is known.
+/// At most one of the fields is set.
 #[derive(Default)]
 pub(super) struct Sighting {
     pub(super) store_use: Option<StoreUse>,
@@ -54,7 +55,7 @@ pub(crate) async fn store_use(store: &dyn Store) -> StoreUse {
     }
 }
 
-/// The log of a later era begins after every entry of earlier ones.
+/// The last log index in the store. The log of a later era begins after every entry of earlier eras.
 async fn stored_end(store: &dyn Store, cluster: &ClusterFile, cell: &CellName) -> Result<u64, Error> {
     cluster.check(store).await?;
     let catalog = Catalog::new(&catalog::list_newest(store, cell).await?);

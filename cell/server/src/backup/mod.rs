@@ -3,16 +3,16 @@
 //! ```text
 //! leader   one term: opens sessions until the term ends
 //! resume   claims the store, and compares its newest object with the cell's history
-//! session  the open store, on which these tasks then run side by side:
+//! session  the open store, on which these tasks then run concurrently:
 //!   log      a log object every interval, or a heartbeat
 //!   base     a snapshot whenever the ledger or an administrator needs one
 //!   survey   lists the store: checks the chain and its pieces, applies retention, and merges old log objects
 //!   verify   reads the newest chain, the settings and the attachments
 //!   settings the spec and the API key hashes, whenever they change
 //!   copies   the attachments of a folder
-//! ledger   what the tasks know about the store; the status is read from it
-//! flush    what is still unsent when the process stops
-//! lookout  what the store holds, for a replica that is empty or a copy
+//! ledger   the tasks' shared knowledge of the store, from which the status is read
+//! flush    writes the unsent data when the process stops
+//! probe    polls the store for a replica that is empty or a copy
 //! ```
 
 mod base;
@@ -61,7 +61,7 @@ const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 const STAMP_TIMEOUT: Duration = Duration::from_millis(200);
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(2_500);
 
-/// The key that its file holds now, or why that is unusable.
+/// The key that the key file currently holds, or why it is unusable.
 pub type CurrentKey = watch::Receiver<Result<Arc<Key>, String>>;
 
 /// The stores of a process. By default, backups are off.
@@ -70,7 +70,7 @@ pub struct Stores {
     pub backup: Option<Settings>,
     /// The store of another cluster, from which this one is restored.
     pub restore: Option<OpenSource>,
-    /// Both are the same store.
+    /// Whether the restore source and the backup store are the same store.
     pub takes_over: bool,
 }
 
@@ -78,9 +78,9 @@ pub struct Stores {
 pub struct Settings {
     pub store: Place,
     pub key: CurrentKey,
-    /// What a folder or a bucket holds besides the cells.
+    /// The cluster-wide settings, which a folder or a bucket holds besides the cells.
     pub cluster: watch::Receiver<ClusterSettings>,
-    /// Between two log objects.
+    /// The interval between two log objects.
     pub interval: Duration,
     pub keep_days: u32,
     /// For the store `cells`: a piece that is missing for this long causes a new base.
@@ -108,7 +108,7 @@ pub enum Refused {
     Store(String),
 }
 
-/// What the backup needs from the rest of the process.
+/// The backup's dependencies.
 #[derive(Clone)]
 pub(crate) struct Parts {
     pub(crate) cluster: ClusterId,
@@ -185,7 +185,7 @@ impl Backups {
     pub fn request_verification(&self) -> Result<u64, Refused> {
         let (leader, now) = (self.requestable()?, self.parts.replica.time());
         let requests = &mut leader.ledger().requests;
-        // From the time, so that the numbers of different leaders are in order.
+        // The number derives from the time, so that the numbers of different leaders are in order.
         requests.verification = now.as_millis().max(requests.verification + 1);
         Ok(requests.verification)
     }
@@ -206,7 +206,7 @@ impl Backups {
         }
     }
 
-    /// Lets the backup of an idle cell reach the moment of the stop.
+    /// Commits an entry, so that the backup of an idle cell extends to the moment of the shutdown.
     pub(crate) async fn begin_stop(&self) {
         let leads = self.leader().is_some();
         self.has_led.store(leads, Ordering::Relaxed);
@@ -270,7 +270,7 @@ impl Stores {
 }
 
 impl Settings {
-    /// With the present key.
+    /// The store, with the current key.
     fn source(&self, parts: &Parts) -> Result<Source, String> {
         let key = self.key.borrow().clone()?;
         Ok(match &self.store {

@@ -1,7 +1,7 @@
 //! A new leader continues the store's chain only if that is a prefix of its own history.
 //!
-//! It lists the store first and confirms its leadership afterwards. Leaders store only committed entries, and a confirmed
-//! leader has applied all of those, so a failover alone never looks like a rollback.
+//! It lists the store first and confirms its leadership afterwards. Leaders store only committed entries, and a
+//! confirmed leader has applied all of those, so a failover alone never looks like a rollback.
 
 use std::time::Duration;
 
@@ -16,17 +16,17 @@ use super::ledger::{Base, Position};
 use super::session::{Session, read, read_tip};
 use super::survey;
 
-/// After a restart, a listing of the store `cells` is incomplete until gossip has named the other cells' replicas.
+/// After a restart, a listing of the store `cells` is incomplete until gossip has discovered the other cells' replicas.
 const GOSSIP_WAIT_MAX: Duration = Duration::from_secs(5);
 
 struct Continued {
     chain: Chain,
     done: Done,
-    /// After the chain's last entry.
+    /// The state after the chain's last entry.
     tip: State,
 }
 
-/// Fills the ledger. Without a chain to continue, the log starts at the present, and a base is due.
+/// Fills the ledger. Without a chain to continue, the log starts at the last applied entry, and a base is due.
 pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Error> {
     let (replica, writer) = (&leader.parts.replica, &session.writer);
     while session.cells.is_some()
@@ -39,7 +39,7 @@ pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Err
     replica.read_index().await.map_err(archive::Error::from)?;
     check_position(&catalog, writer, replica.mark()?.index)?;
 
-    // Pieces on volumes that stay away must not prevent a new base on the others.
+    // Pieces on volumes that remain unavailable must not prevent a new base on the other volumes.
     let has_waited = session.cells.is_some() && leader.elected_at.elapsed() > leader.settings.replace_after;
     let continued = match continuable(leader, session, &catalog).await {
         Err(error) if error.is_damage() || (has_waited && matches!(error, Error::Store(_))) => {
@@ -61,7 +61,7 @@ pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Err
             ledger.adopt(base, end, session.weigh(chain.logs.len() + chain.heartbeats.len(), chain.log_bytes));
         }
         None => {
-            // The time in which there was no store to write to is not lag of this chain.
+            // The period without a store to write to does not count as lag of this chain.
             ledger.unsent_since = None;
             ledger.skip_to(Position { index: mark.index, time: mark.time }, Instant::now());
         }
@@ -69,7 +69,7 @@ pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Err
     Ok(())
 }
 
-/// What the names alone show.
+/// Detects a rollback from the object names alone.
 fn check_position(catalog: &Catalog, Writer { cell, era, .. }: &Writer, applied: u64) -> Result<(), Error> {
     if let Some(later) = catalog.highest_era(cell).filter(|highest| highest > era) {
         return Err(rolled_back(format!("cell {cell} is in era {era}, but its backup is in the later era {later}")));

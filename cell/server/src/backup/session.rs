@@ -47,7 +47,8 @@ impl Session {
         })
     }
 
-    /// Takes the store if no cluster has it. A folder that `has_existed` is not created again: its mount may be missing.
+    /// Claims the store if no cluster has claimed it. A folder that `has_existed` is not created again: its mount may
+    /// be missing.
     pub(super) async fn claim(&self, has_existed: bool) -> Result<(), Error> {
         let SourceKind::Own(file) = &self.source.kind else { return Ok(()) };
         match file.check(&*self.source.store).await {
@@ -90,7 +91,7 @@ impl Session {
         Salt(self.entropy.u128())
     }
 
-    /// One attempt.
+    /// Makes one attempt to store a log object.
     pub(super) async fn put_log(&self, first: u64, log: Log) -> Result<(), Error> {
         let name = log.name(&self.writer, first);
         let path = name.to_string();
@@ -114,7 +115,7 @@ impl Session {
         Ok(self.source.store.put(&path, sealed).await?)
     }
 
-    /// What log objects count towards the next base.
+    /// The bytes that log objects count towards the next base.
     pub(super) fn weigh(&self, objects: usize, bytes: u64) -> u64 {
         if self.cells.is_some() { bytes.max(objects as u64 * CODED_OBJECT_BYTES_MIN) } else { bytes }
     }

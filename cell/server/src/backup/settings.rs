@@ -21,7 +21,8 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
     }
 }
 
-/// Before any cell writes: a cell without objects of its own must not begin under another key than the rest.
+/// Runs before a cell writes. A cell without objects of its own must not start with a different key from the other
+/// cells.
 pub(super) async fn check_key(session: &Session) -> Result<(), Error> {
     read(session).await.map(drop)
 }
@@ -35,7 +36,7 @@ pub(super) async fn store_if_changed(leader: &Leader, session: &Session) -> Resu
     Ok(())
 }
 
-/// Returns the settings that the store now has, if they are this cell's concern.
+/// Returns the settings that the store holds afterwards, if this cell is responsible for them.
 pub(super) async fn store(
     parts: &Parts,
     settings: &Settings,

@@ -1,4 +1,4 @@
-//! Lists the store from time to time: checks that the newest chain and its pieces are still there, and applies retention.
+//! Lists the store periodically: checks that the newest chain and its pieces still exist, and applies retention.
 
 mod merging;
 mod pieces;
@@ -19,7 +19,8 @@ use super::leader::{Leader, RETRY_PAUSE};
 use super::ledger::{Base, Flaw, Ledger, Task};
 use super::session::Session;
 
-/// One small read, by which even an idle cell notices that its store is unreachable, empty or taken.
+/// The interval of one small read, by which even an idle cell notices that its store is unreachable, empty or claimed
+/// by another cluster.
 const CLAIM_PERIOD: Duration = Duration::from_secs(5);
 
 /// A listing is repeated after this time for each object in it, within the following bounds.
@@ -28,7 +29,7 @@ const PERIOD_MIN: Duration = Duration::from_secs(60);
 const PIECES_PERIOD_MIN: Duration = Duration::from_secs(2);
 const PERIOD_MAX: Duration = Duration::from_secs(3_600);
 
-/// A change of either makes a listing due at once.
+/// A change of either value makes a listing due at once.
 type Circumstances = (Option<Base>, Vec<Holder>);
 
 struct Survey<'a> {
@@ -41,7 +42,7 @@ struct Survey<'a> {
     listed_under: Option<Circumstances>,
 }
 
-/// Ends if the store is no longer this cluster's, or no longer exists.
+/// Returns if the store has been deleted or has stopped belonging to this cluster.
 pub(super) async fn run(leader: &Leader, session: &Session) -> Result<Infallible, Error> {
     let now = Instant::now();
     let mut survey = Survey {
@@ -64,7 +65,7 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Result<Infallible
 }
 
 impl Survey<'_> {
-    /// Does what is due. What fails stays due.
+    /// Runs the checks that are due. A check that fails stays due.
     async fn step(&mut self) -> Result<(), Error> {
         let (leader, session) = (self.leader, self.session);
         if Instant::now() >= self.claim_due_at {
@@ -80,9 +81,9 @@ impl Survey<'_> {
             self.listed_under = circumstances;
         }
         if Instant::now() >= self.shared_due_at {
-            // Not repeated at once after a failure, because it lists the whole store.
+            // A failure is not retried at once, because this step lists the whole store.
             self.shared_due_at = Instant::now() + PERIOD_MAX;
-            // So that deleted settings are written again.
+            // Makes the leader write the settings again if they were deleted.
             leader.ledger().settings = None;
             retention::expire_shared(leader, session).await?;
         }
@@ -92,7 +93,7 @@ impl Survey<'_> {
     /// Returns the number of objects.
     async fn list(&mut self) -> Result<usize, Error> {
         let (leader, session) = (self.leader, self.session);
-        // A listing may lack what is written while it runs, so it is compared with what was stored before.
+        // A listing may lack objects that are written while it runs, so it is compared with the state before it.
         let (base, end) = {
             let ledger = leader.ledger();
             (ledger.base(), ledger.intact_end())
@@ -113,7 +114,7 @@ impl Survey<'_> {
     }
 }
 
-/// Records a flaw in the chain of `base`. A newer base fixes it, even one that is already being written.
+/// Records a defect in the chain of `base`. A newer base fixes it, even one that is already being written.
 pub(super) fn add_flaw(leader: &Leader, base: Option<Base>, flaw: Flaw) {
     let mut ledger = leader.ledger();
     if let Some(base) = base.filter(|base| ledger.base() == Some(*base)) {

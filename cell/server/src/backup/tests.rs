@@ -99,7 +99,7 @@ impl Cell {
         Self { assembly, machine, store: store.clone(), _folder: folder }
     }
 
-    /// With a base and one message in the store.
+    /// A cell with a base and one message in the store.
     async fn backed_up() -> Self {
         let cell = Self::bootstrap(&MemoryStore::default(), UID).await;
         cell.until(|status| status.base_at.is_some()).await;

@@ -31,16 +31,16 @@ const FIRST_AFTER: Duration = Duration::from_secs(600);
 
 const AFTER_FAILURE: Duration = Duration::from_secs(3_600);
 
-/// Every status repeats them.
+/// The most problems that are kept, because every status repeats them.
 const PROBLEMS_MAX: usize = 100;
 
 type Progress<'a> = &'a (dyn Fn(u64, u64) + Send + Sync);
 
-/// What a verification found. It has passed if there are no problems.
+/// The result of a verification. It has passed if there are no problems.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) problems: Vec<String>,
-    /// Set if a new base would help, as it would not if the store is unreachable.
+    /// Set if a new base would help. It does not help if the store is unreachable.
     flaw: Option<Flaw>,
     chain: Option<Chain>,
 }
@@ -129,7 +129,8 @@ async fn verify_chain(source: &Source, cell: &CellName, file: Option<&File>, pro
     findings
 }
 
-/// A listing can show an object that was written meanwhile, but not its predecessor. A real gap is in the next one too.
+/// Lists twice if necessary. A listing can show an object that was written meanwhile, but not its predecessor. A real
+/// gap shows in the second listing too.
 async fn newest_chain(source: &Source, cell: &CellName) -> Result<Result<Chain, chain::Error>, Error> {
     let prefix = cell_prefix(cell);
     match list(source, &prefix).await?.catalog.chain(cell, Target::Newest) {

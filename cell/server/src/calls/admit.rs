@@ -1,5 +1,5 @@
-//! What a cell does not take from another one as it comes: rows that it has no room for, a time that cannot be, and a range
-//! whose events it would not record.
+//! Admission checks for data from another cell: rows for which there is no space, an implausible log time, and a range
+//! whose events this cell would not record.
 
 use std::time::Duration;
 
@@ -11,24 +11,25 @@ use tokio::time::{sleep, timeout};
 
 use crate::application::Subscription;
 
-/// Rows wait for so long until there is room; then their source is to ask again. Less than a caller's patience.
+/// How long rows wait for space before their source has to retry. It is shorter than the caller's timeout.
 const ROOM_WITHIN: Duration = Duration::from_secs(2);
 
-/// Between looks whether there is room.
+/// The interval between checks for space.
 const ROOM_PAUSE: Duration = Duration::from_millis(20);
 
-/// A range brings its log time along if that is no further ahead. Log time stands still for as long afterwards.
+/// An incoming range's log time is adopted if it is at most this far ahead. This cell's log time then stalls for as
+/// long.
 const AHEAD_MAX: Duration = Duration::from_secs(300);
 
-/// Where the rows of a range go that is copied here.
+/// Admission control for the rows of a range that is being copied to this cell.
 #[derive(Clone)]
 pub(crate) struct Room {
-    /// The log gets shorter with each checkpoint, and a fast copy comes faster than those.
+    /// Each checkpoint shortens the log, but a fast copy can outpace the checkpoints.
     pub(crate) log_bytes_max: u64,
 }
 
 impl Room {
-    /// Whether rows may go into the log now, or after a short wait.
+    /// Whether rows may be appended to the log, immediately or after a short wait.
     pub(super) async fn is_there(&self, replica: &Replica) -> bool {
         let status = replica.status();
         let is_full = || {
@@ -52,7 +53,8 @@ pub(super) fn is_nearly_full(replica: &Replica) -> bool {
     replica.space().is_some_and(Space::is_nearly_full)
 }
 
-/// Whether subscriptions would miss the events of a range that came now. The leader of a new cell sets its list within moments.
+/// Whether subscriptions would miss the events of a range that arrived now. The leader of a new cell sets its list
+/// within moments.
 pub(super) fn would_miss_events(replica: &Replica, configured: &[Subscription]) -> bool {
     replica.read(|state| state.level() >= Level::FIFTH && !records_all(state, configured)).unwrap_or(false)
 }
@@ -73,7 +75,8 @@ fn is_log_too_long(status: &Status, bytes_max: u64) -> bool {
     status.log_bytes > bytes_max + status.snapshot_bytes_sent
 }
 
-/// Log time never goes back. So one cell whose clocks were wrong once would pass that on with every range, to all that is here (ADR 0037).
+/// Log time never goes backwards. Without this check, a cell whose clocks were wrong once would spread that time with
+/// every range it sends, to all data of the target cell (ADR 0037).
 pub(super) fn keep_own_time(commands: &mut [Command], now: Timestamp) {
     if let Some(Command::InstallRange(install)) = commands.last_mut()
         && install.log_time > now.plus(AHEAD_MAX)

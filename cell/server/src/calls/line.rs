@@ -1,4 +1,4 @@
-//! The calling side: has the leader of a cell carry out commands, over a connection that is shared or the caller's own.
+//! The calling side: sends commands to a cell's leader, over a shared or a dedicated connection.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -13,7 +13,7 @@ use super::{Answer, Call, Postscript, Told};
 use crate::gossip::Board;
 use crate::peers::Mesh;
 
-/// Replicas that are asked in one call until one of them leads.
+/// The most replicas that one call tries in search of the leader.
 const HOPS_MAX: usize = 4;
 
 /// Calls cells, this one included.
@@ -24,7 +24,7 @@ pub(crate) struct Caller {
     pub(crate) mesh: Arc<Mesh>,
 }
 
-/// Why there is no answer.
+/// Why a call has no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failed {
     #[error("the cell is unknown or has been decommissioned")]
@@ -35,18 +35,18 @@ pub(crate) enum Failed {
     Unknown,
 }
 
-/// One caller's calls to a cell's leader.
+/// One caller's client for a cell's leader.
 pub(crate) struct Line {
     caller: Caller,
     cell: CellName,
     own: Option<Arc<Way>>,
-    /// Used from feature level 5 on. Older programs answer the calls of one connection one after the other.
+    /// Used from feature level 5 on. Older versions serve the calls of one connection sequentially.
     shared: Option<Arc<Way>>,
     is_idle: bool,
     lacks_room: bool,
 }
 
-/// Makes lines that share one connection per cell. It closes when the last of them is dropped.
+/// Creates clients that share one connection per cell. The connection closes when its last client is dropped.
 #[derive(Default)]
 pub(crate) struct SharedLines(Mutex<BTreeMap<CellName, Weak<Way>>>);
 
@@ -66,19 +66,21 @@ impl Caller {
         self.mesh.standing().is_halted()
     }
 
-    /// A line with a connection of its own, as for a range move: no delivery waits behind its copy, nor its cutover behind them.
+    /// A client with a dedicated connection, as for a range move: deliveries do not wait behind the copy, and the
+    /// cutover does not wait behind deliveries.
     pub(crate) fn line(&self, cell: CellName) -> Line {
         Line { caller: self.clone(), cell, own: None, shared: None, is_idle: false, lacks_room: false }
     }
 }
 
 impl Line {
-    /// Has the cell carry out commands in this order, in which a delivery must be alone; answers each.
+    /// Executes commands in the cell, in this order, and returns one result for each. A delivery must be the only
+    /// command of its call.
     pub(crate) async fn call(&mut self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {
         self.make(Call { commands, is_awaited: false }).await
     }
 
-    /// The same while people wait: rows are taken also into a log that is too long.
+    /// Like `call`, for use while users are waiting: the cell accepts rows even if its log is too long.
     pub(crate) async fn call_awaited(&mut self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {
         self.make(Call { commands, is_awaited: true }).await
     }
@@ -120,12 +122,13 @@ impl Line {
         Err(Failed::Unreachable)
     }
 
-    /// Whether the last call brought rows of a range, and the cell said that nobody gets messages there.
+    /// Whether the last call carried rows of a range, and the cell reported that none of its users is receiving
+    /// messages.
     pub(crate) fn is_idle(&self) -> bool {
         self.is_idle
     }
 
-    /// Whether the last call brought rows of a range in vain, because a volume there is nearly full.
+    /// Whether the last call carried rows of a range that the cell refused, because one of its volumes is nearly full.
     pub(crate) fn lacks_room(&self) -> bool {
         self.lacks_room
     }

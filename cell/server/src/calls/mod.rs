@@ -1,6 +1,7 @@
-//! Commands that one cell's leader has for another's: range moves, and what mailboxes elsewhere are to get.
+//! Commands that one cell's leader sends to another's: range moves, and deliveries to the other cell's mailboxes.
 //!
-//! They are the core's own commands, so that both ends mean the same; only those that a neighbour may give are taken.
+//! They are the core's own commands, so that both sides interpret them identically. A cell accepts only the commands
+//! that another cell is allowed to issue.
 
 mod admit;
 mod line;
@@ -21,14 +22,14 @@ pub(crate) use admit::{Room, records_all};
 pub(crate) use line::{Caller, Failed, Line, SharedLines};
 pub(crate) use serve::{Host, serve};
 
-/// What a cell answers to one command of another one.
+/// The result of one command from another cell.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Told {
     Copied(CopyProgress),
     Installed,
     Refused,
     Taken(Vec<Receipt>),
-    /// By the code of a `Rejection`, and in words.
+    /// The code and the message of a `Rejection`.
     Rejected(String, String),
     Acknowledged,
     Blockers(Vec<UserId>),
@@ -38,12 +39,12 @@ pub(crate) enum Told {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Call {
     pub(crate) commands: Vec<Command>,
-    /// It is part of a hand-over: people wait for it.
+    /// The call is part of a cutover, so users are waiting for it.
     pub(crate) is_awaited: bool,
 }
 
 impl Call {
-    /// The sending cell's level follows the call, where release 0.1.0 does not look.
+    /// The sending cell's level follows the call, where release 0.1.0 ignores it.
     fn encode(&self, level: Level) -> Bytes {
         let mut frame =
             postcard::to_extend(self, Command::buffer_for(&self.commands)).expect("commands are plain data");
@@ -74,26 +75,26 @@ impl Call {
     }
 }
 
-/// The answer to one frame of commands.
+/// The response to one frame of commands.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Answer {
     Told(Vec<Told>),
-    /// Nothing was done: ask this one, if it is known.
+    /// Nothing was executed. The caller should try this leader, if it is known.
     NotLeading(Option<ReplicaName>),
-    /// It may or may not have been done.
+    /// The commands may or may not have been executed.
     Unknown,
 }
 
-/// What follows an answer, where older programs do not look. They leave out its last fields, or all.
+/// Fields that follow a response, where older versions ignore them. Older versions omit the last fields, or all.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 struct Postscript {
-    /// Of what was asked for in the wrong place.
+    /// The owners of keys that were sent to the wrong cell.
     owners: Vec<Claim>,
-    /// To rows of a range: nobody gets messages in this cell, so nobody waits behind them.
+    /// In response to rows of a range: no user of this cell is receiving messages, so the rows delay no one.
     is_idle: bool,
-    /// To rows of a range: they were not taken, because the volume is nearly full.
+    /// In response to rows of a range: they were refused, because the volume is nearly full.
     lacks_room: bool,
-    /// Of the call, if it had one.
+    /// The call's number, if it had one.
     #[serde(skip_serializing_if = "Option::is_none")]
     number: Option<u64>,
 }
@@ -114,7 +115,7 @@ impl Answer {
 }
 
 impl Told {
-    /// `None` for replies to commands that no other cell may give.
+    /// `None` for replies to commands that no other cell may issue.
     fn of(reply: Reply) -> Option<Self> {
         Some(match reply {
             Reply::Copied(progress) => Self::Copied(progress),

@@ -1,4 +1,4 @@
-//! The accepting side: proposes what a neighbour's leader has, and answers.
+//! The accepting side: proposes the commands of another cell's leader, and responds.
 
 use std::sync::Arc;
 
@@ -17,26 +17,27 @@ use super::{Answer, Call, Postscript, Told};
 use crate::application::Subscription;
 use crate::gossip::Board;
 
-/// What the leader has in memory, as far as other cells' commands have to do with it.
+/// The leader's in-memory state that other cells' commands depend on or affect.
 pub(crate) trait Host {
-    /// Nobody gets messages in this cell: rows may come at any pace.
+    /// Whether no user of this cell is receiving messages, so that rows may arrive at any rate.
     fn is_idle(&self) -> bool;
 
-    /// Acks of which an entry has settled only a part: they go again with this cell's own.
+    /// Queues acks that a log entry has applied only in part. They are proposed again with this cell's own acks.
     fn go_on_with(&self, acks: Vec<DeviceAck>);
 
-    /// A range was refused, because its copy here is not what it should be.
+    /// Reports that a range was refused because its copy failed verification.
     fn copy_differs(&self);
 
-    /// Those of this replica's configuration.
+    /// The subscriptions in this replica's configuration.
     fn subscriptions(&self) -> &[Subscription];
 }
 
-/// Calls of one connection that are carried out at a time; more wait in the connection. A cell has up to 13 deliveries under way.
+/// The most calls of one connection that run concurrently. Further calls wait in the connection. A cell has up to 13
+/// deliveries in flight.
 const CALLS_MAX: usize = 64;
 
-/// Serves one connection until it breaks. Each call is answered when it is done, so only a caller that numbers its calls may send one
-/// before the last is answered. Rows that are copied here wait for `room`.
+/// Serves one connection until it breaks. Each call gets its response when it completes, so only a caller that numbers
+/// its calls may send several at once. The rows of an incoming range wait for `admission`.
 pub(crate) async fn serve(
     replica: Replica,
     board: Arc<Board>,
@@ -59,7 +60,7 @@ pub(crate) async fn serve(
             },
         }
     }
-    // What has been proposed has consequences here, whether or not its answer arrives.
+    // Proposed commands have effects in this cell, whether or not their responses reach the caller.
     while let Some(answer) = running.next().await {
         if outgoing.send(answer).await.is_err() {
             tracing::debug!(from = %callee.from, "peer disconnected before the reply was sent");
@@ -78,7 +79,7 @@ struct Callee<H> {
 struct Received {
     frame: Bytes,
     call: Call,
-    /// Of the calling cell.
+    /// The calling cell's feature level.
     level: Level,
     number: Option<u64>,
 }
@@ -99,18 +100,18 @@ impl<H: Host> Callee<H> {
         None
     }
 
-    /// Returns the frame of the answer.
+    /// Returns the encoded response.
     async fn carry_out(&self, received: Received) -> Bytes {
         let (Self { replica, board, room, host, from }, Received { frame, mut call, level, number }) = (self, received);
         keep_own_time(&mut call.commands, replica.time());
         let are_rows = call.commands.iter().all(|command| matches!(command, Command::StageRows(_)));
-        // Nothing else waits for room: at a hand-over, people do.
+        // Only the bulk copy waits for space. During a cutover, users would have to wait too.
         let is_offer = matches!(call.commands[..], [Command::OfferRange(_)]);
         let is_taken = match (are_rows, call.is_awaited) {
             _ if is_offer => !would_miss_events(replica, host.subscriptions()),
             (true, true) => !is_nearly_full(replica),
             (true, false) => room.is_there(replica).await,
-            // They stay in the sender's backlog, as if this cell were down.
+            // Refused deliveries stay in the sender's backlog, as if this cell were down.
             (false, _) => !(matches!(call.commands[..], [Command::TakeParcels(_)]) && replica.is_full()),
         };
         let is_leader = || replica.status().borrow().role == Role::Leader;
@@ -134,7 +135,8 @@ impl<H: Host> Callee<H> {
             if let Some(acks) = unsettled(&frame, &replies) {
                 host.go_on_with(acks);
             }
-            // Here too: the source may have stopped waiting for the answer, or have another leader by now.
+            // The target reports it too: the source may have stopped waiting for the response, or have another leader
+            // by now.
             if replies.iter().any(|reply| matches!(reply, Ok(Reply::Rejected(Rejection::RangeDiffers)))) {
                 host.copy_differs();
                 tracing::error!(%from, "the copy of an incoming range failed verification; the range stays in the source cell");
@@ -151,7 +153,8 @@ impl<H: Host> Callee<H> {
     }
 }
 
-/// Where those are at home for whom parcels came here in vain. Gossip would take a second to say so, and their messages as long.
+/// The owners of the recipients whose delivery records reached the wrong cell. Gossip would take a second to report
+/// them, and their messages would be delayed as long.
 fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
     let Answer::Told(told) = answer else { return Vec::new() };
     let [Told::Taken(receipts)] = &told[..] else { return Vec::new() };
@@ -163,14 +166,16 @@ fn owners(board: &Board, asked: &[u8], answer: &Answer) -> Vec<Claim> {
     board.claims_of(in_vain.map(|(parcel, _)| parcel.to.placement()))
 }
 
-/// Their former home says them once, and their devices may have gone.
+/// The acks that were applied only in part. The user's former home cell sends them only once, and the devices may have
+/// disconnected.
 fn unsettled(asked: &[u8], replies: &[Result<Reply, Unavailable>]) -> Option<Vec<DeviceAck>> {
     let [Ok(Reply::Acknowledged { again })] = replies else { return None };
     let [Command::Acknowledge(acks)] = &read_again(asked)[..] else { return None };
     Some(again.iter().map(|place| acks.devices[*place].clone()).collect())
 }
 
-/// The log has taken the commands of this frame. Few are needed afterwards, so none is copied.
+/// Decodes the frame again, because its commands were moved into the log. Few are needed afterwards, so they are not
+/// cloned in advance.
 fn read_again(asked: &[u8]) -> Vec<Command> {
     postcard::from_bytes::<Call>(asked).expect("they have been read before").commands
 }
@@ -193,7 +198,7 @@ fn answer(replies: Vec<Result<Reply, Unavailable>>) -> Answer {
     for reply in replies {
         match reply {
             Ok(reply) => told.push(Told::of(reply).expect("only commands with such replies were taken")),
-            // If an earlier one was done, it says so again when it is repeated.
+            // If an earlier command was executed, it returns the same result when it is repeated.
             Err(Unavailable::NotLeader { leader }) => return Answer::NotLeading(leader),
             Err(Unavailable::Overloaded | Unavailable::Unknown) => return Answer::Unknown,
         }

@@ -1,7 +1,8 @@
-//! One open connection to another cell, which matches answers to the calls that wait for them.
+//! One open connection to another cell, which matches responses to pending calls.
 //!
-//! Calls are counted in the order in which they are sent. On a shared connection each carries its number, and the answers repeat it in
-//! any order. A peer that does not read the number answers one call after the other, so counting its answers gives the same result.
+//! Calls are numbered in the order in which they are sent. On a shared connection each call carries its number, and the
+//! responses repeat it in any order. A peer that ignores the number responds sequentially, so counting its responses
+//! gives the same result.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -15,10 +16,11 @@ use tokio::time::timeout;
 
 use super::{Answer, Call, Postscript};
 
-/// Longer than any election and commit; whoever asked asks again, because every command may be repeated.
+/// Longer than any election and commit. The caller retries after a timeout, because every command is idempotent.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// A long frame has more time: one that cannot arrive in time would be sent again for ever, as long as it is.
+/// A long frame gets more time. Otherwise a frame that cannot arrive in time would be resent forever at the same
+/// length.
 const BYTES_PER_MS_MIN: u64 = 50;
 
 /// How a connection is used.
@@ -55,7 +57,8 @@ impl Calls {
     }
 }
 
-/// A call that has been sent. If it is dropped before its answer, the peer may hang, or be busy with it for long.
+/// A call that has been sent. If it is dropped before its response, the peer may be hung, or busy with it for a long
+/// time.
 struct Sent<'a> {
     calls: &'a Calls,
     number: u64,
@@ -85,13 +88,13 @@ impl Trunk {
         Self { outgoing, sharing, calls, _reading: reading }
     }
 
-    /// Whether new calls may use it. Those that are under way still get their answers.
+    /// Whether new calls may use the connection. Calls in flight still get their responses.
     pub(super) fn is_usable(&self) -> bool {
         let waiting = self.calls.lock();
         !waiting.is_broken && !waiting.has_abandoned
     }
 
-    /// Sends an encoded [`Call`]. `None`: there was no answer in time, and the outcome is unknown.
+    /// Sends an encoded [`Call`]. Returns `None` if no response arrived in time, in which case the outcome is unknown.
     pub(super) async fn ask(&self, frame: &Bytes) -> Option<(Answer, Postscript)> {
         let patience = ANSWER_MAX.max(Duration::from_millis(frame.len() as u64 / BYTES_PER_MS_MIN));
         let asking = async {
@@ -102,7 +105,7 @@ impl Trunk {
         timeout(patience, asking).await.ok().flatten()
     }
 
-    /// Under one lock, so that the numbers follow the order on the connection.
+    /// Numbers and sends under one lock, so that the numbers follow the order on the connection.
     fn send(
         &self,
         permit: mpsc::Permit<'_, Bytes>,
@@ -152,7 +155,7 @@ mod tests {
     use super::*;
     use crate::calls::Told;
 
-    /// With the peer's end.
+    /// Also returns the peer's end of the connection.
     fn trunk(sharing: Sharing) -> (Trunk, Connection) {
         let ((outgoing, asked), (answers, incoming)) = (mpsc::channel(8), mpsc::channel(8));
         (Trunk::start(Connection { outgoing, incoming }, sharing), Connection { outgoing: answers, incoming: asked })

@@ -1,4 +1,5 @@
-//! The way to one cell's leader: finds it among the cell's replicas, and keeps one connection to it for all who share the way.
+//! The channel to one cell's leader: discovers the leader among the cell's replicas, and keeps one connection to it for
+//! all users of the channel.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -9,16 +10,16 @@ use super::trunk::{Sharing, Trunk};
 use crate::gossip::{Board, Lead};
 use crate::peers::{Mesh, Peer, Purpose};
 
-/// Ways to different cells share nothing, so a cell that is slow or down delays only its own calls.
+/// Channels to different cells share nothing, so a cell that is slow or down delays only its own calls.
 pub(super) struct Way {
     cell: CellName,
     sharing: Sharing,
     search: Mutex<Search>,
-    /// Held by the one caller who dials for all.
+    /// Held by the one caller that dials on behalf of all.
     dialling: tokio::sync::Mutex<()>,
 }
 
-/// A connection to the replica that is taken for the leader.
+/// A connection to the replica that is presumed to be the leader.
 pub(super) struct Open {
     pub(super) trunk: Trunk,
     pub(super) peer: Peer,
@@ -34,12 +35,13 @@ struct Search {
 }
 
 impl Search {
-    /// Next comes its successor, if one has been heard of, or else the next replica in turn.
+    /// Moves on to the leader's successor if one is known, or else to the next replica in turn.
     fn give_up(&mut self, board: &Board, lead: &Lead) {
         self.attempt = if board.is_replaced(lead) { 0 } else { self.attempt + 1 };
     }
 
-    /// Returns whether it was still the current connection: of many calls that fail with it, only the first advances the search.
+    /// Returns whether this was still the current connection. Of the many calls that fail with it, only the first
+    /// advances the search.
     fn close(&mut self, open: &Arc<Open>) -> bool {
         self.open.take_if(|current| Arc::ptr_eq(current, open)).is_some()
     }
@@ -50,7 +52,8 @@ impl Way {
         Arc::new(Self { cell, sharing, search: Mutex::default(), dialling: tokio::sync::Mutex::default() })
     }
 
-    /// The connection that is open, or one to the next replica that may lead; `None` if that one does not answer.
+    /// Returns the open connection, or dials the next replica that may be the leader. `None` if that replica does not
+    /// respond.
     pub(super) async fn connect(&self, board: &Board, mesh: &Mesh) -> Result<Option<Arc<Open>>, Failed> {
         let failed_before = self.search().dials_failed;
         let _alone = self.dialling.lock().await;
@@ -59,7 +62,8 @@ impl Way {
             match search.open.clone() {
                 Some(open) if board.is_replaced(&open.lead) => search.give_up(board, &open.lead),
                 Some(open) if open.trunk.is_usable() => return Ok(Some(open)),
-                // The dial that this caller has waited for counts as its own, or each would wait for those of all before it.
+                // A failed dial that this caller waited for counts as its own. Otherwise each caller would wait for the
+                // dials of all earlier ones.
                 None if search.dials_failed != failed_before => return Ok(None),
                 Some(_) | None => {}
             }
@@ -85,7 +89,7 @@ impl Way {
         Ok(search.open.clone())
     }
 
-    /// That replica does not lead, and may have named the one that does.
+    /// Handles a replica that is not the leader, and may have named the leader.
     pub(super) fn redirect(&self, open: &Arc<Open>, leader: Option<ReplicaName>) {
         let mut search = self.search();
         if search.close(open) {
@@ -94,7 +98,7 @@ impl Way {
         }
     }
 
-    /// That replica has not answered.
+    /// Handles a replica that has not responded.
     pub(super) fn give_up(&self, board: &Board, open: &Arc<Open>) {
         let mut search = self.search();
         if search.close(open) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// After this time a sample counts for 1/e. Day and night then change the average by a few percent.
+/// After this time a sample has a weight of 1/e. The daily cycle then changes the average by a few percent.
 const FADING: Duration = Duration::from_hours(72);
 
 /// Sizes change only at checkpoints, which a quiet cell writes every 30 s.
@@ -17,14 +17,14 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    /// The data grew by `bytes`, or shrank if that is negative, in this time.
+    /// Records that the data grew by `bytes` during `elapsed`, or shrank if `bytes` is negative.
     pub(crate) fn note(&mut self, bytes: f64, elapsed: Duration) {
         let factor = (-elapsed.div_duration_f64(FADING)).exp();
         self.bytes = self.bytes * factor + bytes;
         self.seconds = self.seconds * factor + elapsed.as_secs_f64();
     }
 
-    /// None while too little was measured.
+    /// `None` until enough time has been measured.
     pub(crate) fn bytes_per_day(&self) -> Option<u64> {
         let per_day = || (self.bytes / self.seconds * DAY.as_secs_f64()).max(0.0).round() as u64;
         (self.seconds >= MEASURED_MIN.as_secs_f64()).then(per_day)

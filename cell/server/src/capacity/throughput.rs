@@ -19,10 +19,10 @@ const CORES_MAX: f64 = 2.0;
 const BUSY_CPU: f64 = 0.5;
 const BUSY_RATE: f64 = 0.1;
 
-/// Samples are remembered for one to two of these, so the estimate lasts from one daily peak to the next.
+/// Samples are kept for one to two windows, so the estimate lasts from one daily peak to the next.
 const WINDOW: Duration = Duration::from_hours(25);
 
-/// What a leader did in one sampling period.
+/// A leader's work in one sampling period.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Work {
     pub(crate) elapsed: Duration,
@@ -45,7 +45,7 @@ struct Evidence {
 }
 
 impl Throughput {
-    /// For a process whose tasks may use this many cores.
+    /// `cores` is the number of cores that the process's tasks may use.
     pub(crate) fn new(cores: f64) -> Self {
         let none = Evidence::default();
         Self { cores: cores.min(CORES_MAX), age: Duration::ZERO, current: none, previous: none }

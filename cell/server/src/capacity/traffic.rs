@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use cell_types::{Busiest, ConversationId, HotSpot, PlacementKey};
 
-/// A key's count is too low by at most the total divided by one more than this.
+/// A key's count is too low by at most `total / (COUNTERS + 1)`.
 const COUNTERS: usize = 32;
 
-/// After this time an entry counts for 1/e, as in the message rate of a range.
+/// After this time an entry has a weight of 1/e, as in the message rate of a range.
 const FADING: Duration = Duration::from_secs(30);
 
 /// A user who is busy in one conversation has the same count. The conversation is reported unless the user is clearly busier.
@@ -40,7 +40,7 @@ impl Traffic {
         self.lock().entries
     }
 
-    /// Lets the counts age by this time.
+    /// Decays the counts by the elapsed time.
     pub(crate) fn fade(&self, elapsed: Duration) {
         let (mut counts, factor) = (self.lock(), (-elapsed.div_duration_f64(FADING)).exp());
         counts.recent *= factor;
@@ -48,7 +48,7 @@ impl Traffic {
         counts.users.scale(factor);
     }
 
-    /// None without recent entries.
+    /// `None` without recent entries.
     pub(crate) fn busiest(&self) -> Option<Busiest> {
         let counts = self.lock();
         let conversation = counts.conversations.top().map(|(id, count)| (HotSpot::Conversation(id), count));
@@ -63,7 +63,7 @@ impl Traffic {
     }
 }
 
-/// The Misra-Gries summary, with fractional counts so that they can fade.
+/// The Misra-Gries summary, with fractional counts so that they can decay.
 struct HeavyHitters<K>(Vec<(K, f64)>);
 
 impl<K> Default for HeavyHitters<K> {

@@ -1,5 +1,6 @@
-//! Acks that waited in a leader's memory while their users' range left go after them. A device that has gone meanwhile would not say
-//! them again before its next visit: its senders would miss their `dlvd`, and it would get a push for what it has.
+//! Forwards acks that were waiting in the leader's memory when their users' range moved away. A device that has
+//! disconnected meanwhile would not repeat them until it connects again: its senders would miss their `dlvd`, and it
+//! would get pushes for messages that it has.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,8 @@ use cell_types::CellName;
 use super::Dispatcher;
 
 impl Dispatcher {
-    /// Of acks that an entry has just carried: sends those of users who have moved to their new home, once. Returns those of users whose
-    /// range is being handed over, which have to wait for the outcome.
+    /// Takes the acks of an entry that was just applied, and sends those of moved users to their new home cell, once.
+    /// Returns the acks of users whose range is in a cutover, which have to wait for its outcome.
     pub(crate) fn pass_on(&self, acks: Vec<DeviceAck>) -> Vec<DeviceAck> {
         let keys: Vec<_> = acks.iter().map(|ack| ack.user.placement()).collect();
         let are_served = self.caller.replica.read(|state| keys.iter().map(|key| state.owns(*key)).collect::<Vec<_>>());

@@ -1,4 +1,5 @@
-//! Asks the cells that know whether some users block another one. A block is kept with the direct conversation of the two.
+//! Queries other cells for whether some users block another user. A block is stored with the direct conversation of the
+//! two.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +19,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 impl Dispatcher {
-    /// Those `among` these users who block `user`. `None` if a cell does not answer: it may know of a block.
+    /// The users in `among` who block `user`. `None` if a cell does not respond, because it may hold a block.
     pub(crate) async fn blockers(&self, user: &UserId, among: &[UserId]) -> Option<Vec<UserId>> {
         let (mut open, mut blockers) = (among.to_vec(), Vec::new());
         let ask_all = async {
@@ -50,7 +51,7 @@ impl Dispatcher {
         by_cell
     }
 
-    /// Returns the blockers, or else the users to ask about again.
+    /// Returns the blockers, or else the users to query again.
     async fn ask(&self, cell: Option<CellName>, user: &UserId, among: Vec<UserId>) -> Result<Vec<UserId>, Vec<UserId>> {
         let Some(cell) = cell else { return Err(among) };
         let find = Command::FindBlockers(FindBlockers { user: user.clone(), among: among.clone() });

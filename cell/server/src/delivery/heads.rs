@@ -1,4 +1,4 @@
-//! Members of big groups are told how far it has got: together, and not too often.
+//! Announces the head of a large group to its members, in batches and at a limited rate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -12,20 +12,21 @@ use tokio::time::{Instant, sleep_until};
 
 use super::Dispatcher;
 
-/// The first message after a pause is announced at once, later ones together; a part of the members each time. Each turn adds an entry
-/// to their mailboxes, so even an idle cell keeps a minimum period.
+/// The first message after an idle period is announced at once, and later ones in batches. Each turn covers a part of
+/// the members and adds an entry to their mailboxes, so even an idle cell keeps a minimum period.
 const PERIOD_MIN: Duration = Duration::from_millis(40);
 
-/// A turn also waits for the end of the one before, so a busy cell announces less often; but no longer than this.
+/// A turn also waits for the previous one to finish, but at most this long. So a busy cell announces less often.
 const PERIOD_MAX: Duration = Duration::from_millis(100);
 
-/// The same for a round that has no news, and is only for members of whom there was no room to note that they are to be told.
+/// The period of a round without new events, which only serves members whose announcement did not fit into the backlog.
 const PERIOD_FULL: Duration = Duration::from_secs(2);
 
-/// As for the ten turns of the largest group: a turn that an overloaded cell refuses counts again and again.
+/// The longest delay, as for the ten turns of the largest group. Without it, a turn that an overloaded cell refuses
+/// would extend the delay at every retry.
 const REPEAT_WITHIN: Duration = Duration::from_secs(20);
 
-/// Groups with members who do not know yet how far it has got.
+/// Groups with members to whom the current head has not been announced yet.
 #[derive(Default)]
 pub(super) struct Heads {
     groups: Mutex<BTreeSet<ConversationId>>,
@@ -43,8 +44,8 @@ impl Heads {
     }
 }
 
-/// While the backlog is full, a group's rounds do not end by themselves. Only those without news are slowed: a cell that is down must not
-/// delay the members in all others.
+/// While the backlog is full, a group's rounds repeat indefinitely. Only rounds without new events are throttled,
+/// because a cell that is down must not delay the members in all other cells.
 #[derive(Default)]
 struct Repeats(BTreeMap<ConversationId, Round>);
 
@@ -54,7 +55,8 @@ struct Round {
 }
 
 impl Repeats {
-    /// Whether a group has its turn now, with which a round up to some event `begins`, or one goes on.
+    /// Whether a group may take its turn now. `begins` is the last event of a round that this turn starts, or `None` if
+    /// the turn continues a round.
     fn admit(&mut self, group: ConversationId, begins: Option<Eseq>, now: Instant) -> bool {
         match (begins, self.0.get_mut(&group)) {
             (Some(of), Some(last)) if last.of == of && now < last.again_at => return false,
@@ -67,7 +69,8 @@ impl Repeats {
 }
 
 impl Dispatcher {
-    /// Runs until the process ends. A group comes up again with every entry that leaves some of its members to be told.
+    /// Runs until the process exits. A group is queued again by every entry after which some of its members still need
+    /// an announcement.
     pub(super) async fn tell_heads(self: Arc<Self>) {
         let (replica, mut repeats) = (&self.caller.replica, Repeats::default());
         loop {
@@ -95,12 +98,12 @@ impl Dispatcher {
         }
     }
 
-    /// Drops `running` when the command has ended.
+    /// Drops `running` when the command has completed.
     fn tell_head(self: &Arc<Self>, conversation: ConversationId, running: mpsc::Sender<()>) {
         let dispatcher = self.clone();
         self.caller.replica.submit(Command::TellHead(TellHead { conversation }), move |outcome| {
             drop(running);
-            // A range that is being handed over is looked at again by whoever has it then.
+            // After a cutover, the range's owner scans the range again.
             if outcome.is_err() && dispatcher.leads() {
                 dispatcher.heads.note(conversation);
             }

@@ -1,7 +1,8 @@
-//! Brings what is due to the cells that it is for: read from the replicated state, sent in batches, settled when taken.
+//! Cross-cell delivery: reads the backlog from the replicated state, sends it in batches, and settles what the target
+//! cell accepts.
 //!
-//! Only names of what is due are kept in memory, one queue per target cell: a cell that is down holds up nobody else's
-//! mail. Nothing here needs to survive: a new leader looks at everything that is due.
+//! Only the backlog's keys are kept in memory, in one queue per target cell, so a cell that is down delays no other
+//! cell's messages. No state here needs to be durable: a new leader scans the whole backlog.
 
 mod acks;
 mod blockers;

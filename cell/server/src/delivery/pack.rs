@@ -1,4 +1,4 @@
-//! What is due for one cell, packed into one command: what several members of a group get is in it once.
+//! Packs the backlog for one cell into one command. An event for several members of a group is included once.
 
 use std::collections::{HashMap, HashSet};
 use std::mem::{Discriminant, discriminant};
@@ -8,12 +8,13 @@ use cell_core::stored::MailboxKind;
 use cell_core::{Due, DueKey, DueKind};
 use cell_types::{ConversationId, Eseq};
 
-/// Grows until it is sent.
+/// A command under construction.
 #[derive(Default)]
 pub(super) struct Pack {
     keys: Vec<DueKey>,
     take: TakeParcels,
-    /// Where each event is. The head or the blank that stands for it with some members has the same number.
+    /// The index of each event in the contents. The head or the blank that replaces an event for some members has the
+    /// same `eseq`.
     places: HashMap<(ConversationId, Eseq, Discriminant<MailboxKind>), u32>,
 }
 
@@ -42,7 +43,8 @@ impl Pack {
         self.take.parcels.push(Parcel { conversation, lineage, to, what });
     }
 
-    /// How far somebody has read comes before their own reply: behind that it would be no news, and make no event.
+    /// A user's read receipt precedes their own reply. After the reply it would be redundant, and would produce no
+    /// event.
     pub(super) fn into_parts(mut self) -> (Vec<DueKey>, TakeParcels) {
         let Self { keys, take: TakeParcels { contents, parcels }, .. } = &mut self;
         let is_own_mark = |parcel: &Parcel| matches!(&parcel.what, ParcelKind::Read { of, .. } if *of == parcel.to);
@@ -57,7 +59,7 @@ impl Pack {
     }
 }
 
-/// Whether it brings somebody a message of their own.
+/// Whether the record delivers a message to its own sender.
 fn is_reply(parcel: &Parcel, contents: &[MailboxKind]) -> bool {
     let (ParcelKind::Events { events, .. } | ParcelKind::Forked { events, .. } | ParcelKind::Imported { events, .. }) =
         &parcel.what

@@ -1,55 +1,57 @@
-//! Names of what is due for one cell, each once, in the order in which they came. Pure.
+//! The backlog keys for one cell, without duplicates and in arrival order. It performs no I/O.
 
 use std::collections::{HashSet, VecDeque};
 
 use cell_core::DueKey;
 use tokio::time::Instant;
 
-/// At work for one cell at a time: while one waits for an answer, the next one packs.
+/// Regular workers per target cell: while one waits for a response, the next one builds its command.
 pub(super) const CARRIERS: usize = 3;
 
-/// Extra workers while commands are full. All twelve carry twelve entries' worth and wait behind about five entries of
-/// sends.
+/// Extra workers while commands are full. All twelve workers carry twelve entries' worth and wait behind about five
+/// entries of sends.
 ///
 /// They work together with the priority of delivery commands in a crowded proposal queue. In an overload test the
 /// backlog reached 86,000 with neither, 51,000 to 60,000 with one of the two, and 9,000 with both. Thirty extra workers
 /// without priority held it at 21,000, but deliveries took 13 s.
 const HELPERS_MAX: usize = 9;
 
-/// Names in one command, at some microseconds each in `apply`.
+/// The most keys in one command. Each costs some microseconds in `apply`.
 pub(super) const PARCELS_MAX: usize = 512;
 
-/// Names that are worth a command of their own while another one is on its way: each costs both cells an entry.
+/// The number of keys that justifies a further command while one is in flight. Each command costs both cells a log
+/// entry.
 const WORTH_A_COMMAND: usize = 64;
 
-/// Names that an empty queue keeps its memory for.
+/// The capacity, in keys, that an empty queue keeps.
 const ROOM_KEPT: usize = 8_192;
 
-/// Names that a cell would not take go their own way, at their own pace, so that nothing waits behind them.
+/// Keys that a cell has refused are retried in a separate lane at a separate rate, so that they delay no others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     Fresh,
     Refused,
 }
 
-/// What waits, and what is on its way.
+/// The keys that are waiting or in flight.
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: VecDeque<DueKey>,
     is_waiting: HashSet<DueKey>,
-    /// Sent and not answered: one at a time, because the next part begins where this one ends.
+    /// Sent and awaiting a response. A key is in one command at a time, because its next part begins where this one
+    /// ends.
     on_its_way: HashSet<DueKey>,
-    /// Those of them that wait for another attempt.
+    /// The in-flight keys that wait for another attempt.
     refused: VecDeque<DueKey>,
-    /// Came up again meanwhile.
+    /// Keys that were pushed again while in flight.
     again: HashSet<DueKey>,
-    /// Commands of [`Lane::Fresh`] on their way.
+    /// Commands of [`Lane::Fresh`] in flight.
     commands: usize,
-    /// Some names did not fit into the last command.
+    /// Some keys did not fit into the last command.
     has_left_out: bool,
-    /// Carriers at work beside the usual ones.
+    /// Workers that run in addition to the regular ones.
     helpers: usize,
-    /// Since when the cell has taken nothing of what it was brought.
+    /// Since when the cell has accepted nothing that it was sent.
     stalled_since: Option<Instant>,
 }
 
@@ -62,12 +64,14 @@ impl Queue {
         }
     }
 
-    /// Whether another command may go: what comes while one is on its way mostly waits, and shares the next, unless that one was full.
+    /// Whether another command may be sent. Keys that arrive while a command is in flight usually wait and share the
+    /// next one, unless that command was full.
     pub(super) fn may_go(&self) -> bool {
         (self.commands == 0 && !self.waiting.is_empty()) || self.is_behind() || self.waiting.len() >= WORTH_A_COMMAND
     }
 
-    /// Takes what the next command may carry, if one may go: then until [`Self::ends`], and each name until [`Self::back`].
+    /// Takes the keys for the next command, if one may be sent. The command is in flight until
+    /// [`Self::finish_command`], and each key until [`Self::release`].
     pub(super) fn take(&mut self, count_max: usize) -> Vec<DueKey> {
         if !self.may_go() {
             return Vec::new();
@@ -78,17 +82,18 @@ impl Queue {
         keys
     }
 
-    /// More waits than one command has room for.
+    /// Whether more keys are waiting than fit into one command.
     fn is_behind(&self) -> bool {
         (self.has_left_out && !self.waiting.is_empty()) || self.waiting.len() >= PARCELS_MAX
     }
 
-    /// As [`Self::take`], for a helper.
+    /// Like [`Self::take`], for an extra worker.
     pub(super) fn take_if_behind(&mut self) -> Vec<DueKey> {
         if self.is_behind() { self.take(PARCELS_MAX) } else { Vec::new() }
     }
 
-    /// Whether one more helper is to begin, until [`Self::dismiss`]: all others are on their way, and the cell takes what they bring.
+    /// Whether to start an extra worker, which counts until [`Self::remove_worker`]. One is needed if all workers have
+    /// a command in flight and the cell is accepting them.
     pub(super) fn hire(&mut self) -> bool {
         let is_needed = self.commands >= CARRIERS + self.helpers && self.is_behind() && self.stalled_since.is_none();
         let is_hired = is_needed && self.helpers < HELPERS_MAX;
@@ -100,7 +105,7 @@ impl Queue {
         self.helpers -= 1;
     }
 
-    /// Forgets the names that have waited longest.
+    /// Removes the keys that have waited longest.
     pub(super) fn take_out(&mut self, count_max: usize) -> Vec<DueKey> {
         let keys: Vec<_> = self.waiting.drain(..count_max.min(self.waiting.len())).collect();
         for key in &keys {
@@ -109,18 +114,19 @@ impl Queue {
         keys
     }
 
-    /// The cell has answered, and cannot take this name now. One that is refused for the first time is likely to be taken soon.
+    /// Records that the cell responded but cannot accept this key yet. A key that is refused for the first time is
+    /// likely to be accepted soon.
     pub(super) fn refuse(&mut self, key: DueKey, came_by: Lane) {
         match came_by {
-            // All was forgotten meanwhile.
+            // The queue was cleared in the meantime.
             _ if !self.on_its_way.contains(&key) => {}
             Lane::Fresh => self.refused.push_front(key),
             Lane::Refused => self.refused.push_back(key),
         }
     }
 
-    /// They did not fit into their command, and keep their places in their lane: at its end, a few with much to bring could go round
-    /// before them for as long as that lasts.
+    /// Returns keys that did not fit into their command to the front of their lane. At its back, a few keys with a
+    /// large backlog could overtake them for as long as that backlog lasts.
     pub(super) fn leave_out(&mut self, keys: Vec<DueKey>, lane: Lane) {
         for key in keys.into_iter().rev() {
             match lane {
@@ -138,21 +144,21 @@ impl Queue {
         }
     }
 
-    /// Takes names for another attempt, each until [`Self::back`] or [`Self::refuse`].
+    /// Takes keys for another attempt, each until [`Self::release`] or [`Self::refuse`].
     pub(super) fn take_refused(&mut self, count_max: usize) -> Vec<DueKey> {
         self.refused.drain(..count_max.min(self.refused.len())).collect()
     }
 
-    /// A command is not on its way any more.
+    /// Records that a command has completed.
     pub(super) fn ends(&mut self) {
         self.commands = self.commands.saturating_sub(1);
-        // After an outage: it had room for up to a million.
+        // Frees memory after an outage, in which the queue may have grown to a million keys.
         if self.len() == 0 && self.waiting.capacity() + self.on_its_way.capacity() > ROOM_KEPT {
             self.clear();
         }
     }
 
-    /// Its answer is there, or there will be none. It waits again if there is more of it.
+    /// Releases a key that got its response, or will get none. It is queued again if it has more to deliver.
     pub(super) fn back(&mut self, key: DueKey, has_more: bool) {
         self.on_its_way.remove(&key);
         if self.again.remove(&key) || has_more {
@@ -160,7 +166,7 @@ impl Queue {
         }
     }
 
-    /// What came of a command now.
+    /// Records whether the cell accepted anything of a command.
     pub(super) fn note_taken(&mut self, is_taken: bool, now: Instant) {
         self.stalled_since = if is_taken { None } else { self.stalled_since.or(Some(now)) };
     }
@@ -173,7 +179,7 @@ impl Queue {
         self.waiting.len()
     }
 
-    /// Names that are being sent, or were refused and wait for another attempt.
+    /// Keys that are being sent, or were refused and wait for another attempt.
     pub(super) fn under_way(&self) -> Vec<DueKey> {
         self.on_its_way.iter().cloned().collect()
     }
@@ -182,7 +188,7 @@ impl Queue {
         self.waiting.len() + self.on_its_way.len()
     }
 
-    /// Forgets all names. Commands on their way still end.
+    /// Drops all keys. Commands in flight still complete.
     pub(super) fn clear(&mut self) {
         *self = Self { commands: self.commands, helpers: self.helpers, ..Self::default() };
     }
@@ -298,7 +304,7 @@ mod tests {
         queue.note_taken(true, Instant::now());
         assert!(queue.hire());
 
-        // They are still there when all else is forgotten.
+        // The extra workers still count after the queue is cleared.
         queue.clear();
         (0..600).for_each(|name| queue.push(key(&name.to_string())));
         assert!(!queue.hire());

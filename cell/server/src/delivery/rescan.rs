@@ -17,7 +17,7 @@ use tokio::task::yield_now;
 use super::run::{Dispatcher, LOOK_MAX, Target};
 use crate::gossip::unserved_era;
 
-/// What the queues were last brought up to date with.
+/// The leadership and the ranges as of the last update of the queues.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Ownership {
     term_led: Option<u64>,
@@ -27,7 +27,8 @@ struct Ownership {
 }
 
 impl Ownership {
-    /// The ranges that may have records which are in no queue. A frozen range's are dropped, and its epoch rises if it stays.
+    /// The ranges that may have records that are in no queue. The keys of a frozen range are dropped, and its epoch
+    /// rises if it stays.
     fn unread_since(&self, before: &Self) -> Vec<KeyRange> {
         if (self.term_led, self.unserved) != (before.term_led, before.unserved) {
             return vec![KeyRange::ALL];
@@ -46,7 +47,7 @@ impl Ownership {
 }
 
 impl Dispatcher {
-    /// Runs until the process ends. `changes` tells of the cell's ranges, among other things.
+    /// Runs until the process exits. `changes` signals changes of the cell's ranges, among other things.
     pub(super) async fn rescan(self: Arc<Self>, mut changes: watch::Receiver<u64>) {
         let (mut status, mut moves) = (self.caller.replica.status(), self.caller.board.moves());
         let mut before = Ownership::default();
@@ -64,7 +65,7 @@ impl Dispatcher {
                 for range in now.unread_since(&before) {
                     self.read_records(range).await;
                 }
-                // Carriers find that out, too, but only a few each second while the cell that they are for is down.
+                // Workers detect this too, but only for a few keys per second while the target cell is down.
                 if now.has_lost_since(&before) {
                     self.reroute(&[KeyRange::ALL]).await;
                 }
@@ -82,7 +83,8 @@ impl Dispatcher {
         }
     }
 
-    /// Takes seconds while a cell is down for which much is due: all other work goes on meanwhile, and so does what is queued.
+    /// Takes seconds if a cell with a large backlog is down. It yields, so that other work and the queued deliveries
+    /// continue meanwhile.
     async fn read_records(self: &Arc<Self>, range: KeyRange) {
         let mut last = None;
         while self.leads() {
@@ -95,7 +97,8 @@ impl Dispatcher {
         }
     }
 
-    /// Routes again what may be queued for recipients in these ranges, and drops what this cell no longer has to deliver.
+    /// Routes the keys that may be queued for recipients in these ranges again, and drops those that this cell is not
+    /// responsible for any more.
     async fn reroute(self: &Arc<Self>, recipients: &[KeyRange]) {
         if recipients.is_empty() {
             return;
@@ -111,7 +114,8 @@ impl Dispatcher {
         self.forget_ownerless_if_empty();
     }
 
-    /// What is under way stays so, and is queued for its new cell as well: a mailbox takes nothing twice.
+    /// Keys in flight stay in flight, and are also queued for their new cell. That is safe because mailboxes
+    /// deduplicate.
     async fn requeue(self: &Arc<Self>, target: &Target) {
         let (mut waiting, under_way) = {
             let queue = target.queue();

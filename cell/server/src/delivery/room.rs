@@ -1,21 +1,21 @@
-//! How the bytes of one command are shared among the names that it is for. Pure.
+//! Divides the bytes of one command among its keys. It performs no I/O.
 
 use cell_types::small_world::Limit;
 
-/// Bytes of one command, which its last parcel may exceed: several fit into one append message.
+/// The size of one command, which its last delivery record may exceed. Several commands fit into one append message.
 const PACK_BYTES: usize = 256 << 10;
 
-/// One user and conversation has one part in so many of it, so that a long absence does not fill it.
+/// One user and conversation gets `1 / PARTS` of a command, so that a single large backlog does not fill it.
 const PARTS: usize = 4;
 
-/// In a command for at most this many names, a direct conversation may use all remaining bytes. A conversation has one
+/// In a command for at most this many keys, a direct conversation may use all remaining bytes. A conversation has one
 /// delivery record in flight per member, and a quarter of a command holds about 160 short messages. That falls behind a
 /// busy conversation when the round trip into a saturated cell takes 0.7 s; a whole command carries about 900
-/// messages/s (computed). More workers did not help. With more names, as after an outage, the quarter applies because
+/// messages/s (computed). More workers did not help. With more keys, as after an outage, the quarter applies because
 /// new messages wait behind the backlog.
 const FEW_NAMES: usize = 128;
 
-/// What is left of one command.
+/// The remaining bytes of one command.
 #[derive(Debug)]
 pub(super) struct Room {
     bytes_left: usize,
@@ -24,14 +24,14 @@ pub(super) struct Room {
 }
 
 impl Room {
-    /// Of a command for so many names.
+    /// The budget of a command for this many keys.
     pub(super) fn new(names: usize) -> Self {
         let bytes = Limit::PackBytes.or(PACK_BYTES);
         Self { bytes_left: bytes, part: bytes / PARTS, has_few_names: names <= FEW_NAMES }
     }
 
-    /// Bytes that the next parcel may have; `None` if the command is full. Members of a group never get more than their part: what
-    /// several of them get is in a command only once.
+    /// The most bytes for the next delivery record, or `None` if the command is full. Members of a group never get more
+    /// than their part, because an event for several of them is in a command only once.
     pub(super) fn for_parcel(&self, is_direct: impl FnOnce() -> bool) -> Option<usize> {
         let rest = || if self.has_few_names && is_direct() { self.bytes_left } else { 0 };
         (self.bytes_left > 0).then(|| rest().max(self.part))
@@ -41,7 +41,7 @@ impl Room {
         self.bytes_left = self.bytes_left.saturating_sub(bytes);
     }
 
-    /// Nothing more is to come in.
+    /// Marks the command as full.
     pub(super) fn close(&mut self) {
         self.bytes_left = 0;
     }
@@ -51,7 +51,8 @@ impl Room {
 mod tests {
     use super::*;
 
-    /// KiB in one command for so many names, of which the first ones have so much due and all others no end.
+    /// The KiB of each record in one command for `keys` keys. The first keys have a backlog of `first_kib`, and all
+    /// others an unlimited one.
     fn parcels(names: usize, is_direct: bool, first_kib: &[usize]) -> Vec<usize> {
         let mut room = Room::new(names);
         let pack = |name| {

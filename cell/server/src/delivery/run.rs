@@ -1,4 +1,4 @@
-//! The dispatcher at work: one queue and a few carriers for each cell that something is due for.
+//! The dispatcher's tasks: one queue and a few workers for each cell that has a backlog.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -20,29 +20,30 @@ use super::room::Room;
 use crate::calls::{Caller, Line, SharedLines, Told};
 use crate::vital;
 
-/// Names in one command while a cell does not answer: packing all of them would hold up `apply` for nothing, for as long as it is down.
+/// Keys per command while a cell does not respond. Packing all of them would delay `apply` needlessly for as long as
+/// the cell is down.
 const PARCELS_TO_PROBE: usize = 4;
 
-/// So many names are looked up under one lock, which `apply` waits for: each may need a row from disk.
+/// Keys that are read under one lock, for which `apply` waits. Each may need a row from disk.
 const PARCELS_PER_LOOK: usize = 64;
 
-/// Between attempts while a cell cannot take anything; growing up to the larger one.
+/// The bounds of the backoff between attempts while a cell accepts nothing.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Names that are sorted under one lock, in less than a millisecond.
+/// Keys that are routed under one lock, in less than a millisecond.
 pub(super) const LOOK_MAX: usize = 250;
 
-/// Ranges whose move is not dealt with yet. More count as a move of all.
+/// The most moved ranges that wait to be processed. More count as a move of the whole key space.
 const MOVED_MAX: usize = 1_024;
 
-/// Carriers of a cell that nothing was due for in this time end.
+/// The workers for a cell exit after this long without a backlog.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// Every replica has one; only the leader's works.
+/// Every replica has a dispatcher, but only the leader's is active.
 pub(crate) struct Dispatcher {
     pub(super) caller: Caller,
-    /// Came up, and was not sorted yet.
+    /// New keys that have not been routed yet.
     noted: Mutex<Vec<DueKey>>,
     has_noted: Notify,
     targets: Mutex<BTreeMap<CellName, Arc<Target>>>,
@@ -52,25 +53,25 @@ pub(crate) struct Dispatcher {
     pub(super) heads: Heads,
 }
 
-/// Since when there are names for users whose cell is not known, and those by the user's slice. This process has started while that
-/// cell was down.
+/// The keys for users whose home cell is unknown, by the user's slice, and since when there have been any. This happens
+/// if the process started while that cell was down.
 type Ownerless = (Instant, BTreeMap<u16, BTreeSet<DueKey>>);
 
-/// What waits for one cell.
+/// The backlog for one cell.
 pub(crate) struct Backlog {
-    /// None: for users whose cell is not known.
+    /// `None` for users whose home cell is unknown.
     pub(crate) cell: Option<CellName>,
-    /// Names that wait or are on their way.
+    /// Keys that are waiting or in flight.
     pub(crate) waiting: usize,
-    /// For how long it has taken nothing.
+    /// How long the cell has accepted nothing.
     pub(crate) stalled: Duration,
 }
 
-/// What a cell took of one command.
+/// How much of one command a cell accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Brought {
     Some,
-    /// It has answered all the same.
+    /// The cell responded, but accepted nothing.
     Nothing,
     NoAnswer,
 }
@@ -78,7 +79,7 @@ enum Brought {
 #[derive(Default)]
 pub(super) struct Target {
     queue: Mutex<Queue>,
-    /// Of all recipients that it has had names for.
+    /// The slices of all recipients for whom this queue has had keys.
     slices: Mutex<BTreeSet<u16>>,
     has_more: Notify,
     has_refused: Notify,
@@ -106,7 +107,7 @@ impl Target {
 }
 
 impl Dispatcher {
-    /// `changes` tells of the cell's ranges, among other things.
+    /// `changes` signals changes of the cell's ranges, among other things.
     pub(crate) fn start(caller: Caller, changes: watch::Receiver<u64>) -> Arc<Self> {
         let (noted, has_noted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
         let (ownerless, moved, lines, heads) = Default::default();
@@ -123,7 +124,7 @@ impl Dispatcher {
         dispatcher
     }
 
-    /// Something is due. Called for every applied entry, on every replica; never blocks.
+    /// Submits a backlog key. It is called for every applied entry, on every replica, and never blocks.
     pub(crate) fn note(&self, key: DueKey) {
         if self.leads() {
             self.noted().push(key);
@@ -164,7 +165,7 @@ impl Dispatcher {
         self.ownerless.lock().expect("no panic happens under this lock")
     }
 
-    /// Deliveries, forwarded acks and questions about blocks share one connection to each cell.
+    /// Deliveries, forwarded acks and queries about blocks share one connection to each cell.
     pub(super) fn line(&self, cell: CellName) -> Line {
         self.lines.line(&self.caller, cell)
     }
@@ -181,13 +182,13 @@ impl Dispatcher {
         }
     }
 
-    /// The ranges that have had another owner since the last call.
+    /// The ranges whose owner has changed since the last call.
     pub(super) fn take_moved(&self) -> Vec<KeyRange> {
         std::mem::take(&mut *self.moved())
     }
 
-    /// The queues that may have names for recipients in these ranges, and such names that had no queue. Under the lock by which names
-    /// are routed: one that was routed by an earlier directory is found here.
+    /// The queues that may have keys for recipients in these ranges, and the unroutable keys for such recipients. It
+    /// holds the routing lock, so it sees every key that was routed with an earlier directory.
     pub(super) fn take_routed_to(&self, recipients: &[KeyRange]) -> (Vec<Arc<Target>>, Vec<DueKey>) {
         let (targets, mut unrouted) = (self.targets(), Vec::new());
         let slices = || recipients.iter().map(|range| range.start().slice()..=range.last().slice());
@@ -209,7 +210,7 @@ impl Dispatcher {
         *self.ownerless() = None;
     }
 
-    /// Puts each name into the queue of the cell that is home to the user it is for.
+    /// Puts each key into the queue of its recipient's home cell.
     async fn sort(self: Arc<Self>) {
         loop {
             self.has_noted.notified().await;
@@ -218,7 +219,8 @@ impl Dispatcher {
         }
     }
 
-    /// Those of these names that something is due for, by where their users are at home now; none unless this replica leads.
+    /// Queues those of the keys that have a backlog, by their recipients' current home cells. It does nothing unless
+    /// this replica is the leader.
     pub(super) fn queue_due(self: &Arc<Self>, keys: &[DueKey]) {
         if !self.leads() {
             return;
@@ -247,7 +249,7 @@ impl Dispatcher {
         target.push(key);
     }
 
-    /// It is routed again when its recipient has an owner.
+    /// The key is routed again when its recipient's range has a known owner.
     fn note_ownerless(&self, key: DueKey, home: PlacementKey) {
         let mut ownerless = self.ownerless();
         if self.leads() {
@@ -289,7 +291,7 @@ impl Dispatcher {
         }
     }
 
-    /// One more carrier, for as long as commands are full and the other cell takes them.
+    /// An extra worker, which runs for as long as commands are full and the other cell accepts them.
     async fn help(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.line(cell.clone());
         tracing::debug!(%cell, "started an extra cross-cell delivery worker");
@@ -306,12 +308,12 @@ impl Dispatcher {
         }
         target.queue().dismiss();
         tracing::debug!(%cell, "stopped an extra cross-cell delivery worker");
-        // What came meanwhile may have waited for this command's end.
+        // Keys that arrived meanwhile may have been waiting for this command to complete.
         target.call_a_carrier();
     }
 
-    /// Brings again what a cell that answers could not take. That can last as long as a third cell is down, for which a range
-    /// stays frozen. Ends after the other carriers.
+    /// Retries the keys that a responsive cell has refused. That can last as long as a range stays frozen for a third
+    /// cell that is down. It exits after the other workers.
     async fn carry_refused(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.line(cell.clone());
         while self.is_current(&cell, &target) {
@@ -327,7 +329,7 @@ impl Dispatcher {
                 }
                 pause = match self.attempt(&mut line, (&cell, &target), keys, Lane::Refused).await {
                     None | Some(Brought::Some) => PAUSE_MIN,
-                    // Slowly: most refusals are those of a hand-over, and the next attempt tells of its end.
+                    // Backs off slowly: most refusals are due to a cutover, and only the next attempt detects its end.
                     Some(Brought::Nothing | Brought::NoAnswer) => (pause + pause / 4).min(PAUSE_MAX),
                 };
                 target.call_a_carrier();
@@ -335,7 +337,7 @@ impl Dispatcher {
         }
     }
 
-    /// Under the lock by which names come to it.
+    /// Holds the routing lock, so that no key is added concurrently.
     fn remove_if_empty(&self, cell: &CellName, target: &Arc<Target>) -> bool {
         let mut targets = self.targets();
         let is_empty = target.queue().len() == 0;
@@ -349,7 +351,8 @@ impl Dispatcher {
         self.targets().get(cell).is_some_and(|current| Arc::ptr_eq(current, target))
     }
 
-    /// One command for these names, after which each is in its lane again if more of it is due. `None`: nothing was due any more.
+    /// Sends one command for these keys, and requeues each key that still has a backlog. Returns `None` if there was
+    /// nothing left to send.
     async fn attempt(
         self: &Arc<Self>,
         line: &mut Line,
@@ -358,7 +361,7 @@ impl Dispatcher {
         lane: Lane,
     ) -> Option<Brought> {
         let (keys, take) = self.pack(cell, target, keys, lane).into_parts();
-        // More may be there than fits one command.
+        // More keys may be waiting than fit into one command.
         target.call_a_carrier();
         self.call_for_help(cell, target);
         if keys.is_empty() {
@@ -367,7 +370,7 @@ impl Dispatcher {
         let (brought, refused, back) = match self.bring(line, &keys, take).await {
             None => (Brought::NoAnswer, Vec::new(), keys),
             Some(receipts) => {
-                // A mark of a conversation that the mailbox does not know yet has to wait for that.
+                // A receipt for a conversation that the mailbox does not know yet has to wait for that conversation.
                 let mut receipts = receipts.into_iter();
                 let is_refused = |_: &DueKey| !matches!(receipts.next(), Some(Receipt::Upto(1..)));
                 let (refused, taken): (Vec<_>, Vec<_>) = keys.into_iter().partition(is_refused);
@@ -384,8 +387,8 @@ impl Dispatcher {
         Some(brought)
     }
 
-    /// What a command for these names carries; nothing if all of it was settled meanwhile. What is for users who have moved goes
-    /// to their new cell's queue: [`Self::rescan`] may take seconds to find it.
+    /// Builds the command for these keys, which is empty if all were settled meanwhile. Keys for users who have moved
+    /// are put into their new cell's queue, because [`Self::rescan`] may take seconds to reach them.
     fn pack(self: &Arc<Self>, cell: &CellName, target: &Target, keys: Vec<DueKey>, lane: Lane) -> Pack {
         let mut pack = Pack::default();
         let mut room = Room::new(keys.len());
@@ -394,7 +397,7 @@ impl Dispatcher {
             let looked = self.caller.replica.query(|state| {
                 let mut look = DueLook::default();
                 for key in keys {
-                    // What does not fit any more is looked at with the next one.
+                    // Keys that do not fit are left for the next command.
                     let Some(bytes_max) = room.for_parcel(|| key.is_direct_outbox()) else {
                         found.push(Err(()));
                         continue;
@@ -428,7 +431,7 @@ impl Dispatcher {
         pack
     }
 
-    /// The cell's answer for each name, if it gives one.
+    /// The cell's receipt for each key, if it responds.
     async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> Option<Vec<Receipt>> {
         if is_planted(Planted::DeliveredWhenSent) {
             let taken = keys.iter().map(|key| (key.clone(), u64::MAX)).collect();
@@ -450,7 +453,7 @@ impl Dispatcher {
             })
             .collect();
         if !taken.is_empty() {
-            // Whether it was written shows when the names are looked up again.
+            // The outcome can be ignored: the next read of these keys shows whether they were settled.
             drop(self.caller.replica.propose(Command::SettleParcels(SettleParcels { taken })).await);
         }
         Some(receipts)

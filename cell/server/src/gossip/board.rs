@@ -1,4 +1,4 @@
-//! What this process knows of all cells.
+//! The set of cell descriptors that this process knows, and the directory that follows from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -15,13 +15,15 @@ use super::card::{Card, PublicKey, Version};
 use super::index::{Buckets, Hash, Index};
 use super::marks::{Mark, Marks};
 
-/// A new leader tells its card on every link when it has applied its predecessor's entries, which on a busy machine takes a second.
+/// A new leader sends its descriptor on every link once it has applied its predecessor's entries, which takes a second
+/// on a busy machine.
 pub(super) const TOLD_WITHIN: Duration = Duration::from_secs(3);
 
-/// Told which ranges have another owner, right when this is heard; must not block.
+/// Called with the ranges whose owner has changed, as soon as that is known. It must not block.
 type Listener = Arc<dyn Fn(&[KeyRange]) + Send + Sync>;
 
-/// Cards by cell, and the directory that follows from their claims. A stale entry is harmless: cells check what they own.
+/// The descriptors by cell, and the directory that follows from their claims. A stale entry is harmless, because cells
+/// check ownership.
 #[derive(Default)]
 pub struct Board {
     known: RwLock<Known>,
@@ -30,9 +32,9 @@ pub struct Board {
     changes: watch::Sender<u64>,
     moves: watch::Sender<u64>,
     stays: watch::Sender<u64>,
-    /// Counts up whenever a cell has a later leader.
+    /// Increments whenever a cell has a newer leader.
     elections: watch::Sender<u64>,
-    /// Counts up whenever a cell has other keys.
+    /// Increments whenever a cell's keys change.
     pub(super) key_changes: watch::Sender<u64>,
     level: AtomicU32,
     expected: watch::Sender<Option<CellName>>,
@@ -43,38 +45,39 @@ struct Known {
     cards: BTreeMap<CellName, Card>,
     index: Index,
     directory: Directory,
-    /// Cells that have gained a range and have no card. They may have lost the range since.
+    /// Cells that have gained a range and have no descriptor. They may have lost the range since.
     unheard: BTreeSet<CellName>,
 }
 
 impl Known {
-    /// Whether a range has the same owner at a later epoch by this claim.
+    /// Whether this claim keeps the range's owner and raises its epoch.
     fn stays_by(&self, claim: &Claim) -> bool {
         self.directory.owner(claim.range.start()).is_some_and(|(cell, at)| *cell == claim.cell && at < claim.epoch)
     }
 }
 
-/// A replica that somebody takes for the leader of its cell.
+/// A replica that a caller presumes to be the leader of its cell.
 #[derive(Debug)]
 pub(crate) struct Lead {
     cell: CellName,
     replica: ReplicaName,
-    /// Of the cell's card at that time, which may name an earlier leader.
+    /// The leadership version of the cell's descriptor at that time, which may name an earlier leader.
     leadership: Version,
 }
 
 impl Board {
-    /// Who owns a key, as far as is known.
+    /// The owner of a key, as far as it is known.
     pub fn owner(&self, key: PlacementKey) -> Option<CellName> {
         self.known().directory.owner(key).map(|(cell, _)| cell.clone())
     }
 
-    /// A range of this cell is about to go to that one.
+    /// Announces that a range of this cell is about to move to `cell`.
     pub fn expect(&self, cell: &CellName) {
         self.expected.send_replace(Some(cell.clone()));
     }
 
-    /// The last cell of which that was said. Only a hint: whoever misses it finds the way when the range is there.
+    /// The last cell passed to [`Self::expect`]. It is only a hint: a receiver that misses it learns the route once the
+    /// range has moved.
     pub fn expected(&self) -> watch::Receiver<Option<CellName>> {
         self.expected.subscribe()
     }
@@ -87,31 +90,33 @@ impl Board {
         self.known().directory.ranges_of(cell).collect()
     }
 
-    /// Who owns a range, or some of it, by a later epoch than this claim says: perhaps the same cell.
+    /// The cells that own all or part of a range at a later epoch than this claim. The claim's own cell may be among
+    /// them.
     pub fn successors(&self, claim: &Claim) -> BTreeSet<CellName> {
         self.later(claim).into_iter().map(|other| other.cell).collect()
     }
 
-    /// What those claim that are other cells.
+    /// The claims of other cells that supersede this claim.
     pub fn rivals(&self, claim: &Claim) -> Vec<Claim> {
         self.later(claim).into_iter().filter(|other| other.cell != claim.cell).collect()
     }
 
-    /// Whether there is one.
+    /// Whether another cell's claim supersedes this claim.
     pub fn contests(&self, claim: &Claim) -> bool {
         !self.rivals(claim).is_empty()
     }
 
     fn later(&self, claim: &Claim) -> Vec<Claim> {
         let known = self.known();
-        // Mostly there is none, and that is quickly seen.
+        // The fast path: usually there is no later claim.
         if known.directory.highest_epoch(claim.range) <= Some(claim.epoch) {
             return Vec::new();
         }
         known.directory.overlapping(claim.range).filter(|other| other.epoch > claim.epoch).collect()
     }
 
-    /// The replica of a cell to ask, and the cell's incarnation: the leader that was heard of last, then the others in turn.
+    /// The replica of a cell to contact, and the cell's incarnation. The last known leader comes first, then the others
+    /// in turn.
     pub fn replica(&self, cell: &CellName, attempt: usize) -> Option<(ReplicaName, Incarnation)> {
         let known = self.known();
         let card = known.cards.get(cell)?;
@@ -121,19 +126,20 @@ impl Board {
         Some((all.nth(place)?.clone(), card.incarnation))
     }
 
-    /// From now on this replica is taken for its cell's leader.
+    /// Starts to presume that this replica is its cell's leader.
     pub(crate) fn lead(&self, cell: &CellName, replica: &ReplicaName) -> Lead {
         let leadership = self.known().cards.get(cell).map_or_else(Version::default, |card| card.version.leadership());
         Lead { cell: cell.clone(), replica: replica.clone(), leadership }
     }
 
-    /// Whether another leader has been heard of since.
+    /// Whether another leader has become known since.
     pub(crate) fn is_replaced(&self, lead: &Lead) -> bool {
         let is_of_later = |card: &Card| card.version.leadership() > lead.leadership && card.leader != lead.replica;
         self.known().cards.get(&lead.cell).is_some_and(is_of_later)
     }
 
-    /// Waits for that. A leader that hangs, or whose machine is gone, closes no connection: this is known sooner than any time-out.
+    /// Waits until another leader is known. A leader that hangs or loses its machine closes no connection, so this is
+    /// faster than any timeout.
     pub(crate) async fn replaced(&self, lead: &Lead) {
         let mut changes = self.elections.subscribe();
         while !self.is_replaced(lead) {
@@ -141,8 +147,9 @@ impl Board {
         }
     }
 
-    /// Waits until it is clear that a replica which was asked in place of the leader is no later one: that would have told its card by
-    /// then. One that was deposed in a cut says that it leads for as long as the cut lasts.
+    /// Waits until it is certain that a replica that was contacted instead of the known leader is not a newer leader,
+    /// which would have sent its descriptor by then. A leader that was deposed during a partition claims to lead for as
+    /// long as the partition lasts.
     pub(crate) async fn disowned(&self, lead: &Lead) {
         let is_another = || self.known().cards.get(&lead.cell).is_some_and(|card| card.leader != lead.replica);
         if is_another() {
@@ -154,7 +161,7 @@ impl Board {
         pending().await
     }
 
-    /// Waits until any leader has been heard of since, the same one included.
+    /// Waits until a newer leadership is known, even one of the same replica.
     pub(crate) async fn led_anew(&self, lead: &Lead) {
         let mut changes = self.elections.subscribe();
         while self.lead(&lead.cell, &lead.replica).leadership <= lead.leadership {
@@ -162,23 +169,24 @@ impl Board {
         }
     }
 
-    /// It owns nothing any more, and only answers what became of things.
+    /// Whether the cell is decommissioned. It then owns nothing, and only reports where its ranges have moved.
     pub fn has_ended(&self, cell: &CellName) -> bool {
         self.known().cards.get(cell).is_some_and(|card| card.is_retired)
     }
 
-    /// Whether anything was ever heard of a cell, its end included.
+    /// Whether a descriptor of the cell is known, including that of a decommissioned cell.
     pub fn knows(&self, cell: &CellName) -> bool {
         self.known().cards.contains_key(cell)
     }
 
-    /// Cells that own something, and of which nothing else is known: after a start, the own state names cells before their cards come.
+    /// Cells that own a range but have no descriptor. After a start, the replicated state names cells before their
+    /// descriptors arrive.
     pub fn unheard_owners(&self) -> BTreeSet<CellName> {
         let known = self.known();
         known.unheard.iter().filter(|cell| known.directory.ranges_of(cell).next().is_some()).cloned().collect()
     }
 
-    /// Waits until there is a way to a cell, or no reason to go there.
+    /// Waits until the cell has a descriptor, or owns no range.
     pub async fn hears_of(&self, cell: &CellName) {
         let mut changes = self.changes();
         while !self.knows(cell) && !self.ranges_of(cell).is_empty() {
@@ -190,19 +198,19 @@ impl Board {
         self.known().cards.values().filter(|card| !card.is_retired).map(|card| card.cell.clone()).collect()
     }
 
-    /// The public keys of all cells but one.
+    /// The public keys of all cells except one.
     pub fn keys(&self, but: &CellName) -> Vec<PublicKey> {
         let known = self.known();
         let cards = known.cards.values().filter(|card| card.cell != *but);
         cards.flat_map(|card| card.keys.iter().copied()).collect()
     }
 
-    /// How many cells were ever heard of.
+    /// The number of known cells, including decommissioned ones.
     pub fn count(&self) -> usize {
         self.known().cards.len()
     }
 
-    /// Every replica of every cell that was heard of, and whether its cell is decommissioned.
+    /// Every replica of every known cell, and whether its cell is decommissioned.
     pub(crate) fn replicas(&self) -> Vec<(CellName, ReplicaName, bool)> {
         let of = |card: &Card| -> Vec<_> {
             card.replicas.iter().map(|(replica, _)| (card.cell.clone(), replica.clone(), card.is_retired)).collect()
@@ -218,32 +226,33 @@ impl Board {
         self.known().cards.iter().map(|(cell, card)| (cell.clone(), card.version)).collect()
     }
 
-    /// Cards that somebody with these versions does not have; those of cells that have ended last.
+    /// The descriptors that a process with these versions lacks, with decommissioned cells last.
     pub fn newer_than(&self, versions: &[(CellName, Version)]) -> Vec<Card> {
         newer(self.known().cards.values(), versions)
     }
 
-    /// The same within some buckets.
+    /// Like [`Self::newer_than`], within some buckets.
     pub(super) fn newer_in(&self, buckets: Buckets, versions: &[(CellName, Version)]) -> Vec<Card> {
         let known = self.known();
         newer(known.index.versions(buckets).map(|(cell, _)| &known.cards[cell]), versions)
     }
 
-    /// The cells of which this board lacks the listed version.
+    /// The cells for which this set lacks the listed version.
     pub(super) fn older_than(&self, versions: Vec<(CellName, Version)>) -> Vec<CellName> {
         let known = self.known();
         let is_lacking = |(cell, version): &(_, _)| known.cards.get(cell).is_none_or(|card| card.version < *version);
         versions.into_iter().filter(is_lacking).map(|(cell, _)| cell).collect()
     }
 
-    /// The cards that have changed since the last call with this counter, which starts at zero; those of cells that have ended last.
+    /// The descriptors that have changed since the last call with this counter, which starts at zero. Decommissioned
+    /// cells come last.
     pub fn news_since(&self, seen: &mut u64) -> Vec<Card> {
         let known = self.known();
         let changed = known.index.changed_after(std::mem::replace(seen, known.index.last_change()));
         newer(changed.collect::<BTreeSet<_>>().into_iter().map(|cell| &known.cards[cell]), &[])
     }
 
-    /// Equal on two boards that have the same versions of all cards.
+    /// Equal for two sets that have the same versions of all descriptors.
     pub fn digest(&self) -> u64 {
         self.known().index.digest()
     }
@@ -252,29 +261,30 @@ impl Board {
         self.known().index.hashes()
     }
 
-    /// The buckets in which another board's [`Self::hashes`] differ, and this board's versions in them.
+    /// The buckets in which another set's [`Self::hashes`] differ, and this set's versions in them.
     pub(super) fn differences(&self, theirs: &[Hash]) -> (Buckets, Vec<(CellName, Version)>) {
         let known = self.known();
         let buckets = known.index.differing(theirs);
         (buckets, known.index.versions(buckets).map(|(cell, version)| (cell.clone(), version)).collect())
     }
 
-    /// How many cells have not ended.
+    /// The number of cells that are not decommissioned.
     pub(super) fn living(&self) -> usize {
         self.known().index.living()
     }
 
-    /// How many cells other than `own` have not ended.
+    /// The number of cells other than `own` that are not decommissioned.
     pub(super) fn others(&self, own: &CellName) -> usize {
         self.known().index.others(own)
     }
 
-    /// The `nth` of those, in an order that differs from cell to cell and changes little when cells come and go.
+    /// The `nth` of the other active cells, in an order that differs from cell to cell and changes little when cells
+    /// are added or removed.
     pub(super) fn other(&self, own: &CellName, nth: usize) -> Option<CellName> {
         self.known().index.successor(own, nth).cloned()
     }
 
-    /// The first `count` of those, or all if there are fewer.
+    /// The first `count` of the other active cells, or all if there are fewer.
     pub(super) fn next_cells(&self, own: &CellName, count: usize) -> Vec<CellName> {
         (0..count.min(self.others(own))).filter_map(|nth| self.other(own, nth)).collect()
     }
@@ -294,12 +304,13 @@ impl Board {
         self.marks.of(cell)
     }
 
-    /// For a cell's leader, which has `checked` the known mark against its log. It has no effect until other cells were heard.
+    /// Publishes the mark of a cell's leader, which has `checked` the known mark against its log. It has no effect
+    /// until the marks of other cells have been received.
     pub fn publish_mark(&self, cell: &CellName, checked: Option<Mark>, mark: Mark) {
         self.marks.publish(cell, checked, mark);
     }
 
-    /// Who owns these ranges, in as many pieces as it takes.
+    /// The owners of these ranges, in as many claims as necessary.
     pub fn claims(&self, ranges: &[KeyRange]) -> Vec<Claim> {
         let known = self.known();
         let inside = |range: KeyRange| {
@@ -311,14 +322,14 @@ impl Board {
         claims
     }
 
-    /// Who owns these keys: the whole ranges that they are in, each once.
+    /// The owners of these keys: one claim for each whole range that contains any.
     pub(crate) fn claims_of(&self, keys: impl Iterator<Item = PlacementKey>) -> Vec<Claim> {
         let known = self.known();
         let by_start = keys.filter_map(|key| known.directory.claim(key)).map(|claim| (claim.range.start(), claim));
         by_start.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
-    /// Takes cards in. Returns those that were news.
+    /// Merges descriptors into the set. Returns those that were new.
     pub fn take_cards(&self, cards: Vec<Card>) -> Vec<Card> {
         let (mut news, mut moved) = (Vec::new(), Vec::new());
         let (mut has_election, mut has_other_keys) = (false, false);
@@ -351,7 +362,7 @@ impl Board {
         news
     }
 
-    /// Takes claims in, whoever tells them. True if a range has another owner by them.
+    /// Merges claims from any source. Returns true if they change the owner of a range.
     pub fn take_claims(&self, claims: &[Claim]) -> bool {
         let moved: Vec<_> = {
             let mut known = self.known.write().expect("no panic happens under this lock");
@@ -367,22 +378,22 @@ impl Board {
         self.listeners.lock().expect("no panic happens under this lock").push(Arc::new(listener));
     }
 
-    /// Counts up whenever something was news.
+    /// Increments on every change.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
     }
 
-    /// Counts up whenever a range has another owner.
+    /// Increments whenever the owner of a range changes.
     pub fn moves(&self) -> watch::Receiver<u64> {
         self.moves.subscribe()
     }
 
-    /// Counts up whenever a range has the same owner at a later epoch: it was taken back, or merged.
+    /// Increments whenever a range keeps its owner at a later epoch, after an aborted move or a merge.
     pub fn stays(&self) -> watch::Receiver<u64> {
         self.stays.subscribe()
     }
 
-    /// Returns what has another owner by this claim.
+    /// Returns the ranges whose owner this claim changes.
     fn merge(&self, known: &mut Known, claim: &Claim) -> Vec<KeyRange> {
         if known.stays_by(claim) {
             self.stays.send_modify(|stays| *stays += 1);
@@ -412,7 +423,7 @@ impl Board {
     }
 }
 
-/// The cards that a process with these versions lacks; those of cells that have ended last.
+/// The descriptors that a process with these versions lacks, with decommissioned cells last.
 fn newer<'a>(cards: impl Iterator<Item = &'a Card>, versions: &[(CellName, Version)]) -> Vec<Card> {
     let theirs: BTreeMap<_, _> = versions.iter().map(|(cell, version)| (cell, *version)).collect();
     let is_newer = |card: &&Card| theirs.get(&card.cell).is_none_or(|version| *version < card.version);

@@ -1,37 +1,39 @@
-//! What a cell's leader tells the others of its cell.
+//! The cell descriptor, which a cell's leader publishes to all other processes.
 
 use cell_types::{CellName, Claim, Era, Incarnation, NodeId, ReplicaName, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// Of the cards in one message, which has two seconds to arrive: about 200 of young cells.
+/// The size limit of the descriptors in one message, which has two seconds to arrive. It fits about 200 descriptors of
+/// young cells.
 const BATCH_BYTES_MAX: usize = 512 << 10;
 
-/// Of two cards of one cell the one with the greater version counts.
+/// A cell's ranges, addresses and keys. Among descriptors of the same cell, the greatest version wins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
     pub cell: CellName,
     pub incarnation: Incarnation,
     pub version: Version,
-    /// Who wrote it.
+    /// The leader that wrote the descriptor.
     pub leader: ReplicaName,
-    /// Every slot, with its address where names are not enough.
+    /// Every slot, with its address if its name is not enough to reach it.
     pub replicas: Vec<(ReplicaName, Option<String>)>,
-    /// What it owns, and what it knows of ranges that it gave away.
+    /// The ranges that the cell owns, and the last known owners of ranges that it has moved away.
     pub claims: Vec<Claim>,
-    /// What verifies the resume tokens that its gateways sign.
+    /// The keys that verify the resume tokens that its gateways sign.
     pub keys: Vec<PublicKey>,
-    /// It has ended, and nobody needs to ask it anything.
+    /// The cell is decommissioned, so no process needs to contact it.
     pub is_retired: bool,
 }
 
 impl Card {
-    /// About as many bytes as it has in a message, or more. Its claims grow with every range that its cell has had.
+    /// An estimate of the encoded size that errs on the high side. The claims grow with every range that the cell has
+    /// owned.
     pub(crate) fn weight(&self) -> usize {
         512 * (1 + self.replicas.len()) + 64 * (self.claims.len() + self.keys.len())
     }
 }
 
-/// Parts that each fit into one message, in the same order.
+/// Splits descriptors into batches that each fit into one message, in the same order.
 pub(crate) fn batches(mut cards: &[Card]) -> impl Iterator<Item = &[Card]> {
     std::iter::from_fn(move || {
         let mut bytes = 0;
@@ -48,14 +50,15 @@ pub(super) fn is_large_batch(cards: &[Card]) -> bool {
     cards.iter().map(Card::weight).sum::<usize>() > BATCH_BYTES_MAX / 2
 }
 
-/// The cell's era in the upper half, and in the lower the leader's Raft term; then its node id in the upper half, and in the lower how
-/// many cards it has written in that term. So every card of a restored cell is later than all from before its restore.
+/// The first number holds the cell's era in its upper half and the leader's Raft term in its lower half. The second
+/// holds the leader's node ID and the number of descriptors that it has written in that term. So every descriptor of a
+/// restored cell is newer than all from before its restore.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Version(pub u64, pub u64);
 
 impl Version {
-    /// What a leader counts up from. With openraft's `leader_id_adv` several may lead in one term, one after the other, in the order
-    /// of their ids.
+    /// The version from which a leader counts. With openraft's `leader_id_adv`, several nodes may lead in one term, one
+    /// after the other, in the order of their IDs.
     pub(super) fn of_leader(term: u64, node: NodeId) -> Self {
         Self(term, node.get() << u32::BITS)
     }
@@ -64,7 +67,7 @@ impl Version {
         Self((u64::from(era.get()) << u32::BITS) | self.0, self.1)
     }
 
-    /// The same for all cards of one leader, and higher for those of a later one.
+    /// Equal for all descriptors of one leader, and higher for those of a later leader.
     pub(super) fn leadership(self) -> Self {
         Self::of_leader(self.0, NodeId::new(self.1 >> u32::BITS))
     }
@@ -75,13 +78,13 @@ impl Version {
 pub struct PublicKey {
     pub id: u32,
     pub public: [u8; 32],
-    /// Verifies until here.
+    /// The key verifies tokens until this time.
     pub until: Timestamp,
 }
 
 #[cfg(test)]
 impl Card {
-    /// The first one of the cell with this number, which owns nothing.
+    /// The first descriptor of the cell with this number, which owns nothing.
     pub(crate) fn example(number: usize) -> Self {
         let cell: CellName = format!("c{number}").parse().unwrap();
         Self {

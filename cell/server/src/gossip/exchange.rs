@@ -1,7 +1,7 @@
 //! One gossip exchange between two processes, from both sides. `frames` shows the order of the messages.
 //!
-//! Gossip with a fenced process goes one way. Nothing that it says counts, but it must learn that it is fenced, and a replica
-//! that has lost its volume must find the holders of its cell's pieces, also if it has no seeds.
+//! Gossip with a fenced process is one-way. Its data is ignored, but it must learn that it is fenced. And a replica
+//! that has lost its volume must find the holders of its cell's pieces, even if it has no seeds.
 
 use std::io;
 use std::sync::Arc;
@@ -16,10 +16,12 @@ use super::marks::Mark;
 use super::{Board, Card, batches, witnesses};
 use crate::peers::{Mesh, Peer, Purpose};
 
-/// Exchanges in a row by which a process catches up: enough for about 12,000 descriptors. The next round continues.
+/// The most consecutive exchanges by which a process catches up: enough for about 12,000 descriptors. The next round
+/// continues.
 const REPEATS_MAX: usize = 64;
 
-/// Exchanges gossip with a replica until it has no further batch of descriptors. True if it answered and is not fenced.
+/// Exchanges gossip with a replica until it has no further batch of descriptors. Returns true if it responded and is
+/// not fenced.
 pub(super) async fn talk(board: Arc<Board>, mesh: Arc<Mesh>, to: ReplicaName) -> bool {
     let repeat = async {
         for _ in 0..REPEATS_MAX {
@@ -46,7 +48,7 @@ pub async fn answer(board: Arc<Board>, mesh: Arc<Mesh>, peer: Peer, connection: 
     }
 }
 
-/// Takes cards in, and the addresses on those that are news.
+/// Merges descriptors, and learns the addresses in those that are new.
 pub fn learn(board: &Board, mesh: &Mesh, mut cards: Vec<Card>) {
     for card in &mut cards {
         mesh.standing().note_running(&card.cell, card.incarnation);
@@ -85,7 +87,7 @@ impl Exchange<'_> {
             self.ask_for_differences(&hashes).await?;
             self.note_heard();
         } else if self.is_gateway() {
-            // An earlier program would take a reply for that of another cell.
+            // An older version would mistake a reply for that of another cell.
             self.take_cards(cards);
         } else {
             let own_marks = self.all_marks();
@@ -98,7 +100,8 @@ impl Exchange<'_> {
         Ok(())
     }
 
-    /// Below level 5 the peer may be an earlier program, which needs the list. A gateway learns the level from a [`Summary`].
+    /// Below level 5 the peer may run an older version, which needs the list. A gateway learns the level from a
+    /// [`Summary`].
     async fn open(&self) -> io::Result<()> {
         let is_hashed = self.board.level() >= Level::FIFTH;
         let question = if is_hashed { Question::default() } else { Question { versions: self.board.versions() } };
@@ -143,7 +146,7 @@ impl Exchange<'_> {
         let is_equal = opening.digest == self.board.digest().to_le_bytes();
         let summary =
             Summary { level: self.board.level(), hashes: if is_equal { Vec::new() } else { self.board.hashes() } };
-        // Read before the caller's marks are taken: a later one of its cell would hide the evidence of a rollback.
+        // Read before the caller's marks are merged: a later mark of its cell would hide the evidence of a rollback.
         let own_marks = self.some_marks();
         self.take_marks(marks);
         send(&self.connection, &(News::default(), own_marks, Some(summary))).await?;
@@ -174,12 +177,12 @@ impl Exchange<'_> {
         self.mesh.belonging().replica.is_gateway()
     }
 
-    /// Otherwise one end is a gateway, which only fetches descriptors.
+    /// If not, one side is a gateway, which only fetches descriptors.
     fn is_between_replicas(&self) -> bool {
         !self.is_gateway() && !self.peer.replica.is_gateway()
     }
 
-    /// Whether what the peer says counts.
+    /// Whether the peer's data is accepted, which it is unless the peer is fenced.
     fn counts(&self) -> bool {
         !self.mesh.standing().is_fenced(&self.peer)
     }
@@ -198,7 +201,8 @@ impl Exchange<'_> {
         }
     }
 
-    /// In a small cluster, every process has the latest marks. Call it after the descriptors are taken, which tell the size.
+    /// In a small cluster, every process has the latest marks. Call this after merging the descriptors, which reveal
+    /// the cluster's size.
     fn note_heard(&self) {
         let is_of_another_cell = self.peer.replica.cell().as_ref() != Some(&self.mesh.belonging().cell);
         if is_of_another_cell && self.is_between_replicas() && self.counts() && !witnesses::are_needed(self.board) {

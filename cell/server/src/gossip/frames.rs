@@ -2,15 +2,15 @@
 //!
 //! ```text
 //! below level 5                          from level 5 on
-//! Question                  ──▶          Question (empty), marks, Opening  ──▶
-//!           ◀──  News, marks                     ◀──  News (empty), marks, Summary    ends if the digests are equal
+//! Request                   ──▶          Request (empty), marks, Opening   ──▶
+//!       ◀──  Response, marks                     ◀──  Response (empty), marks, Summary    ends if the digests are equal
 //! descriptors, marks        ──▶          Differences                       ──▶
-//!                                                ◀──  Repair                          ends if nothing is wanted
+//!                                                ◀──  Repair                              ends if nothing is wanted
 //!                                        descriptors                       ──▶
 //! ```
 //!
-//! Marks, [`Opening`] and [`Summary`] follow a message, where earlier programs do not read. Such a program answers an `Opening` without
-//! a `Summary`, and the exchange continues as on the left.
+//! Marks, [`Opening`] and [`Summary`] follow a message, where older versions ignore them. An older version responds to
+//! an `Opening` without a `Summary`, and the exchange continues as on the left.
 
 use std::io;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub(super) struct Question {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct News {
-    /// What the caller does not have.
+    /// The descriptors that the caller lacks.
     pub(super) cards: Vec<Card>,
     pub(super) versions: Vec<(CellName, Version)>,
 }
@@ -48,7 +48,7 @@ pub(super) struct Opening {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Summary {
-    /// Of the sender's cell.
+    /// The feature level of the sender's cell.
     pub(super) level: Level,
     /// One per bucket, or none if the digests are equal.
     pub(super) hashes: Vec<Hash>,
@@ -57,19 +57,19 @@ pub(super) struct Summary {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Differences {
     pub(super) buckets: Buckets,
-    /// All that the caller has in those buckets.
+    /// All of the caller's versions in those buckets.
     pub(super) versions: Vec<(CellName, Version)>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Repair {
-    /// What the caller does not have.
+    /// The descriptors that the caller lacks.
     pub(super) cards: Vec<Card>,
     /// Cells of which the caller has a newer descriptor.
     pub(super) wanted: Vec<CellName>,
 }
 
-/// A message and what follows it.
+/// A message and its trailing fields.
 pub(super) struct Frame<T, Trailer = ()> {
     pub(super) message: T,
     pub(super) marks: Vec<(CellName, Mark)>,
@@ -90,7 +90,7 @@ pub(super) async fn receive<T: DeserializeOwned, Trailer: DeserializeOwned>(
     Ok(Frame { message, marks, trailer: take_if_there(rest).map_err(io::Error::other)?.0 })
 }
 
-/// For the sender of the last frame. The receiver closes when it has read that frame.
+/// The sender of the last frame waits here until the receiver has read that frame and closed the connection.
 pub(super) async fn closed(connection: &mut Connection) {
     drop(timeout(ANSWER_MAX, connection.incoming.recv()).await);
 }

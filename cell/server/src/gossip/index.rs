@@ -21,7 +21,7 @@ pub(super) type Hash = [u8; 8];
 pub(super) struct Buckets(pub(super) u64);
 
 pub(super) struct Index {
-    /// Every cell that was heard of, by position.
+    /// Every known cell, by position.
     entries: Vec<Entry>,
     /// The cells that are not decommissioned, by position.
     ring: Vec<(u64, CellName)>,
@@ -44,7 +44,7 @@ impl Default for Index {
 }
 
 impl Index {
-    /// Replaces what is recorded of the descriptor's cell.
+    /// Replaces the entry of the descriptor's cell.
     pub(super) fn insert(&mut self, card: &Card) {
         let (cell, position, change) = (&card.cell, position(&card.cell), self.last_change() + 1);
         let entry = Entry { position, cell: cell.clone(), version: card.version, change };
@@ -95,12 +95,12 @@ impl Index {
         self.changes.range(change + 1..).map(|(_, cell)| cell)
     }
 
-    /// How many cells are not decommissioned.
+    /// The number of cells that are not decommissioned.
     pub(super) fn living(&self) -> usize {
         self.ring.len()
     }
 
-    /// How many of those are other cells.
+    /// The number of cells other than `own` that are not decommissioned.
     pub(super) fn others(&self, own: &CellName) -> usize {
         self.ring.len() - usize::from(self.place_on_ring(own).is_ok())
     }

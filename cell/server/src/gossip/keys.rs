@@ -1,4 +1,5 @@
-//! The keys that verify the resume tokens of other cells. The descriptors are scanned only when a key comes, goes or expires.
+//! The keys that verify the resume tokens of other cells. The descriptors are scanned only when a key is added, is
+//! removed or expires.
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use tokio::sync::watch;
 
 use super::{Board, PublicKey};
 
-/// A view of the board for one reader.
+/// One reader's view of the keys in the descriptor set.
 pub struct OtherKeys {
     board: Arc<Board>,
     but: CellName,
@@ -16,17 +17,17 @@ pub struct OtherKeys {
     scan: Option<Scan>,
 }
 
-/// The conditions under which the last scan holds.
+/// The conditions under which the last scan is still valid.
 struct Scan {
     changes: u64,
-    /// The latest end among the expired keys, which count again if the clock is set back.
+    /// The latest expiry among the expired keys, which become valid again if the clock is set back.
     after: Option<Timestamp>,
-    /// The earliest end among the others.
+    /// The earliest expiry among the valid keys.
     until: Option<Timestamp>,
 }
 
 impl OtherKeys {
-    /// The keys of all cells but this process's own, if it has one. It is empty until the first [`Self::refresh`].
+    /// The keys of all cells except this process's own, if it has one. It is empty until the first [`Self::refresh`].
     pub fn new(board: Arc<Board>, but: Option<CellName>) -> Self {
         let but = but.unwrap_or_else(CellName::gateways);
         Self { changes: board.key_changes.subscribe(), board, but, keys: Vec::new(), scan: None }
@@ -52,7 +53,7 @@ impl OtherKeys {
         &self.keys
     }
 
-    /// Waits until a cell has other keys. Cancel-safe.
+    /// Waits until a cell's keys change. Cancel-safe.
     pub async fn changed(&mut self) {
         self.changes.changed().await.expect("this view keeps the board alive");
     }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard};
 use cell_types::{CellName, Incarnation};
 use serde::{Deserialize, Serialize};
 
-/// An entry that a leader has applied. The greater mark of a cell counts.
+/// An entry that a leader has applied. Among marks of the same cell, the greatest wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Mark {
     pub incarnation: Incarnation,
@@ -24,7 +24,7 @@ pub(super) struct Marks {
     has_heard: AtomicBool,
     /// The last mark that this process wrote as a leader.
     published: Mutex<Option<Mark>>,
-    /// How far the messages have come in passing on the marks of third cells.
+    /// The position in the rotation through the marks of third cells, which messages relay.
     turn: AtomicUsize,
 }
 
@@ -44,13 +44,13 @@ impl Marks {
         }
     }
 
-    /// The marks of a process that would have this cell's latest one have been taken.
+    /// Records that marks were merged from a process that would have this cell's latest mark.
     pub(super) fn note_heard(&self) {
         self.has_heard.store(true, Ordering::SeqCst);
     }
 
-    /// Replaces this cell's mark, but only one that the leader has `checked` and only after another cell was heard. Otherwise a
-    /// cell that was rolled back could grow past its mark and overwrite the evidence.
+    /// Replaces this cell's mark, but only if the leader has `checked` it, and only after marks were received from
+    /// another cell. Otherwise a cell that was rolled back could grow past its mark and overwrite the evidence.
     pub(super) fn publish(&self, cell: &CellName, checked: Option<Mark>, mark: Mark) {
         let mut by_cell = self.by_cell();
         if self.has_heard.load(Ordering::SeqCst) && by_cell.get(cell).copied() == checked && checked < Some(mark) {
@@ -59,7 +59,7 @@ impl Marks {
         }
     }
 
-    /// Whether this process wrote the latest mark of its cell, which holds until it hears from a later leader.
+    /// Whether this process wrote the latest mark of its cell, which is true until it receives one from a later leader.
     pub(super) fn is_author(&self, cell: &CellName) -> bool {
         self.of(cell).is_some_and(|mark| *self.published() == Some(mark))
     }

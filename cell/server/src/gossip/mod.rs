@@ -1,11 +1,12 @@
-//! Which cells exist, where they run and which ranges they own. There is no central store, and no process that must be up.
+//! Which cells exist, where they run and which ranges they own. There is no central store, and no process that must be
+//! up.
 //!
-//! Each leader writes its cell's descriptor (`own`). Every process keeps the descriptors on its `board`, and once a second (`rounds`)
-//! compares them with those of a random peer (`exchange`). From feature level 5 on, the two compare hashes first (`index`), so an idle
-//! exchange has the same size in a cluster of any size.
+//! Each leader writes its cell's descriptor (`own`). Every process keeps the descriptors in its `descriptor_set`, and
+//! once a second (`rounds`) compares them with those of a random peer (`exchange`). From feature level 5 on, the two
+//! compare hashes first (`index`), so an idle exchange has the same size in a cluster of any size.
 //!
-//! The same messages carry committed log positions (`marks`), by which a cell detects a `rollback` of its volumes. In a large
-//! cluster a message holds only a few, and each cell keeps its latest position at its `witnesses`.
+//! The same messages carry committed log positions (`marks`), by which a cell detects a `rollback` of its volumes. In a
+//! large cluster a message holds only a few, and each cell keeps its latest position at its `witnesses`.
 
 mod board;
 mod card;

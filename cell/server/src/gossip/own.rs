@@ -1,4 +1,4 @@
-//! What this process knows of its own cell: from its replicated state, before anybody else hears of it.
+//! Derives the descriptor of this process's own cell from the replicated state, before any other process learns of it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::meters::Meters;
 use crate::peers::Mesh;
 use crate::vital;
 
-/// A snapshot brings ranges whose effects this process has not seen: so they are looked at anyway.
+/// The state is also polled, because a snapshot installs ranges whose effects this process has not seen.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Keeps the board and the fences up to date until the process ends; the leader writes its cell's card.
+/// Keeps the descriptor set and the fences up to date until the process exits. The leader writes its cell's descriptor.
 pub(crate) fn follow(
     replica: Replica,
     slots: Vec<ReplicaName>,
@@ -69,7 +69,7 @@ pub(crate) fn follow(
                     written = Some(card);
                 }
             }
-            // Out of time is as good as a change.
+            // A timeout is treated like a change.
             let ended = timeout(LOOK_INTERVAL, async {
                 tokio::select! {
                     changed = changes.changed() => changed.is_err(),
@@ -83,7 +83,8 @@ pub(crate) fn follow(
     });
 }
 
-/// The card with its number, unless it says what the last one said. A new term is news by itself: another leader's card may lie between.
+/// The descriptor with its next version, unless it equals the last one. A new term always counts as a change, because
+/// another leader may have written a descriptor in between.
 fn successor(written: Option<&Card>, card: Card) -> Option<Card> {
     let Version(term, first) = card.version;
     match written.filter(|before| before.version.0 == term) {
@@ -92,8 +93,8 @@ fn successor(written: Option<&Card>, card: Card) -> Option<Card> {
     }
 }
 
-/// Whether the rounds would be too late: for a new leader, for a key that is about to sign, for a cell that is about to be gone, or
-/// for ranges that enter a new era.
+/// Whether the gossip rounds would be too slow: for a new leader, a key that is about to sign, a cell that is about to
+/// be removed, or ranges that enter a new era.
 fn is_urgent(before: &Card, card: &Card) -> bool {
     let era = |card: &Card| card.claims.iter().map(|claim| Era::of_epoch(claim.epoch)).max();
     before.version.0 != card.version.0
@@ -107,14 +108,15 @@ pub(crate) fn unserved_era(state: &State) -> Option<Era> {
     state.restore_stage().filter(|(_, stage)| *stage == RestoreStage::Fenced).map(|(era, _)| era)
 }
 
-/// Whether everything that was decided before this term is applied: until then a replica has ranges that went long ago.
+/// Whether all entries committed before this term are applied. Until then, a replica may list ranges that moved away
+/// long ago.
 fn knows_its_term(replica: &Replica, term: u64) -> bool {
     replica.read(|state| state.applied().0.is_some_and(|at| at.term == term)) == Some(true)
 }
 
-/// Two owners of one key must not be: whoever is on call is told once of each range.
+/// A key must never have two owners. Each conflicting range is logged as an error once.
 fn report_contested(replica: &Replica, board: &Board, cell: &CellName, known: &mut BTreeSet<KeyRange>) {
-    // A range that is being handed over at this moment has its next owner already.
+    // A range in a cutover already has its next owner, so it is skipped.
     let served = |state: &State| {
         let served = state.ranges().iter().filter(|(range, _)| state.owns(range.start()));
         served.map(|(range, epoch)| Claim { range: *range, cell: cell.clone(), epoch: *epoch }).collect::<Vec<_>>()
@@ -127,7 +129,7 @@ fn report_contested(replica: &Replica, board: &Board, cell: &CellName, known: &m
     *known = contested;
 }
 
-/// The card as it would be written now; `None` before the cell is founded.
+/// Builds the current descriptor. `None` before the cell is bootstrapped.
 fn look(replica: &Replica, slots: &[ReplicaName], mesh: &Mesh, version: Version) -> Option<Card> {
     let belonging = mesh.belonging();
     let keys = replica.query(|state| state.signing_keys()).unwrap_or_default();
@@ -135,7 +137,7 @@ fn look(replica: &Replica, slots: &[ReplicaName], mesh: &Mesh, version: Version)
         state.identity()?;
         let own = |(range, epoch): &_| Claim { range: *range, cell: belonging.cell.clone(), epoch: *epoch };
         let transfers = state.transfers();
-        // Claimed only when they are served: the news makes their waiting sessions ask again.
+        // Ranges are claimed only once they are served, because the claim makes their waiting sessions retry.
         let unserved = unserved_era(state);
         let claims = state.ranges().iter().map(own).chain(transfers.claims().iter().cloned());
         Some(Card {

@@ -16,16 +16,16 @@ use super::exchange::talk;
 use super::marks::Mark;
 use crate::peers::Mesh;
 
-/// Between two marks of a leader.
+/// The interval between two marks of a leader.
 const MARK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often a replica that knows of a rollback contacts the others of its cell, one of which may have been down.
 const REMIND_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Of the terms that a process remembers. The first ones say most, because the log grows.
+/// The most terms that a process remembers. The earliest ones are the most informative, because the log grows.
 const TERMS_MAX: usize = 1_024;
 
-/// Runs until the process ends.
+/// Runs until the process exits.
 pub(crate) async fn watch(
     replica: Replica,
     board: Arc<Board>,
@@ -48,7 +48,7 @@ pub(crate) async fn watch(
         }
     }
     loop {
-        // The handshake carries the verdict.
+        // The handshake reports the rollback.
         for sibling in &siblings {
             spawn(talk(board.clone(), mesh.clone(), sibling.clone()));
         }
@@ -68,7 +68,7 @@ struct Judge {
 struct Tenure {
     term: u64,
     author: u64,
-    /// The end of the log at its start. Earlier leaders have committed nothing beyond it.
+    /// The end of the log when the period began. Earlier leaders have committed nothing beyond it.
     log_end: u64,
 }
 
@@ -97,7 +97,8 @@ impl Judge {
         let known = board.mark(cell);
         match known.filter(|mark| mark.incarnation == incarnation && self.contradicts(tenure, mark)) {
             None => board.publish_mark(cell, known, Mark { incarnation, index: at.index, term, author: tenure.author }),
-            // Confirmed after the mark was read: a deposed leader also hears of entries that it lacks.
+            // Leadership is confirmed after the mark was read, because a deposed leader also receives marks for entries
+            // that it lacks.
             Some(Mark { index, term: of_entry, .. }) => {
                 if confirm(replica, term).await.is_some() {
                     mesh.standing().roll_back(format!(

@@ -12,16 +12,18 @@ use super::exchange::talk;
 use super::{Board, witnesses};
 use crate::peers::Mesh;
 
-/// News reach a thousand cells in some ten rounds.
+/// An update reaches a thousand cells in about ten rounds.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// While nothing is known of any other cell, or of one that owns something, it is asked more often: a session waits for it.
+/// The shorter period while no other cell is known, or an owner has no descriptor, because a session may be waiting for
+/// it.
 const PERIOD_WANTING: Duration = Duration::from_millis(200);
 
-/// Cells that a leader tells at once; in a larger cluster the others hear it in the rounds.
+/// The number of cells that a leader notifies at once. In a larger cluster, the others learn of the change in the
+/// rounds.
 const ANNOUNCED_TO_MAX: usize = 16;
 
-/// Whom a process can ask without having heard anything.
+/// The replicas that a process can contact before it has any descriptor.
 pub struct Contacts {
     /// Replicas of other cells.
     pub seeds: Vec<ReplicaName>,
@@ -43,7 +45,7 @@ pub async fn pull(board: Arc<Board>, mesh: Arc<Mesh>, seeds: Vec<ReplicaName>, e
     rounds(&board, &mesh, &Contacts { seeds, siblings: Vec::new() }, &*entropy).await;
 }
 
-/// This cell has news that cannot wait, so the leaders of other cells hear it now; each passes it on to its followers.
+/// Sends an urgent change of this cell to the leaders of other cells at once. Each passes it on to its followers.
 pub fn announce(board: &Arc<Board>, mesh: &Arc<Mesh>) {
     let others = board.next_cells(&mesh.belonging().cell, ANNOUNCED_TO_MAX);
     for (leader, _) in others.iter().filter_map(|cell| board.replica(cell, 0)) {
@@ -57,7 +59,7 @@ async fn rounds(board: &Arc<Board>, mesh: &Arc<Mesh>, contacts: &Contacts, entro
     loop {
         let (to, period) = contacts.round(board, own, random(), random());
         if let Some(to) = to {
-            // One that hangs must not hold up the next round; time-outs end it within seconds.
+            // Spawned, so that a hung exchange does not delay the next round. Timeouts end it within seconds.
             spawn(talk(board.clone(), mesh.clone(), to));
         }
         sleep(period).await;
@@ -65,11 +67,13 @@ async fn rounds(board: &Arc<Board>, mesh: &Arc<Mesh>, contacts: &Contacts, entro
 }
 
 impl Contacts {
-    /// Whom a round asks, and the time to the next. `choice` selects a candidate, and `attempt` one of its cell's replicas.
+    /// The peer for one round, and the time until the next round. `choice` selects a candidate, and `attempt` one of
+    /// its cell's replicas.
     ///
-    /// Every other cell is a candidate. So are seeds as long as nothing is known of their cells: cells that know only each other would
-    /// stay among themselves. A gateway keeps its seeds, because no peer will ever dial it. Siblings are candidates
-    /// while an owner is unheard of: the first cell may have no seeds, and each of its processes would have to wait until it is chosen.
+    /// Every other cell is a candidate. So are seeds whose cells are unknown, because cells that know only each other
+    /// would otherwise stay isolated. A gateway keeps its seeds, because no peer will ever dial it. Siblings are
+    /// candidates while an owner has no descriptor: the first cell may have no seeds, and each of its processes would
+    /// have to wait until a peer chooses it.
     fn round(&self, board: &Board, own: &CellName, choice: usize, attempt: usize) -> (Option<ReplicaName>, Duration) {
         let others = board.others(own);
         let is_alone = others == 0 && !self.seeds.is_empty();

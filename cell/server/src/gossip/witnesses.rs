@@ -1,9 +1,10 @@
-//! Keeps a cell's latest mark within its reach, although a message carries only a few marks.
+//! Keeps a cell's latest mark retrievable, although a message carries only a few marks.
 //!
-//! In a small cluster every message carries all marks. In a larger one, a message carries the marks of the two cells that talk, and
-//! some others in turn. Every process therefore still gets every mark, but minutes late at 1,000 cells. For the last seconds, each
-//! cell has *witnesses*: the cells that follow it on the ring. Its leader visits one of their replicas every second, and each of its
-//! processes asks all of them after a start, before it may publish a mark of its own.
+//! In a small cluster every message carries all marks. In a larger one, a message carries the marks of the two
+//! communicating cells, and some others in rotation. Every process therefore still gets every mark, but minutes late at
+//! 1,000 cells. To cover the last seconds, each cell has *witnesses*: the cells that follow it on the ring. Its leader
+//! contacts one of their replicas every second, and each of its processes queries all of them after a start, before it
+//! may publish a mark of its own.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use super::exchange::talk;
 use super::marks::Mark;
 use crate::peers::Mesh;
 
-/// In one message, at about 20 bytes each. A cluster with no more cells than this needs no witnesses.
+/// The most marks in one message, at about 20 bytes each. A cluster with no more cells than this needs no witnesses.
 const MARKS_MAX: usize = 10;
 
 /// The last seconds of a cell's log are forgotten only if all processes of this many cells restart together with it.
@@ -27,7 +28,8 @@ const WITNESS_CELLS: usize = 4;
 
 const VISIT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// While a process catches up on descriptors, each batch gives it other witnesses. Asking them all would fetch the rest many times.
+/// While a process catches up on descriptors, each batch changes its witnesses. Querying them all would fetch the
+/// remaining descriptors many times.
 const SETTLED_AFTER: Duration = Duration::from_millis(200);
 
 pub(super) fn are_needed(board: &Board) -> bool {
@@ -61,7 +63,7 @@ pub(super) async fn visit(board: &Arc<Board>, mesh: &Arc<Mesh>) {
             if of(board, own) != witnesses {
                 continue;
             }
-            // A witness also sends the descriptors that were missing, which may show that the witnesses are others.
+            // A witness also sends missing descriptors, which may change the set of witnesses.
             if join_all(witnesses.iter().map(ask)).await.contains(&true) && of(board, own) == witnesses {
                 board.marks.note_heard();
                 surveyed = witnesses;
@@ -74,7 +76,7 @@ pub(super) async fn visit(board: &Arc<Board>, mesh: &Arc<Mesh>) {
     }
 }
 
-/// The replicas of a cell's witnesses. Neighbours in the list belong to different cells.
+/// The replicas of a cell's witnesses. Adjacent items belong to different cells.
 pub(super) fn of(board: &Board, cell: &CellName) -> Vec<ReplicaName> {
     let cells = board.next_cells(cell, if are_needed(board) { WITNESS_CELLS } else { 0 });
     let cards = cells.iter().filter_map(|cell| board.card(cell));

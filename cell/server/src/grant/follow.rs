@@ -1,4 +1,4 @@
-//! A gateway's side: asks one replica for grants for as long as it gives them, and then another.
+//! A gateway's side: requests grants from one replica until that fails, and then from another.
 
 use std::convert::Infallible;
 use std::io;
@@ -18,13 +18,13 @@ use crate::gossip::Board;
 use crate::log_limit::Seldom;
 use crate::peers::{HandshakeError, Mesh, Purpose};
 
-/// Between two requests. A fence or a new feature level reaches the gateway this much later.
+/// The interval between requests. A fence or a new feature level reaches the gateway with this delay.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// Also bounds how far the time in a grant can be behind when it arrives.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// Before another replica is tried.
+/// The pause before another replica is tried.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Failures are logged only after this long without a grant: restarts of replicas and elections are normal.
@@ -57,24 +57,24 @@ pub(crate) struct Grants {
     clock: Arc<dyn Clock>,
 }
 
-/// How the last requests went.
+/// The outcome of the last requests.
 #[derive(Default)]
 pub(crate) struct Contact {
-    /// With the time of its arrival.
+    /// The latest grant, with the time of its arrival.
     latest: Option<(Instant, Grant)>,
-    /// Of the last request, unless it succeeded.
+    /// The error of the last request, if it failed.
     failure: Option<String>,
 }
 
 impl Contact {
-    /// Why a gateway that has had grants gets none now.
+    /// Why a gateway that has had grants is getting none.
     pub(crate) fn why_lost(&self) -> Option<String> {
         self.failure.clone().filter(|_| self.latest.is_some())
     }
 }
 
 impl Grants {
-    /// `clock` counts until the first grant.
+    /// `clock` provides the time until the first grant arrives.
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
         Arc::new(Self { contact: watch::Sender::default(), key_changes: watch::Sender::default(), clock })
     }
@@ -83,7 +83,7 @@ impl Grants {
         self.contact.subscribe()
     }
 
-    /// Counts up whenever a grant has other keys than the one before.
+    /// Increments whenever a grant's keys differ from those of the previous grant.
     pub(crate) fn key_changes(&self) -> watch::Receiver<u64> {
         self.key_changes.subscribe()
     }
@@ -179,7 +179,7 @@ async fn request(connection: &mut Connection) -> Result<Grant, Error> {
     if grant.level > Level::NEWEST { Err(Error::TooNew(grant.level)) } else { Ok(grant) }
 }
 
-/// An older program cannot parse the purpose of the connection, and closes it without an answer.
+/// An older version cannot parse the purpose of the connection, and closes it without a response.
 fn not_connected(error: io::Error) -> Error {
     match error.get_ref().and_then(|source| source.downcast_ref()) {
         Some(HandshakeError::Closed) => Error::Unsupported,

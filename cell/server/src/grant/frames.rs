@@ -1,10 +1,10 @@
-//! A replica's answer to a gateway's request for a grant.
+//! A replica's response to a gateway's request for a grant.
 
 use cell_core::stored::SigningKey;
 use cell_types::{CellName, Era, Level, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// Below this level, a cell may still be rolled back to a program that knows no grants.
+/// Below this level, a cell may still be rolled back to a version without grants.
 pub(super) const LEVEL_MIN: Level = Level::FIFTH;
 
 pub(super) type Answer = Result<Grant, Denial>;
@@ -14,13 +14,13 @@ pub(super) type Answer = Result<Grant, Denial>;
 pub(super) struct Grant {
     pub(super) time: Timestamp,
     pub(super) level: Level,
-    /// With their secret halves. The peer token that the caller has shown already lets it act as any user.
+    /// Includes the secret halves. The peer token that the caller has presented already lets it act as any user.
     pub(super) keys: Vec<SigningKey>,
     /// Empty if they are the same as in the previous grant on this connection.
     pub(super) fences: Vec<(CellName, Era)>,
 }
 
-/// Why a replica gives no grant. The gateway asks another one.
+/// Why a replica denies a grant. The gateway then tries another replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(super) enum Denial {
     #[error("its cell is at feature level {0}, and gateways need level {LEVEL_MIN}; finalize the upgrade")]

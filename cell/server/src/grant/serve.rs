@@ -1,4 +1,4 @@
-//! A replica's side: answers one gateway's requests for grants.
+//! A replica's side: serves one gateway's requests for grants.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::frames::{Answer, Denial, Grant, LEVEL_MIN};
 use crate::cell_view::CellView;
 
-/// A gateway asks every second, so one that is silent for this long is gone.
+/// A gateway sends a request every second, so one that is silent for this long is presumed dead.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Runs until the gateway closes the connection or falls silent.
@@ -37,7 +37,7 @@ fn answer(replica: &Replica, sent_fences: &mut BTreeMap<CellName, Era>) -> Answe
     if level < LEVEL_MIN {
         return Err(Denial::Level(level));
     }
-    // Its public keys are forgotten once the other processes have restarted.
+    // A decommissioned cell's public keys are lost once the other processes have restarted.
     if is_retired {
         return Err(Denial::Retired);
     }

@@ -19,7 +19,7 @@ use crate::peers::{Belonging, Mesh, Purpose};
 const SECOND: Duration = Duration::from_secs(1);
 const CELL_TIME: Timestamp = Timestamp::from_millis(9_000);
 
-/// Connects whoever dials to whoever accepts. Its clock is wrong, and its random numbers are zero.
+/// Connects each dial to the next accept. Its clock is wrong, and its random numbers are zero.
 struct Machine(mpsc::Sender<Connection>, Mutex<mpsc::Receiver<Connection>>);
 
 impl Wire for Machine {
@@ -52,7 +52,7 @@ fn grant() -> Grant {
     Grant { time: CELL_TIME, level: Level::FIFTH, keys, fences: vec![("c1".parse().unwrap(), Era::new(6))] }
 }
 
-/// Starts a gateway whose only seed answers what the returned sender holds.
+/// Starts a gateway whose only seed responds with the returned sender's value.
 fn start(first: Answer) -> (Arc<Grants>, Arc<Mesh>, watch::Sender<Answer>) {
     let (dialled, waiting) = mpsc::channel(4);
     let machine = Arc::new(Machine(dialled, Mutex::new(waiting)));

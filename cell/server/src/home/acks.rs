@@ -1,7 +1,7 @@
-//! Acks wait in the leader's memory and are written by one entry now and then, for all sessions together.
+//! Acks wait in the leader's memory and are written periodically, in one entry for all sessions.
 //!
-//! Each ack makes a receipt, which is written to a socket and acked in its turn. Thousands at once would hold up everybody's sends, so
-//! many are spread over the time in which they are due.
+//! Each ack produces a receipt, which is written to a socket and acked in turn. Thousands at once would delay all
+//! sends, so a large number is spread over the round.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -11,7 +11,7 @@ use cell_core::record::DeviceAck;
 use cell_types::{DeviceId, Useq, UserId};
 use tokio::time::Instant;
 
-/// In this time as many acks are written as wait: `dlvd` is to come within 2 s.
+/// One round writes as many acks as were waiting at its start. `dlvd` must arrive within 2 s.
 const ROUND: Duration = Duration::from_millis(250);
 
 /// Maximum log entries per round. With one entry per round, 4,000 chatting pairs stalled all sends for 50 to 80 ms four
@@ -19,26 +19,27 @@ const ROUND: Duration = Duration::from_millis(250);
 /// ms to 8 ms for a fifth more CPU. On saturated cores it made no measurable difference.
 const STEPS_MAX: usize = 10;
 
-/// Devices of one round, and so of one entry: about 100 KiB.
+/// The most devices in one round, and so in one entry: about 100 KiB.
 const DEVICES_PER_ROUND_MAX: usize = 2_000;
 
-/// Devices that are worth an entry of their own.
+/// The number of devices that justifies a separate entry.
 const WORTH_AN_ENTRY: usize = 200;
 
-/// Half a minute of rounds. Connections are fewer; but whoever acks without one names devices as they like.
+/// Half a minute of rounds. There are fewer connections, but a client that acks without a connection can name any
+/// device.
 const DEVICES_MAX: usize = 240_000;
 
-/// Cumulative acks that no entry carries yet.
+/// Cumulative acks that have not been proposed yet.
 #[derive(Debug, Default)]
 pub(super) struct PendingAcks {
     devices: BTreeMap<(UserId, DeviceId), Useq>,
-    /// The last one that an entry carried: the next one begins after it, so that nobody waits for ever.
+    /// The last device in the previous entry. The next entry begins after it, so that no device starves.
     last: Option<(UserId, DeviceId)>,
-    /// The one that is under way.
+    /// The current round.
     round: Option<Round>,
 }
 
-/// As many acks as waited at its beginning, to be written in equal steps.
+/// As many acks as were waiting when the round began, to be written in equal steps.
 #[derive(Debug, Clone, Copy)]
 struct Round {
     began: Instant,
@@ -47,13 +48,14 @@ struct Round {
 }
 
 impl PendingAcks {
-    /// A device has everything up to here, or was seen.
+    /// Records that a device has everything up to `acked`, or is still connected.
     pub(super) fn note(&mut self, user: &UserId, device: &DeviceId, acked: Useq) {
         let known = self.devices.entry((user.clone(), device.clone())).or_insert(acked);
         *known = acked.max(*known);
     }
 
-    /// Takes what an entry is to carry now, perhaps nothing; and says when to ask again. Who asks late gets the steps that were missed.
+    /// Takes the acks for the next entry, possibly none, and returns when to call again. A late call also gets the
+    /// missed steps.
     pub(super) fn take(&mut self, now: Instant) -> (Vec<DeviceAck>, Instant) {
         let next = Round { began: now, devices: self.len().min(DEVICES_PER_ROUND_MAX), taken: 0 };
         let Round { began, devices, taken } = self.round.take().unwrap_or(next);
@@ -76,7 +78,7 @@ impl PendingAcks {
         acks(names.into_iter().filter_map(|name| self.devices.remove_entry(&name)))
     }
 
-    /// The entry did not come through, or not all of it: these wait again, unless a later ack is there.
+    /// Requeues acks whose entry failed or was applied only in part, unless a later ack is waiting.
     pub(super) fn put_back(&mut self, devices: Vec<DeviceAck>) {
         for DeviceAck { user, device, acked } in devices {
             self.note(&user, &device, acked);
@@ -104,7 +106,8 @@ fn acks(devices: impl IntoIterator<Item = ((UserId, DeviceId), Useq)>) -> Vec<De
 mod tests {
     use super::*;
 
-    /// The entries of so many rounds while so many devices ack all the time, and writing an entry takes so long.
+    /// The entries of `rounds` rounds in which `devices` devices ack continuously, and writing an entry takes
+    /// `writing`.
     fn entries(devices: usize, rounds: u32, writing: Duration) -> Vec<Vec<DeviceAck>> {
         let device = "phone".parse().unwrap();
         let users: Vec<UserId> = (0..devices).map(|n| format!("u{n}").parse().unwrap()).collect();

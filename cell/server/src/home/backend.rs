@@ -11,7 +11,7 @@ use super::refusal::{disk_full, rejected, unavailable};
 use super::service::Home;
 
 impl Home {
-    /// Reads a state that has everything that a quorum has.
+    /// Performs a linearizable read.
     pub(crate) async fn read_confirmed<T>(
         &self,
         query: impl FnOnce(&State) -> Result<Result<T, Rejection>, cell_core::Error>,

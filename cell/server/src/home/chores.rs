@@ -1,5 +1,5 @@
-//! What the leader does by itself: writes acks, keeps the keyring, sweeps mailboxes; and what it stops doing when it
-//! does not lead any more.
+//! The leader's background tasks: writing acks, rotating keys, sweeping mailboxes, expiring messages, and reacting to
+//! leadership changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,31 +18,31 @@ use crate::application::Subscription;
 use crate::calls::Host;
 use crate::vital;
 
-/// How often it is looked whether a message has ended by itself. In a cell where nothing else happens, its body is shown for so long
-/// after its end at most; where nothing is about to end, this costs nothing.
+/// The interval between checks for expired messages. In an otherwise idle cell, a body stays visible for at most this
+/// long after its expiry. A check costs nothing if no message is about to expire.
 const END_PERIOD: Duration = Duration::from_millis(250);
 
-/// Devices whose long acks go on in one further entry: each takes about a millisecond in `apply`.
+/// The most devices whose partly applied acks continue in one further entry. Each takes about a millisecond in `apply`.
 const LONG_ACKS_MAX: usize = 8;
 
-/// How often the keyring is looked at.
+/// The interval between checks of the keyring.
 const KEYRING_PERIOD: Duration = Duration::from_secs(1);
 
-/// A connected device is marked as seen once an hour; devices are forgotten after days. Users take turns, one part of them in each
-/// period: the marks wait among the acks, which all at once would hold up for seconds.
+/// A connected device is marked as seen once an hour, and devices are forgotten after days. Each period covers one part
+/// of the users, because the updates queue among the acks, and all of them at once would delay those for seconds.
 const SEEN_PERIOD: Duration = Duration::from_secs(60);
 pub(super) const SEEN_PARTS: u64 = 60;
 
-/// Every part has had its turn after this time.
+/// Every part has been covered after this time.
 const SEEN_WITHIN: Duration = Duration::from_secs(SEEN_PERIOD.as_secs() * SEEN_PARTS);
 
-/// How often it is looked who has been away for long enough to be called offline.
+/// The interval between checks for users who have been disconnected long enough to count as offline.
 const PRESENCE_PERIOD: Duration = Duration::from_secs(1);
 
-/// How often a new leader asks again whether it has applied all that its predecessors had.
+/// The interval at which a new leader checks whether it has applied all entries of its predecessors.
 const CATCH_UP_PERIOD: Duration = Duration::from_millis(100);
 
-/// Its leader has no predecessor.
+/// The leader of this term has no predecessor.
 const FIRST_TERM: u64 = 1;
 
 impl Host for Home {
@@ -66,7 +66,7 @@ impl Host for Home {
 }
 
 impl Home {
-    /// Runs until the process ends.
+    /// Starts tasks that run until the process exits.
     pub fn start_chores(self: &Arc<Self>, keys: Keys) {
         vital::spawn(self.clone().flush_acks());
         vital::spawn(self.clone().keep_keyring(keys));
@@ -102,7 +102,8 @@ impl Home {
         }
     }
 
-    /// One entry settles only a part of a long ack: the rest takes the time until the next ones are due. Returns what has to go again.
+    /// One entry applies only a part of an ack that covers many events. The rest is written until the next acks are
+    /// due. Returns the acks to requeue.
     async fn write_acks_until(&self, mut devices: Vec<DeviceAck>, until: Instant) -> Vec<DeviceAck> {
         let is_served = |ack: &mut DeviceAck| self.replica.read(|state| state.owns(ack.user.placement())) == Some(true);
         let mut left = Vec::new();
@@ -117,7 +118,7 @@ impl Home {
                 }
             }
             left.extend(self.dispatcher.get().map(|dispatcher| dispatcher.pass_on(devices)).unwrap_or_default());
-            // People's messages keep half of the time at least.
+            // Leaves at least half of the time to users' messages.
             let next_at = Instant::now() + began.elapsed();
             devices = left.extract_if(.., is_served).take(LONG_ACKS_MAX).collect();
             if devices.is_empty() || next_at >= until {
@@ -141,7 +142,7 @@ impl Home {
         }
     }
 
-    /// Of some users. Returns the next one.
+    /// Publishes the presence of one batch of users. Returns the first user of the next batch.
     fn tell_presence_from(&self, from: UserKey) -> Option<UserKey> {
         let ranges = self.replica.read(|state| state.ranges().to_vec())?;
         let now = self.moment();
@@ -155,12 +156,13 @@ impl Home {
         presence.pass(from, |key| is_within(&ranges, key), |user| table.has(user), now)
     }
 
-    /// It is written, and its device was marked as seen lately: noting it again would only hold up others.
+    /// Whether the ack is already written and its device was recently marked as seen. Queuing it again would only delay
+    /// others.
     pub(super) fn has_ack(&self, user: &UserId, device: &DeviceId, acked: Useq) -> bool {
         self.replica.query(|state| state.has_ack(user, device, acked, SEEN_WITHIN)) == Some(true)
     }
 
-    /// Not those of a frozen range: their acks would go through the log again and again, and hold up everybody else's.
+    /// Skips devices in a frozen range, whose acks would pass through the log repeatedly and delay all other acks.
     pub(super) fn note_connected(&self, part: u64) {
         let served = |state: &State| -> Vec<_> {
             state.ranges().iter().copied().filter(|(range, _)| state.owns(range.start())).collect()
@@ -191,7 +193,8 @@ impl Home {
         }
     }
 
-    /// Takes out bodies as they end. The entry also brings log time there, by which every replica knows that they have.
+    /// Removes the bodies of messages as they expire. The entry also advances log time, by which every replica knows
+    /// that they have expired.
     async fn end_messages(self: Arc<Self>) {
         let mut ticks = interval(END_PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -208,11 +211,11 @@ impl Home {
         }
     }
 
-    /// Waits until the state may be shown to a client: it has all that a quorum has, and knows which messages have ended. Log time
-    /// stands still while a cell has no leader.
+    /// Waits until the state may be shown to a client: it has every committed entry, and knows which messages have
+    /// expired. Log time stalls while a cell has no leader.
     pub(super) async fn confirm(&self) -> Result<(), Unavailable> {
         self.replica.read_index().await?;
-        // Not later: so one entry does for all who wait.
+        // The time is read only once, so that one entry satisfies all waiting readers.
         let now = self.replica.time();
         let is_behind = || {
             let is_late = |state: &State| state.log_time().plus(END_PERIOD) < now && state.has_end_by(now);
@@ -233,7 +236,7 @@ impl Home {
         loop {
             let leads = status.borrow_and_update().term_led();
             if leads != term_led {
-                // Sessions of a former term re-subscribe: their gateways saw the change as well.
+                // Sessions of a former term subscribe again, because their gateways saw the change too.
                 if term_led.is_some() {
                     self.abdicate();
                 }
@@ -249,8 +252,8 @@ impl Home {
         }
     }
 
-    /// A replica that has started again applies up to half a minute of its log as a leader: that is no load of now, and until then
-    /// it does not know who may see whom.
+    /// A restarted replica applies up to half a minute of its log as a leader. That is not current load, and until it
+    /// has caught up it does not know who may see whose presence.
     pub(super) async fn begin_when_caught_up(self: Arc<Self>, term: u64) {
         while self.leads() && self.replica.status().borrow().term == term {
             if self.replica.read_index().await.is_ok() {

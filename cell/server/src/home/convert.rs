@@ -1,4 +1,4 @@
-//! From the core's rows to the protocol's frames and back.
+//! Converts between the core's rows and the protocol's frames.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use cell_types::{Audience, Body, ConversationId, Cseq, Level, MemberRole, Reacti
 
 use crate::render;
 
-/// Names, numbers and ids around a body.
+/// The size of the field names, numbers and IDs around a body.
 const ENVELOPE_LEN: usize = 220;
 
 /// A mailbox entry as its user sees it.
@@ -59,7 +59,7 @@ fn event_kind(kind: &MailboxKind, extras: &mut Extras) -> EventKind {
             name: Some(name.clone()),
             members: Some(*members),
             head: *head,
-            // What was said before is no news.
+            // Earlier messages do not count as unread.
             read: *head,
             peer: None,
             own: OwnView::default(),
@@ -97,7 +97,7 @@ fn event_kind(kind: &MailboxKind, extras: &mut Extras) -> EventKind {
             }
             kind
         }
-        // It only travels between cells. A mailbox gets a `member` event instead.
+        // This kind only travels between cells. A mailbox gets a `member` event instead.
         MailboxKind::GroupDeleted { .. } => EventKind::Unknown,
     }
 }
@@ -114,7 +114,7 @@ fn amended(
     }
 }
 
-/// About how many bytes an entry takes as a frame: counted against the window of a session.
+/// The approximate size of an entry as a frame, which counts against a session's window.
 pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
     match &entry.kind {
         MailboxKind::Message { message, .. } => {
@@ -129,7 +129,7 @@ pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
     }
 }
 
-/// The same for a `head`, with the messages in it.
+/// The approximate size of a `head` with its inline messages.
 pub(super) fn head_len(head: &EventKind) -> usize {
     let EventKind::InlineHead { messages, .. } = head else { return ENVELOPE_LEN };
     ENVELOPE_LEN + messages.iter().map(view_len).sum::<usize>()
@@ -139,8 +139,8 @@ fn view_len(message: &MessageView) -> usize {
     ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
 }
 
-/// [`frame_len`] of entries that follow one another; 0 for one that a later one replaces, which the client needs not see: a big group's
-/// newest `head` says all that the ones before it did.
+/// The [`frame_len`] of consecutive entries. It is 0 for an entry that a later one supersedes, which the client does
+/// not need: a large group's newest `head` implies all earlier ones.
 pub(super) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
     let mut groups = HashSet::new();
     let len = |(_, entry): &(Useq, Arc<MailboxEntry>)| match &entry.kind {
@@ -157,7 +157,7 @@ pub(super) fn snapshot(at: Useq, page: ConversationPage, shown_to: Audience) -> 
     Snapshot { at, conversations, next, shown_to }
 }
 
-/// What a [`Snapshot`] has no place for. `None` below the level from which every gateway can decode it.
+/// The data that a [`Snapshot`] has no field for. `None` below the level from which every gateway can decode it.
 pub(super) fn snapshot_extras(page: &ConversationPage, level: Level) -> Option<(Unread, Extras)> {
     (level >= Level::THIRD).then(|| {
         let mut extras = Extras::default();
@@ -167,7 +167,7 @@ pub(super) fn snapshot_extras(page: &ConversationPage, level: Level) -> Option<(
     })
 }
 
-/// The oldest frame that can hold all of it.
+/// Chooses the oldest frame type that can hold all the data.
 pub(super) fn opened(opened: Opened, extras: Option<(Unread, Extras)>) -> FromHome {
     match extras {
         None => FromHome::Opened(opened),
@@ -185,12 +185,12 @@ pub(super) fn conversation_list(page: ConversationPage, level: Level) -> Answer 
     }
 }
 
-/// About how many bytes a message takes in a frame.
+/// The approximate size of a message in a frame.
 pub(super) fn message_bytes(message: &Message) -> usize {
     ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
 }
 
-/// The same for the messages or members in an answer.
+/// The approximate size of the messages or members in an answer.
 pub(super) fn body_bytes(answer: &Answer) -> usize {
     match answer {
         Answer::Page { messages, .. } | Answer::ExtendedPage { messages, .. } => messages.iter().map(view_len).sum(),
@@ -210,7 +210,7 @@ fn conversations(page: ConversationPage) -> (Vec<ConversationView>, Option<Strin
     (page.conversations.into_iter().map(render::conversation_view).collect(), page.next.map(conversations_cursor))
 }
 
-/// Places in lists of a group's members are opaque text to clients.
+/// Positions in a group's member list are opaque text to clients.
 fn next(next: Option<u64>) -> Option<String> {
     next.map(|next| next.to_string())
 }
@@ -220,7 +220,7 @@ pub(crate) fn members(conversation: ConversationId, page: Page<(UserId, MemberRo
     Answer::Members { conversation, members, next: next(page.next) }
 }
 
-/// What was read was delivered; what only was delivered, a group does not follow.
+/// A message that was read was also delivered. Groups do not track delivery separately.
 pub(super) fn receipts(conversation: ConversationId, page: Page<ReadUpto>) -> Answer {
     let receipt = |ReadUpto { user, read }| ReceiptView { user, read, delivered: read };
     let receipts = page.items.into_iter().map(receipt).collect();
@@ -246,13 +246,13 @@ pub(super) fn history_page(page: HomePage) -> HistoryPage {
     }
 }
 
-/// The answer to a history command, with what is left in the direction that was asked.
+/// The answer to a history command, which indicates whether more follows in the requested direction.
 pub(crate) fn history(conversation: ConversationId, page: HomePage, history: History) -> Answer {
     let more = render::more(history_page(page), &history);
     self::page(conversation, history.messages, more)
 }
 
-/// A page of what somebody said.
+/// A page of the messages that one user sent.
 pub(crate) fn said(conversation: ConversationId, said: &Said) -> Answer {
     page(conversation, said.messages.clone(), PageMore::OneWay(said.next.is_some()))
 }
@@ -270,7 +270,7 @@ pub(super) fn profiles(profiles: Vec<Profile>) -> Answer {
     Answer::Profiles { profiles: profiles.into_iter().map(view).collect() }
 }
 
-/// The frame of an answer that nobody's connection asked for.
+/// Encodes an answer as a frame, outside any client connection.
 pub(crate) fn frame(answer: Answer) -> String {
     let mut frame = Vec::new();
     write_server(&ServerFrame::Answer { id: 0, answer }, &mut frame);

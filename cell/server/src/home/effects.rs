@@ -24,7 +24,7 @@ impl Home {
         for effect in effects {
             match effect {
                 Effect::Appended { user, useq, entry } => {
-                    // Receipts come with messages: they say nothing more of a range.
+                    // Receipts accompany messages, so they add no information about a range's load.
                     let is_news = matches!(entry.kind, MailboxKind::Message { .. } | MailboxKind::Head { .. });
                     if let MailboxKind::Message { conversation, .. }
                     | MailboxKind::Head { conversation, .. }
@@ -84,7 +84,7 @@ impl Home {
                 }
                 Effect::RangeCame { range, load } => {
                     self.loads.expect(range, load);
-                    // Whoever asked before now was judged without the user's rows.
+                    // Earlier watch requests were decided without the user's rows.
                     presence.send_away(range);
                     tenure.begin(range, Instant::now());
                     if let Some(pushes) = self.pushes() {

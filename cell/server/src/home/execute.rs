@@ -1,4 +1,4 @@
-//! Commands of sessions: writes go through the log, reads wait for a read index.
+//! Executes the commands of sessions. Writes go through the log, and reads wait for a read index.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -31,10 +31,10 @@ use super::refusal::{banned, disk_full, elsewhere, rejected, revoked, unavailabl
 use super::service::Home;
 use crate::traces;
 
-/// Bytes of the messages of one page: the frame around them must stay below the server's largest.
+/// The most message bytes in one page. The frame around them must stay below the server's largest frame.
 pub(super) const PAGE_BYTES_MAX: usize = SERVER_FRAME_LEN_MAX - (128 << 10);
 
-/// Whose command it is.
+/// Identifies the request that a command belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Asked {
     pub(super) trace: TraceId,
@@ -42,7 +42,7 @@ pub(super) struct Asked {
     pub(super) request: RequestId,
 }
 
-/// A session's command on its way through the home.
+/// A session's command while the home processes it.
 pub(super) struct Job {
     pub(super) outlet: Arc<dyn Outlet>,
     pub(super) session: SessionId,
@@ -52,10 +52,10 @@ pub(super) struct Job {
     pub(super) command: HomeCommand,
 }
 
-/// Well before the three seconds after which a gateway takes a silent cell for one that is down.
+/// Well below the three seconds after which a gateway considers a silent cell to be down.
 const WORKING_AFTER: Duration = Duration::from_secs(1);
 
-/// What a replica that stopped answers: another one goes on.
+/// The error of a replica that has stopped. Another replica takes over.
 pub(super) const STOPPED: &str = "this replica has stopped";
 
 impl Home {
@@ -71,7 +71,7 @@ impl Home {
         let span = traces::at_home(trace, &command);
         let parent = span.as_ref().map(Span::as_parent);
         let answer = traces::ending(span, move |result| {
-            // A write is answered right after it was applied.
+            // A write is answered right after it is applied.
             tracing::debug!(%trace, is_ok = result.is_ok(), "command completed");
             back.push(FromHome::Answered { session, request, result });
         });
@@ -81,7 +81,7 @@ impl Home {
         self.moderate(Job { outlet: outlet.clone(), session, trace, parent, user, command }, answer);
     }
 
-    /// Carries a command out when the scheduler lets it. One user's commands keep the order of these calls.
+    /// Executes a command when the scheduler allows it. One user's commands keep the order of these calls.
     pub(super) fn schedule(
         self: &Arc<Self>,
         job: Job,
@@ -105,7 +105,8 @@ impl Home {
         });
     }
 
-    /// Awaits something outside this cell. If that takes long, the gateway is told, or it would take the cell for one that is down.
+    /// Awaits work outside this cell. If that takes long, it notifies the gateway, which would otherwise consider the
+    /// cell to be down.
     pub(super) async fn showing_life<T>(
         &self,
         outlet: &dyn Outlet,
@@ -234,10 +235,10 @@ impl Home {
         }
     }
 
-    /// Why a command is not even tried.
+    /// Why a command is refused without being attempted.
     fn refusal_at_once(&self, user: &UserId, command: &HomeCommand) -> Option<HomeError> {
         if matches!(command, HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. }) {
-            // These are answered from memory, and gateways take a cell that answers for one that is up.
+            // These are answered from memory, and gateways consider a cell that answers to be up.
             return self.replica.status().borrow().is_cut_off.then(|| elsewhere("the cell has no quorum"));
         }
         if self.awaits_settings() {
@@ -248,13 +249,13 @@ impl Home {
         {
             return Some(unconfigured);
         }
-        // `apply` would say the same. But gateways ask again ten times a second, for as long as the target is down: in the log,
-        // that would hold up the cell's other ranges.
+        // `apply` would refuse the command too. But gateways retry ten times a second for as long as the target is
+        // down, and in the log those retries would delay the cell's other ranges.
         if !self.may_be_frozen.load(Ordering::Relaxed) {
             return None;
         }
         let key = command.placement(user);
-        // Cleared under the state's lock, so before a later freeze sets it.
+        // The flag is cleared under the state's lock, and so before a later freeze sets it.
         let is_frozen = self.replica.read(|state| {
             let transfers = state.transfers();
             self.may_be_frozen.store(transfers.outgoing.iter().any(|move_| move_.is_frozen), Ordering::Relaxed);
@@ -263,12 +264,13 @@ impl Home {
         is_frozen?.then(|| rejected(Rejection::NotOwner))
     }
 
-    /// A frozen range is about to stay. Gateways may have heard that from its target: what they send again goes behind that entry.
+    /// Prepares for a frozen range to stay in this cell. Gateways may have learned that from the move's target, and
+    /// their retries must enter the log behind that entry.
     pub(crate) fn expect_thaw(&self) {
         self.may_be_frozen.store(false, Ordering::Relaxed);
     }
 
-    /// Hands a command to the log at once: one connection's sends keep their order.
+    /// Submits a command to the log at once, so that one connection's sends keep their order.
     pub(super) fn write(&self, command: Command, answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static) {
         let commit = self.meters.commit_begins();
         self.replica.submit(command, move |outcome| {
@@ -277,7 +279,7 @@ impl Home {
         });
     }
 
-    /// The same if there is room for what it costs.
+    /// Like `write`, if the rate limits, the quota and the disk share allow the command's cost.
     fn write_paced(
         self: &Arc<Self>,
         command: Command,
@@ -285,7 +287,7 @@ impl Home {
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let Some(cost) = cost else { return self.write(command, answer) };
-        // The last room on a nearly full volume goes to the users who have added little.
+        // The last space on a nearly full volume goes to the users who have added little.
         let room =
             self.replica.space().filter(|space| space.is_nearly_full()).map_or(u64::MAX, cell_types::Space::room_bytes);
         let (writer, bytes) = cost.stored();
@@ -295,7 +297,8 @@ impl Home {
         }
         let home = self.clone();
         self.write(command, move |result| {
-            // Nothing was written. Those who send again, as gateways and clients do by themselves, would use up every token.
+            // Nothing was written. Without a refund, the automatic retries of gateways and clients would use up every
+            // token.
             if matches!(result, Err(_) | Ok(Answer::Sent { again: true, .. })) {
                 home.pacing.give_back(cost);
             } else {
@@ -305,21 +308,22 @@ impl Home {
         });
     }
 
-    /// Of a body for a conversation, which `is_new` or an edit. None for nearly all, unless conversations have a rate.
+    /// The cost of a body for a conversation: a message if `is_new`, or else an edit. It is nearly always `None`,
+    /// unless conversations have a rate limit.
     fn cost(&self, from: &UserId, to: &HomeTarget, body: &Body, is_new: bool) -> Option<Cost> {
         let (len, counts) = (body.as_bytes().len(), is_new && self.pacing.counts_messages());
         if !counts && self.pacing.is_free(len) {
             return None;
         }
         let conversation = to.conversation(from);
-        // Before the state is read: it may be applied in between.
+        // Checked before the state is read, because the change may be applied in between.
         let is_growing = self.pacing.is_growing(conversation);
         let applied = match to {
             HomeTarget::User(_) => Some(2),
             HomeTarget::Conversation(_) => self.replica.query(|state| state.mailboxes_for(from, conversation))?,
         };
         let mailboxes = if is_growing && applied != Some(0) { INLINE_MEMBERS_MAX } else { applied? };
-        // Anybody can name a conversation, and is refused; that must not silence its members.
+        // Any user can name a conversation and be refused. That must not use up its members' rate.
         Some(self.pacing.cost(from.key(), applied.filter(|_| counts).map(|_| conversation), len, mailboxes))
     }
 
@@ -332,7 +336,7 @@ impl Home {
         self.write(Command::Amend(Amend { by, conversation, cseq, change }), answer);
     }
 
-    /// What a send will be answered if nothing comes in between: for a planted bug.
+    /// Predicts the answer to a send if no other command intervenes. Only a planted bug uses it.
     fn guess(&self, send: &SendMessage) -> Option<Answer> {
         let conversation = match &send.to {
             Recipient::User(other) => ConversationId::direct(&send.sender, other),
@@ -355,7 +359,7 @@ impl Home {
                 answer(Err(unavailable(&error)));
                 return;
             }
-            // Reads are confirmed together, and some dozen full pages are more than a link holds.
+            // Reads are confirmed together, and a few dozen full pages exceed a link's capacity.
             if !until_there_is_room(&*outlet).await {
                 return answer(Err(unavailable(&Unavailable::Overloaded)));
             }
@@ -364,7 +368,7 @@ impl Home {
     }
 }
 
-/// The body that a command stores, and pays for. A repeat stores none.
+/// The body that a command stores and is charged for. A repeat stores none.
 fn stored<'a>(body: &'a Body, verdict: &'a Verdict) -> Option<&'a Body> {
     match verdict {
         Verdict::Allow => Some(body),

@@ -1,12 +1,13 @@
-//! Decides whose commands may start, so that no user's load delays the others much. Pure.
+//! Decides whose commands may start, so that no user's load delays the others much. It performs no I/O.
 //!
-//! A user is *light* while their recent work stays well below [`WORK_PER_S`]. Their commands start at once. Two limits apply to
-//! everyone, and light users never reach the second one:
+//! A user is *light* while their recent work stays well below [`WORK_PER_S`]. Their commands start at once. Two limits
+//! apply to all users, and light users never reach the second one:
 //!
 //! 1. A user has a bounded amount of work in flight, so the log never holds a long run of one user's commands.
-//! 2. While some other, light user is active, a user gets at most [`WORK_PER_S`]. That leaves the checkpoints time to keep up.
+//! 2. While some other, light user is active, a user gets at most [`WORK_PER_S`]. That leaves the checkpoints time to
+//!    keep up.
 //!
-//! Without light users nobody is paced: heavy users share the whole cell in proportion to their equal windows.
+//! Without light users, no user is throttled: heavy users share the whole cell in proportion to their equal windows.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use cell_types::UserId;
 use tokio::time::Instant;
 
-/// About a seventh of what a cell of three replicas does on two cores.
+/// About a seventh of the throughput of a cell of three replicas on two cores.
 const WORK_PER_S: u64 = 5_000;
 
 /// A user may be ahead of that rate by this time. Light users are ahead by less than half of it.
@@ -23,31 +24,32 @@ const BURST: Duration = Duration::from_secs(2);
 /// A light user counts as active for this long after a command.
 const ACTIVE_FOR: Duration = Duration::from_secs(2);
 
-/// One user's work in flight beside light users: a millisecond or two of `apply`. A single command may exceed it.
+/// One user's work in flight while light users are active: a millisecond or two of `apply`. A single command may exceed
+/// it.
 const SHARED_WINDOW: u64 = 128;
 
-/// The same without them. The first light user to come waits for this much.
+/// One user's work in flight without light users. The first light user to arrive waits behind this much.
 const WINDOW: u64 = 2_048;
 
 /// A command that has waited this long is refused, well before its gateway times out.
 const WAIT_MAX: Duration = Duration::from_secs(4);
 
-/// Of the waiting commands of one user, and of all.
+/// The size limits of the waiting commands of one user, and of all users.
 const USER_BYTES_MAX: usize = 8 << 20;
 const BYTES_MAX: usize = 64 << 20;
 
-/// What a waiting command takes beside its content.
+/// The memory that a waiting command takes besides its content.
 const COMMAND_BYTES: usize = 512;
 
-/// Users before idle ones are looked for.
+/// The number of users from which idle ones are evicted.
 const KEPT_MIN: usize = 1_024;
 
-/// What a command costs.
+/// The cost of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Cost {
     /// In short direct messages.
     pub(super) work: u64,
-    /// Of its content, while it waits.
+    /// The size of its content, which is held while it waits.
     pub(super) bytes: usize,
 }
 
@@ -65,7 +67,7 @@ pub(super) enum Released<J> {
 /// The waiting commands `J` of all users. One user's commands start in the order of their arrival.
 pub(super) struct FairQueue<J> {
     users: HashMap<UserId, Lane<J>>,
-    /// Those with [`Lane::is_listed`].
+    /// The users with [`Lane::is_listed`].
     listed: VecDeque<UserId>,
     /// The last two distinct light users, newest first, and when they were seen.
     light: [Option<(UserId, Instant)>; 2],
@@ -93,7 +95,7 @@ impl<J> Lane<J> {
         let may_start = fits && (!is_shared || self.paid_at <= now + BURST);
         if may_start {
             self.in_flight += work;
-            // What a user does while nobody else is there leaves no debt.
+            // Work that a user does while no other user is active leaves no debt.
             self.paid_at = self.paid_at.min(now + BURST);
             self.charge(work, now);
         }
@@ -127,7 +129,7 @@ impl<J> FairQueue<J> {
         !lane.is_listed && lane.try_start(work, is_shared, now)
     }
 
-    /// Has a command wait, or returns it if too much is waiting.
+    /// Queues a command, or returns it if too much is waiting.
     pub(super) fn push(&mut self, user: &UserId, cost: Cost, job: J, now: Instant) -> Result<(), J> {
         let lane = self.users.entry(user.clone()).or_insert_with(|| Lane::new(now));
         let bytes = cost.bytes + COMMAND_BYTES;
@@ -142,7 +144,7 @@ impl<J> FairQueue<J> {
         Ok(())
     }
 
-    /// A command has ended. Returns whether others of its user are waiting.
+    /// Records that a command has completed. Returns whether other commands of its user are waiting.
     pub(super) fn end(&mut self, user: &UserId, work: u64) -> bool {
         let Some(lane) = self.users.get_mut(user) else { return false };
         lane.in_flight -= work;
@@ -156,7 +158,7 @@ impl<J> FairQueue<J> {
         }
     }
 
-    /// One round over the users who wait. The caller must start the commands before the next round.
+    /// One round over the waiting users. The caller must start the commands before the next round.
     pub(super) fn release(&mut self, now: Instant) -> Vec<Released<J>> {
         let mut released = Vec::new();
         for user in std::mem::take(&mut self.listed) {
@@ -203,7 +205,7 @@ mod tests {
         name.parse().unwrap()
     }
 
-    /// Work that a user gets done in ten seconds with 64 commands outstanding, each of which takes a tick.
+    /// The work that a user completes in ten seconds with 64 commands outstanding, each of which takes a tick.
     fn flood(work: u64, has_bystander: bool) -> u64 {
         let (mut queue, mut now, heavy, light) = (FairQueue::new(), Instant::now(), user("heavy"), user("light"));
         let (mut done, mut idle) = (0, 64);

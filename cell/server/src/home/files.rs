@@ -33,7 +33,7 @@ pub(super) struct Upload {
     pub(super) size: u64,
 }
 
-/// The answer to [`FileOp::ListFrom`].
+/// The response to [`FileOp::ListFrom`].
 #[derive(Debug, Serialize, Deserialize)]
 struct FilePage {
     files: Vec<(ConversationId, FileId, FileInfo)>,
@@ -164,7 +164,7 @@ impl Home {
         files.ok_or_else(|| refusal(ErrorCode::BadRequest, "attachments are not configured on this cluster".into()))
     }
 
-    /// Older programs cannot read a URL that names a user.
+    /// Older versions cannot read a URL that names a user.
     fn share_of(&self, user: &UserId) -> Option<PlacementKey> {
         (self.replica.level() >= Level::SEVENTH).then(|| user.placement())
     }
@@ -194,7 +194,7 @@ impl Home {
     }
 }
 
-/// A file that is not uploaded yet has none.
+/// A file that is not uploaded yet has no link.
 fn link(
     files: &Files,
     key: FileKey,
@@ -207,7 +207,7 @@ fn link(
     Ok(model::FileLink { file: key.file, name, size, r#type: content.media_type, url: signed.url, exp: signed.exp })
 }
 
-/// Only the owner of the conversation may say that a file does not exist, because its bytes are deleted on that answer.
+/// Only the conversation's owner may report that a file does not exist, because its bytes are deleted on that response.
 fn inspect_all(
     state: &State,
     id: ConversationId,

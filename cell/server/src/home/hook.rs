@@ -76,7 +76,7 @@ impl Default for Moderation {
 /// A command that may be submitted.
 struct Cleared {
     verdict: Verdict,
-    /// The call that gave the verdict.
+    /// The call that returned the verdict.
     call: Option<call::Id>,
 }
 
@@ -156,7 +156,7 @@ impl Home {
         screening.ok_or_else(|| elsewhere(STOPPED))
     }
 
-    /// Puts a command into its lane. Without `check`, it only keeps its place there.
+    /// Puts a command into its lane. Without `check`, it only keeps its position there.
     fn enqueue(
         self: &Arc<Self>,
         job: Job,
@@ -215,7 +215,7 @@ impl Home {
         }
     }
 
-    /// What the permissions and the hook say to a command that the state permits.
+    /// The verdict of the permissions and the hook on a command that the state permits.
     async fn judge(&self, command: &Screened, users: Option<&[UserId]>) -> Result<Cleared, HomeError> {
         if let Some(why) = forbids(self.application.permissions, command) {
             return Err(rejected(Rejection::Denied(why)));

@@ -1,7 +1,8 @@
-//! Sends a large group's new messages along with its `head`, to the sessions that asked for that.
+//! Sends a large group's new messages along with its `head`, to the sessions that requested that.
 //!
-//! A mailbox stores only the `head`. The members' home reads the messages once for all its sessions, from the group's home, and
-//! holds their `head` back meanwhile. A plain `head` is always correct, so it is the answer to every failure.
+//! A mailbox stores only the `head`. The members' home reads the messages from the group's home, once for all its
+//! sessions, and delays their `head` meanwhile. A plain `head` is always correct, so it is the fallback for every
+//! failure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use super::table::Place;
 /// The session's other events wait as long, so this is little more than a round trip between busy cells.
 const FETCH_MAX: Duration = Duration::from_millis(50);
 
-/// Large groups whose last `head` a session remembers. Of any other, it gets the newest message only.
+/// The most large groups whose last `head` a session remembers. For any other group, it gets only the newest message.
 const GROUPS_MAX: usize = 8;
 
 /// The last `head` of each of a session's most recently active groups.
@@ -58,7 +59,7 @@ pub(super) struct Reader {
 pub(super) type HeldHeads = BTreeMap<Head, Vec<Reader>>;
 
 impl Head {
-    /// With those of the group's last `messages` that follow `after`.
+    /// Builds the event, with those of the group's last `messages` that follow `after`.
     fn event(self, after: Eseq, messages: &[MessageView], extras: &Extras) -> EventKind {
         let Self { conversation, cseq, eseq } = self;
         let count = eseq.get().saturating_sub(after.get()).min(messages.len() as u64);
@@ -81,7 +82,7 @@ impl Home {
         }
     }
 
-    /// Executes a [`Request::Tail`] at the group's home. The answer is a `page` frame.
+    /// Executes a [`Request::Tail`] at the group's home. The response is a `page` frame.
     pub(crate) async fn serve_tail(&self, Tail { conversation, readers, after, upto }: Tail) -> Outcome {
         let messages = self.read_confirmed(|state| state.tail(conversation, &readers, after, upto)).await?;
         Ok(Json(convert::frame(convert::page(conversation, messages, PageMore::OneWay(false))).into()))

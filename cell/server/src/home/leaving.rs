@@ -20,11 +20,11 @@ use super::service::Home;
 use super::subscription::Subscription;
 use super::table::Place;
 
-/// Sessions that are dealt with before other tasks run: a millisecond or two.
+/// The sessions that are processed before other tasks run: a millisecond or two of work.
 const SESSIONS_AT_A_TIME: usize = 256;
 
 impl Home {
-    /// A gateway's link broke: its sessions are gone from here, and come back over the next one.
+    /// Removes the sessions of a gateway's broken link. They return over its next link.
     pub fn drop_link(self: &Arc<Self>, link: LinkId) {
         let mut inner = self.lock();
         inner.presence.forget_link(link);
@@ -32,23 +32,25 @@ impl Home {
         spawn(in_turn(places, move |place| drop(home.lock().table.remove(place))));
     }
 
-    /// This replica does not lead any more: sessions re-subscribe at the new leader.
+    /// Handles the loss of leadership. Sessions subscribe again at the new leader.
     pub(super) fn abdicate(&self) {
         let mut inner = self.lock();
         inner.acks.clear();
         inner.missed = Missed::default();
-        // For a watcher who is being answered right now.
+        // Covers a watcher whose request is being answered right now.
         inner.tenure.begin(KeyRange::ALL, Instant::now());
-        // If it leads again already, watchers have come back by now. They are asked to come again once it has caught up.
+        // If this replica leads again already, watchers have returned by now. They are asked to watch again once it has
+        // caught up.
         if !self.leads() {
             let presence = take(&mut inner.presence);
             spawn(run_blocking(move || drop(presence)));
         }
-        // Whoever subscribed meanwhile, because this replica leads again, asks anew as well.
+        // Sessions that subscribed meanwhile, because this replica leads again, also have to subscribe again.
         spawn(in_turn(inner.table.drain(), send_away));
     }
 
-    /// Sends the sessions of ranges that have moved to their new home. Their watchers have time until the next pass over presence.
+    /// Redirects the sessions of ranges that have moved to their new home. Their watchers are redirected by the next
+    /// presence pass.
     pub(super) async fn let_go(self: Arc<Self>) {
         let mut changes = self.cell_changes();
         let mut before: Option<Vec<OwnedRange>> = None;
@@ -57,14 +59,15 @@ impl Home {
             let continued = continued(&ranges, before.as_deref().unwrap_or_default());
             let places = self.lock().table.places_in(&outside(&continued));
             let home = self.clone();
-            // Also if the range is back by then: asking once more does no harm.
+            // This also applies if the range is back by then, because subscribing again is harmless.
             spawn(in_turn(places, move |place| {
                 let gone = home.lock().table.remove(place);
                 if let Some(gone) = gone {
                     send_away((place, gone));
                 }
             }));
-            // It may have been split or merged since, or frozen before this process began. Too many do no harm.
+            // The range may have been split or merged since, or frozen before this process started. False positives are
+            // harmless.
             let was_taken_back = |(range, epoch): &&OwnedRange| {
                 before.as_ref().is_none_or(|before| {
                     before.iter().any(|(known, earlier)| known.overlaps(*range) && earlier < epoch)
@@ -77,12 +80,12 @@ impl Home {
         }
     }
 
-    /// A range has stayed after all: what was read, watched, acked and due for a push while it was frozen came to nothing.
+    /// Resumes a range whose move was aborted. Reads, watches, acks and pushes had no effect while it was frozen.
     async fn go_on_after_freeze(self: Arc<Self>, range: KeyRange) {
         if let Some(pushes) = self.pushes() {
             pushes.scan(range);
         }
-        // Sessions that were to begin meanwhile are on their way.
+        // Sessions that tried to open meanwhile are about to retry.
         self.lock().tenure.begin(range, Instant::now());
         self.lock().presence.thaw(range);
         let places = self.lock().table.places_in(&[range]);
@@ -90,7 +93,7 @@ impl Home {
         in_turn(places, |place| self.note_ack_unless_written(place)).await;
     }
 
-    /// Those of all who are idle would hold up new ones for many seconds.
+    /// Queuing the acks of all idle sessions would delay new acks for many seconds.
     fn note_ack_unless_written(&self, place: Place) {
         let ack_of = |known: &mut Subscription| (known.user.clone(), known.device.clone(), known.acked());
         let Some((user, device, acked)) = self.lock().table.get_mut(place).map(ack_of) else { return };
@@ -100,7 +103,8 @@ impl Home {
     }
 }
 
-/// The ranges whose sessions go on. In one that has entered a new era they subscribe again, and so learn of their new `ep`.
+/// The ranges whose sessions continue. In a range that has entered a new era they subscribe again, and so learn their
+/// new `ep`.
 fn continued(ranges: &[OwnedRange], before: &[OwnedRange]) -> Vec<OwnedRange> {
     let is_continued = |(range, epoch): &&OwnedRange| {
         !before.iter().any(|(known, earlier)| known.overlaps(*range) && Era::of_epoch(*earlier) < Era::of_epoch(*epoch))

@@ -1,7 +1,7 @@
-//! How heavy ranges are: a sample of the keys that mailbox entries are for, in which the latest count most.
+//! Measures the load of ranges from a sample of the keys of mailbox entries, weighted towards the latest.
 //!
-//! Everything fades at the same pace in every cell. So when all the load ends at once, ranges still compare as they did, and
-//! nobody has a reason to move one.
+//! Weights decay at the same rate in every cell. So when all load stops at once, ranges still compare as before, and
+//! the planner has no reason to move one.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -13,37 +13,38 @@ use tokio::time::Instant;
 
 use super::peaks::{Peaks, Weights};
 
-/// After this time an entry counts for 1/e: short enough to follow people, long enough to be calm.
+/// After this time an entry has a weight of 1/e: short enough to follow users, and long enough to be stable.
 const FADING: Duration = Duration::from_secs(30);
 
-/// What counts for the load of this moment: long enough for some hundred keys of the sample.
+/// The window for the current load. It is long enough to hold some hundred sampled keys.
 const LATELY: Duration = Duration::from_secs(3);
 
-/// Older ones count for a fiftieth, and are forgotten.
+/// Older entries have a weight of a fiftieth, and are dropped.
 const AGE_MAX: Duration = Duration::from_secs(120);
 
-/// Keys that are kept: the share of a range that has a hundredth of the load is off by a tenth or so.
+/// The most keys in the sample. The estimate for a range with a hundredth of the load is then off by about a tenth.
 const SAMPLE_MAX: usize = 16_384;
 
-/// 2^64 divided by the golden ratio: its multiples fall evenly, and in no rhythm that a load could have too.
+/// 2^64 divided by the golden ratio. Its multiples are evenly distributed, and have no period that a load could share.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A range that was taken over more lately is counted as if it had been so long ago.
+/// A range that was taken over more recently counts as if it had been taken over this long ago.
 const SERVED_MIN: Duration = Duration::from_secs(1);
 
-/// For so long after a failover the load is not known. First it reads low, while sessions come back; then high, by all that had waited.
+/// The load is unknown for this long after a failover. It first reads low while sessions return, and then high because
+/// of the queued work.
 const MEASURING: Duration = Duration::from_secs(15);
 
-/// What came in this first part of [`MEASURING`] counts for nothing afterwards.
+/// Entries from this first part of [`MEASURING`] are ignored afterwards.
 const SETTLING: Duration = Duration::from_secs(8);
 
-/// Keys by which the expected load of a range that comes is remembered, spread evenly.
+/// The number of evenly spread keys that represent the expected load of an incoming range.
 const EXPECTED: u128 = 64;
 
-/// What a range grows by with each mailbox entry, for messages of up to some hundred bytes.
+/// The bytes by which a range grows with each mailbox entry, for messages of up to some hundred bytes.
 pub(super) const ENTRY_BYTES_MIN: usize = 500;
 
-/// Below this, a middle says nothing.
+/// With fewer sampled keys, the median is meaningless.
 const MIDDLE_MIN: usize = 64;
 
 #[derive(Default)]
@@ -53,12 +54,12 @@ pub(super) struct Loads(Mutex<Known>);
 struct Known {
     entries: Sample,
     peaks: Peaks,
-    /// When this leader took over from another one, and the ranges that the cell had then. Of all others it knows the whole past: they
-    /// began empty, or came with their load.
+    /// When this leader took over from another one, and the ranges that the cell had then. It knows the whole history
+    /// of all other ranges, which began empty or arrived with their load.
     taken_over: Option<(Instant, Vec<KeyRange>)>,
 }
 
-/// Every so many entries, one is kept.
+/// Keeps one in every `step` entries.
 struct Sample {
     kept: VecDeque<Kept>,
     noted: u64,
@@ -69,11 +70,11 @@ struct Sample {
 struct Kept {
     at: Instant,
     key: PlacementKey,
-    /// Entries that it stands for.
+    /// The number of entries that it represents.
     stands_for: f64,
-    /// Of each of them.
+    /// The size of each of those entries.
     bytes: usize,
-    /// They were not seen here: they are the past of a range that came.
+    /// The entries were not observed here, but represent the earlier load of an incoming range.
     is_past: bool,
 }
 
@@ -107,7 +108,7 @@ impl Sample {
         self.kept.push_back(Kept { at, key, stands_for: self.step.into(), bytes, is_past: false });
     }
 
-    /// By key, with how much each counts now; of those that were seen here, none before `since`.
+    /// The current weight of each sampled key. Entries that were observed here before `since` are ignored.
     fn weights(&self, since: Option<Instant>) -> Weights {
         let now = Instant::now();
         let fades = |kept: &Kept| kept.stands_for * (-(now - kept.at).div_duration_f64(FADING)).exp();
@@ -117,12 +118,12 @@ impl Sample {
 }
 
 impl Loads {
-    /// A mailbox entry of so many bytes for a user with this key.
+    /// Records a mailbox entry of `len` bytes for a user with this key.
     pub(super) fn note(&self, key: PlacementKey, len: usize) {
         self.lock().entries.note(key, len.max(ENTRY_BYTES_MIN));
     }
 
-    /// This home serves from here on: what it saw before as a follower counts for nothing. In these ranges people were chatting under
+    /// Starts to measure as the leader, and discards what this replica observed as a follower. `ranges` had load under
     /// another leader.
     pub(super) fn take_over(&self, ranges: Vec<KeyRange>) {
         let taken_over = (!ranges.is_empty()).then(|| (Instant::now(), ranges));
@@ -133,10 +134,10 @@ impl Loads {
         self.lock().is_measuring()
     }
 
-    /// A range comes from another cell, where it got so many thousandths of an entry per second: it will go on like this.
+    /// Seeds the load of an incoming range with its load in the source cell, in thousandths of an entry per second.
     pub(super) fn expect(&self, range: KeyRange, load: u64) {
         let mut known = self.lock();
-        // It may have been here a moment ago, and its load tells of that time too.
+        // The range may have been here a moment ago, and `load` covers that time too.
         known.entries.kept.retain(|kept| !range.contains(kept.key));
         let at = Instant::now();
         let step = range.len() / EXPECTED;
@@ -151,13 +152,13 @@ impl Loads {
             is_past: true,
         }));
         known.peaks.replace(range, &keys.map(|key| (key, stands_for)).collect());
-        // Measured for as long as it takes: what it weighs now is what it weighs.
+        // The source has measured the range for long enough, so its weight needs no correction.
         if let Some((_, ranges)) = &mut known.taken_over {
             ranges.retain(|taken| !taken.overlaps(range));
         }
     }
 
-    /// Bytes per second, without the memory of [`Self::of`]. Sorts nothing.
+    /// Bytes per second, without the long average of [`Self::of`]. It sorts nothing.
     pub(super) fn growth(&self, range: KeyRange) -> u64 {
         let (known, now) = (self.lock(), Instant::now());
         let kept = known.entries.kept.iter().rev().take_while(|kept| now - kept.at <= LATELY);
@@ -165,14 +166,14 @@ impl Loads {
         (inside.map(|kept| kept.stands_for * kept.bytes as f64).sum::<f64>() / LATELY.as_secs_f64()) as u64
     }
 
-    /// Thousandths of an entry per second, as [`Self::of`] has them.
+    /// Thousandths of an entry per second, as in [`Self::of`].
     pub(super) fn rate(&self, range: KeyRange) -> u64 {
         let known = self.lock();
         known.rate(range, known.entries.weights(known.counts_since()).of(range))
     }
 
-    /// Of all ranges that the cell owns, whose peaks are looked for at these calls. `sessions` are the keys of those that are connected.
-    /// Bytes are left at 0: the state knows them.
+    /// The loads of all ranges that the cell owns. Each call also updates their peaks. `sessions` are the keys of the
+    /// connected users. `bytes` is left at 0, because the state provides it.
     pub(super) fn of(&self, ranges: &[OwnedRange], sessions: impl Iterator<Item = PlacementKey>) -> Vec<RangeLoad> {
         let mut known = self.lock();
         let weights = known.entries.weights(known.counts_since());
@@ -207,7 +208,8 @@ impl Loads {
     }
 }
 
-/// Half of the entries are for keys before this one. None if they are few, or have faded to nothing.
+/// The median key: half of the entries are for keys before it. `None` if there are few entries, or they have decayed to
+/// nothing.
 fn middle(weights: &[(PlacementKey, f64)]) -> Option<PlacementKey> {
     let half = weights.iter().map(|(_, weight)| weight).sum::<f64>() / 2.0;
     if weights.len() < MIDDLE_MIN || half < 0.5 {
@@ -226,7 +228,8 @@ impl Known {
         self.taken_over.as_ref().is_some_and(|(at, _)| at.elapsed() < MEASURING)
     }
 
-    /// Thousandths of an entry per second. An even load of one per second weighs [`FADING`] in the end, and less at first.
+    /// Thousandths of an entry per second. A steady load of one entry per second converges to a weight of
+    /// [`DECAY_TIME`], and weighs less at first.
     fn rate(&self, range: KeyRange, weight: f64) -> u64 {
         let full = self.measured_since(range).map_or(1.0, |since| {
             let served = since.elapsed().max(SERVED_MIN);
@@ -262,7 +265,7 @@ mod tests {
         loads.of(&ranges, std::iter::empty()).iter().map(|load| load.millimessages_per_s / 1_000).collect()
     }
 
-    /// So many entries per second and key, for some seconds.
+    /// Records the given entries per second for each key, for some seconds.
     async fn serve(loads: &Loads, keys: &[(u64, u32)], seconds: u32) {
         for _ in 0..seconds * 10 {
             for (key, rate) in keys {
@@ -355,7 +358,7 @@ mod tests {
     async fn after_a_failover_the_load_is_trusted_when_what_had_waited_counts_no_more() {
         let loads = Loads::default();
         loads.take_over(vec![range("0-100").0]);
-        // Forty seconds without a leader.
+        // The work that queued up during forty seconds without a leader.
         (0..40_000).for_each(|_| loads.note(PlacementKey::new(0x10), 0));
         serve(&loads, &[(0x10, 1_000)], 2).await;
         assert!(loads.is_measuring() && rates(&loads, &["0-100"])[0] > 1_800);

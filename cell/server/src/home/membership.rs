@@ -1,4 +1,4 @@
-//! Making groups and changing their members. Nobody is added by a user whom they block.
+//! Creates groups and changes their members. A user cannot be added by a user whom they block.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl Home {
         let (id, terms) = (first.conversation, Terms::new(verdict));
         let answer = holding(self.may_grow(&first.by, id).then(|| self.pacing.grows(id)), answer);
         let home = self.clone();
-        // Also if it is refused: it may be the repeat of an accepted change that has parts to come.
+        // This also runs for a refused command, which may be the repeat of an accepted change that has parts left.
         spawn(async move {
             match home.blockers(&first.by, &first.users).await {
                 Ok(left_out) => home.change_part(first, Terms { left_out, ..terms }, answer),
@@ -68,7 +68,7 @@ impl Home {
         });
     }
 
-    /// Those `among` these users who block `user`.
+    /// The users in `among` who block `user`.
     pub(super) async fn blockers(&self, user: &UserId, among: &[UserId]) -> Result<Vec<UserId>, HomeError> {
         let not_leading = || elsewhere("the cell is electing a leader");
         if !self.leads() {
@@ -87,13 +87,13 @@ impl Home {
         }
     }
 
-    /// Not by a stranger, who would slow its members down.
+    /// A non-member must not mark a group as growing, because that would throttle its members.
     fn may_grow(&self, by: &UserId, id: ConversationId) -> bool {
         let is_in = || self.replica.query(|state| state.mailboxes_for(by, id)).flatten().is_some();
         id.kind() == ConversationKind::Group && (self.pacing.is_growing(id) || is_in())
     }
 
-    /// This part and those after it; answered when all are done.
+    /// Applies this part and all later ones, and answers when all are done.
     fn change_part(
         self: &Arc<Self>,
         change: ChangeMembers,
@@ -114,7 +114,8 @@ impl Home {
                 Some(next) => home.change_part(next, terms, answer),
                 None => answer(Ok(done)),
             },
-            // It is begun, and its client may be gone. A repeat would have to get every part through the queue again.
+            // The change has begun, and its client may have disconnected. A repeat would have to get every part through
+            // the queue again.
             Err(HomeError { code: ErrorCode::SlowDown, .. }) if change.part > 0 && Instant::now() < until => {
                 spawn(async move {
                     sleep(Duration::from_millis(OVERLOADED_RETRY_MS)).await;
@@ -126,12 +127,12 @@ impl Home {
     }
 }
 
-/// What holds for all parts of a change.
+/// The parameters that all parts of a change share.
 #[derive(Clone)]
 struct Terms {
     left_out: Vec<UserId>,
     verdict: Verdict,
-    /// Until then, a later part that meets a full queue is tried again.
+    /// Until this deadline, a later part that meets a full queue is retried.
     until: Instant,
 }
 
@@ -145,7 +146,7 @@ fn moderated(command: Screened, verdict: Verdict) -> Command {
     Moderated { command, verdict, may_start_direct: true }.into()
 }
 
-/// Until the answer, bodies for a group that grows count as for the largest one.
+/// Until the answer, bodies for a growing group are charged as for the largest group.
 fn holding<T>(growing: Option<Arc<Growing>>, answer: impl FnOnce(T)) -> impl FnOnce(T) {
     move |result| {
         drop(growing);

@@ -1,6 +1,7 @@
-//! What a device says by requests of its own while its stream is between two homes, kept until the stream is here. Pure.
+//! Buffers the updates that a device sends in separate requests while its stream moves between two homes, until the
+//! stream arrives here. It performs no I/O.
 //!
-//! The device would not say it again: an ack that opens a full window, or whom it watches.
+//! The device would not repeat them: an ack that opens a full window, or its watch list.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,17 +15,18 @@ use super::subscription::Subscription;
 /// Gateways find a new home within a second or two.
 const KEPT_FOR: Duration = Duration::from_secs(10);
 
-/// Devices and those whom they watch, some hundred bytes each. Clients name both as they like: more is not kept.
+/// The most devices and watched users that are buffered, at some hundred bytes each. Clients can name any number of
+/// both.
 const NAMES_MAX: usize = 200_000;
 
-/// By device, each until its time is over.
+/// The buffered updates by device, each with its expiry.
 #[derive(Default)]
 pub(super) struct Missed {
     words: BTreeMap<(UserKey, DeviceId), (Word, Instant)>,
     names: usize,
 }
 
-/// What is to be passed on to a device's connection.
+/// An update to pass on to a device's connection.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Word {
     pub(super) acked: Option<Useq>,
@@ -32,7 +34,7 @@ pub(super) struct Word {
 }
 
 impl Missed {
-    /// False if there is no room; what the device has said before stays then.
+    /// Returns false if the buffer is full. The device's earlier update is then kept.
     #[must_use]
     pub(super) fn keep(&mut self, user: UserKey, device: &DeviceId, word: Word, now: Instant) -> bool {
         if self.names + word.names() > NAMES_MAX {
@@ -57,7 +59,7 @@ impl Missed {
 }
 
 impl Word {
-    /// What counts of both.
+    /// Merges this update with an earlier one.
     pub(super) fn after(self, before: Self) -> Self {
         Self { acked: self.acked.max(before.acked), watched: self.watched.or(before.watched) }
     }

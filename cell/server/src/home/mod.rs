@@ -1,4 +1,5 @@
-//! The home of users and conversations: what the leader of a cell does for sessions, wherever their gateways are.
+//! The home of users and conversations: the service that a cell's leader provides to sessions, wherever their gateways
+//! are.
 
 mod accounts;
 mod acks;

@@ -1,4 +1,4 @@
-//! Opening a session: decided on what a quorum has, then the mailbox goes on from the client's place.
+//! Opens a session. The decision uses a linearizable read, and the mailbox then continues from the client's position.
 
 use std::sync::Arc;
 
@@ -19,14 +19,15 @@ use super::service::Home;
 use super::subscription::{Subscriber, Subscription};
 use super::table::{Entered, Place};
 
-/// Sessions that are opened at a time; the others wait in order. After a failover all 150,000 of a large cell come within seconds.
-/// Without a limit they would overflow the queue of confirmed reads, and the tens of thousands that one confirmation releases would
-/// run ahead of the leader's heartbeats. So many are some tens of milliseconds of work.
+/// The most sessions that are opened concurrently. The others wait in order. After a failover, all 150,000 sessions of
+/// a large cell arrive within seconds. Without a limit they would overflow the queue of confirmed reads, and the tens
+/// of thousands that one confirmation releases would run ahead of the leader's heartbeats. This many take some tens of
+/// milliseconds of work.
 pub(super) const OPENINGS_MAX: usize = 2_048;
 
 impl Home {
     pub(super) fn open(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, open: Open) {
-        // Before it could take the place of a session whose token is good.
+        // Checked first, so that the session cannot replace one with a valid token.
         let admission = self.admission(&open);
         match admission {
             None | Some(Admission::Admitted) => {}
@@ -49,12 +50,13 @@ impl Home {
         let mut inner = self.lock();
         match inner.table.enter(place, subscription) {
             Entered::In { replaced } => {
-                // Only the user's home knows who may hear of it.
+                // Only the user's home cell knows who may see the user's presence.
                 if admission.is_some() {
                     inner.presence.comes(&key, now);
                 }
                 for ((_, session), older) in replaced {
-                    // The same `hello` over another link is the same connection, whose gateway lost its link to us.
+                    // The same `hello` over another link is the same connection, whose gateway lost its link to this
+                    // home.
                     if older.order != (open.hello_at, open.hello_nonce) {
                         older.outlet.push(FromHome::Replaced { session });
                     }
@@ -68,7 +70,7 @@ impl Home {
                 outlet.push(FromHome::Crowded { session: open.session });
                 return;
             }
-            // Its gateway has asked again since, over another link, and has its answer there.
+            // Its gateway has retried since, over another link, and gets its answer there.
             Entered::Outdated => return,
         }
         drop(inner);
@@ -78,7 +80,7 @@ impl Home {
     async fn finish_open(self: Arc<Self>, place: Place, outlet: Arc<dyn Outlet>, open: Open) {
         let Ok(turn) = self.scheduler.turn(&open.user, READ).await else { return self.not_now(place, open.attempt) };
         let _opening = self.openings.acquire().await.expect("the semaphore is never closed");
-        // Closed or asked for again while it waited. So a wait is bounded by the sessions that there are.
+        // The session was closed or reopened while it waited. So the wait is bounded by the number of sessions.
         if self.lock().table.get_mut(place).is_none_or(|now| now.attempt != open.attempt) {
             return;
         }
@@ -87,7 +89,8 @@ impl Home {
             self.not_now(place, open.attempt);
             return;
         }
-        // Only a yes counts: a frozen range says nothing of tokens, and may be served again a moment later.
+        // Only an explicit result counts: a frozen range gives no verdict on tokens, and may be served again a moment
+        // later.
         let Some(admission) = self.admission(&open) else { return self.not_now(place, open.attempt) };
         if let Some(refusal) = refusal(admission, open.session) {
             return self.refuse(place, open.attempt, refusal);
@@ -123,20 +126,21 @@ impl Home {
                 self.not_now(place, open.attempt)
             }
             Plan::Open { opened, sent, acked } => {
-                // All sessions of a former home come at once, and their acks would hold up new ones for many seconds.
+                // All sessions of a former home arrive at once, and their acks would delay new acks for many seconds.
                 let is_known =
                     matches!(open.from, OpenFrom::Sent { .. }) && self.has_ack(&open.user, &open.device, acked);
                 {
                     let mut inner = self.lock();
                     let super::service::Inner { table, acks, missed, .. } = &mut *inner;
-                    // Closed or replaced while it was opening: nobody waits for the answer.
+                    // The session was closed or replaced while it was opening, so no gateway waits for the answer.
                     let Some(subscription) = table.get_mut(place).filter(|now| now.attempt == open.attempt) else {
                         return;
                     };
                     subscription.open_at(sent, acked, opened.head, open.unacked);
                     if open.stay == Stay::Connection {
                         let missed = missed.take(subscription.key, &open.device);
-                        // A new connection has said where it is, and watches nobody yet.
+                        // A new connection has stated its position and watches no user yet, so only a continued one
+                        // gets the update.
                         if matches!(open.from, OpenFrom::Sent { .. }) {
                             missed.after(Word { acked: written, watched: None }).tell(open.session, subscription);
                         }
@@ -159,8 +163,9 @@ impl Home {
         }
     }
 
-    /// An ack of a stream that goes on, which its gateway has not heard of: it came to another leader, or long ago. The device would not
-    /// say it again. If it is of an earlier connection, and this one resumed from before it, the window is wider by that, once.
+    /// An ack of a continuing stream that its gateway has not seen, because it reached another leader, or arrived long
+    /// ago. The device would not repeat it. If the ack is from an earlier connection, and this one resumed from before
+    /// it, the window is wider by the difference, once.
     fn written_ack(&self, open: &Open) -> Option<Useq> {
         let OpenFrom::Sent { sent, acked, .. } = open.from else { return None };
         if !open.is_stream || sent == acked {
@@ -176,7 +181,7 @@ impl Home {
         self.refuse(place, attempt, FromHome::NotNow { session });
     }
 
-    /// Ends this opening; a later one of the same session has its own answer.
+    /// Ends this attempt to open. A later attempt of the same session gets its own answer.
     fn refuse(&self, place: Place, attempt: u32, refusal: FromHome) {
         let mut inner = self.lock();
         if inner.table.get_mut(place).is_some_and(|now| now.attempt == attempt)
@@ -187,14 +192,14 @@ impl Home {
     }
 }
 
-/// What follows from what the state says of the cursor.
+/// How to open the session, given the state's verdict on the cursor.
 enum Plan {
     Open {
         opened: Opened,
         sent: Useq,
         acked: Useq,
     },
-    /// A connection that goes on has a place that the mailbox does not have any more: the client must start over.
+    /// A continuing connection is at a position that the mailbox does not have any more, so the client must start over.
     Lost,
 }
 
@@ -206,7 +211,7 @@ fn plan(open: &Open, opening: Opening) -> Plan {
         }
         (OpenFrom::Sent { .. }, Opening::Fresh { .. }) => Plan::Lost,
         (from, Opening::Resumed { ep, head }) => {
-            // A resume acks: entries up to its cursor are the device's.
+            // A resume implies an ack: the device has all entries up to its cursor.
             let mut useq = if let OpenFrom::Cursor(cursor) = from { cursor.useq } else { Useq::ZERO };
             if is_planted(Planted::ResumeSkipsOne) && useq < head {
                 useq = useq.next();
@@ -222,7 +227,7 @@ fn plan(open: &Open, opening: Opening) -> Plan {
                 (_, why) => convert::why(why),
             };
             let fresh = Some((why, convert::snapshot(at, snapshot, shown_to)));
-            // The snapshot's place counts as acked.
+            // The snapshot's position counts as acked.
             Plan::Open { opened: Opened { session, attempt, ep, head, fresh }, sent: at, acked: at }
         }
     }

@@ -1,4 +1,5 @@
-//! How fast a home takes bodies: the rate of a conversation, the rate of one user's copies, and the user's daily quota (ADR 0036).
+//! Limits how fast a home accepts bodies: the rate of a conversation, the rate of one user's copies, and the user's
+//! daily quota (ADR 0036).
 
 use std::collections::HashMap;
 use std::num::NonZeroU32;
@@ -14,16 +15,18 @@ use super::quota::DailyQuota;
 use super::refusal::too_fast;
 use super::service::Limits;
 
-/// Bytes of one body in all mailboxes together that do not count unless `userRate` is set: 1 KiB for 256 members, 64 KiB for four.
+/// The bytes of one body, summed over all mailboxes, that are free unless `userRate` is set: 1 KiB for 256 members, 64
+/// KiB for four.
 const COPIES_FREE: usize = 256 << 10;
 
 /// Copies are counted in units of this many bytes.
 const UNIT_BYTES: usize = 128;
 
-/// Units of copies that one user makes in a second: 2 MB. A burst has room for the largest body in the largest group that keeps copies.
+/// The units of copies that one user may cause per second: 2 MB. A burst fits the largest body in the largest group
+/// that keeps copies.
 const COPIES_PER_S: NonZeroU32 = NonZeroU32::new(16_000).expect("it is not zero");
 
-/// Of one leader: its successor begins anew.
+/// One leader's rate limits. Its successor starts from zero.
 pub(super) struct Pacing {
     since: Instant,
     messages: Option<Rates<ConversationId>>,
@@ -33,18 +36,19 @@ pub(super) struct Pacing {
     growing: Mutex<HashMap<ConversationId, Weak<Growing>>>,
 }
 
-/// Kept by whoever waits for a command that makes a group, or adds to it: what is applied does not say how large that is for the next one.
+/// A guard that is held while a command that creates a group or adds members is pending. The applied state does not
+/// show the group's size for the next command.
 pub(super) struct Growing;
 
-/// What a command counts for.
+/// The amounts that a command is charged.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cost {
-    /// It is one more message there.
+    /// The conversation whose message rate is charged.
     conversation: Option<ConversationId>,
     writer: UserKey,
     /// In [`UNIT_BYTES`].
     copies: u64,
-    /// For the quota.
+    /// The bytes that count against the quota.
     bytes: u64,
 }
 
@@ -72,7 +76,7 @@ impl Pacing {
         self.quota.is_none() && len * INLINE_MEMBERS_MAX <= self.free_bytes
     }
 
-    /// Of a body of so many bytes that so many mailboxes keep.
+    /// The cost of a body of `len` bytes that `mailboxes` mailboxes store.
     pub(super) fn cost(
         &self,
         writer: UserKey,
@@ -84,7 +88,7 @@ impl Pacing {
         Cost { conversation, writer, copies, bytes: (len * mailboxes.max(1)) as u64 }
     }
 
-    /// Of a file, which is stored once and counts only for the quota.
+    /// The cost of a file, which is stored once and counts only against the quota.
     pub(super) const fn cost_of_file(writer: UserKey, bytes: u64) -> Cost {
         Cost { conversation: None, writer, copies: 0, bytes }
     }
@@ -108,8 +112,10 @@ impl Pacing {
         growing.get(&group).is_some_and(|kept| kept.strong_count() > 0)
     }
 
+    /// Charges the cost.
+    ///
     /// # Errors
-    /// There is no room for it yet, and nothing was taken.
+    /// When a limit does not allow the cost yet. Nothing is charged then.
     pub(super) fn take(&self, cost: Cost, now: Timestamp) -> Result<(), HomeError> {
         let now_ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         cost.conversation.map_or(Ok(()), |conversation| self.take_message(conversation))?;
@@ -151,7 +157,7 @@ impl Pacing {
         self.quota.as_ref().map(|quota| quota.lock().expect("no panic happens under this lock"))
     }
 
-    /// The command did not happen.
+    /// Refunds the cost of a command that had no effect.
     pub(super) fn give_back(&self, cost: Cost) {
         if let Some(conversation) = cost.conversation {
             self.give_back_message(conversation);

@@ -14,11 +14,11 @@ use cell_core::stored::OwnedRange;
 use cell_types::{KeyRange, PlacementKey};
 use tokio::time::Instant;
 
-/// A peak is remembered for one to two windows, so a cell whose load has dropped for good still counts as busy for 30
-/// to 60 minutes.
+/// A peak is remembered for one to two windows, so a cell whose load has dropped permanently still counts as busy for
+/// 30 to 60 minutes.
 const WINDOW: Duration = Duration::from_mins(30);
 
-/// Keys, with the entries that each stands for; by key.
+/// Sampled keys in order, each with the number of entries that it represents.
 #[derive(Clone, Default)]
 pub(super) struct Weights(Vec<(PlacementKey, f64)>);
 
@@ -47,18 +47,18 @@ impl Weights {
 
 #[derive(Default)]
 pub(super) struct Peaks {
-    /// Of the window before this one.
+    /// The peak of the previous window.
     last: Weights,
     this: Weights,
-    /// Of this window.
+    /// The start of the current window.
     began: Option<Instant>,
 }
 
 impl Peaks {
-    /// The cell, which owns these ranges, carries so much now.
+    /// Records the current load of the cell, which owns these ranges.
     pub(super) fn note(&mut self, now: &Weights, owned: &[OwnedRange]) {
         let began = self.began.get_or_insert_with(Instant::now);
-        // Twice if nobody has asked for long.
+        // The loop runs more than once if there was no call for a long time.
         while began.elapsed() >= WINDOW {
             *began += WINDOW;
             self.last = std::mem::take(&mut self.this);
@@ -68,7 +68,7 @@ impl Peaks {
         }
     }
 
-    /// A range comes with this load, which it would have had at the peaks too.
+    /// Sets the load of an incoming range, which it is assumed to have had at the peaks too.
     pub(super) fn replace(&mut self, range: KeyRange, load: &Weights) {
         for peak in [&mut self.last, &mut self.this] {
             *peak = peak.0.iter().filter(|(key, _)| !range.contains(*key)).chain(&load.0).copied().collect();

@@ -1,4 +1,5 @@
-//! Who of the watched is online. The leader holds this in memory; gateways ask again when there is another one. Pure.
+//! Tracks which watched users are online. The leader holds this in memory, and gateways watch again after a failover.
+//! It performs no I/O.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
@@ -14,58 +15,59 @@ use tokio::time::Instant;
 use super::outlet::{LinkId, Outlet};
 use super::table::Place;
 
-/// From the end of somebody's last connection until others hear of it: most come back sooner.
+/// The delay from the end of a user's last connection until watchers are notified. Most users reconnect sooner.
 const OFFLINE_AFTER: Duration = Duration::from_secs(30);
 
-/// Up to so much later, so that a cell that has failed over does not say everything at once.
+/// The most extra delay, so that a cell does not send all notifications at once after a failover.
 const JITTER_MS: u64 = 10_000;
 
-/// Whoever went so long ago is offline.
+/// A user who disconnected this long ago is offline.
 pub(super) const OFFLINE_AFTER_MAX: Duration = OFFLINE_AFTER.saturating_add(Duration::from_millis(JITTER_MS));
 
-/// Watchers who are sent away at one time. Most have heard of the move by themselves, and all of a range would be more than a link holds.
+/// The most watchers that are redirected at once. Most have learned of the move by themselves, and all watchers of a
+/// range would exceed a link's capacity.
 const SENT_AWAY_MAX: usize = 5_000;
 
-/// Users and watchers of one part of a pass: a millisecond or so, in which no entry is applied.
+/// The users and watchers in one batch of a pass: about a millisecond of work, during which no entry is applied.
 const PASSED_AT_A_TIME: usize = 1_000;
 
 #[derive(Default)]
 pub(super) struct Presence {
     watched: BTreeMap<UserKey, Watched>,
-    /// Not at home here, and their watchers have yet to hear so; the latest last.
+    /// Users who are not homed here, and whose watchers have yet to be notified. The latest is last.
     gone: Vec<Watched>,
-    /// Links that have ended since this pass began. Their watchers are told in vain until the next one.
+    /// Links that have closed since this pass began. Notifications to their watchers are wasted until the next pass.
     ended: BTreeSet<LinkId>,
-    /// Links whose watchers this pass takes out.
+    /// Links whose watchers this pass removes.
     swept: BTreeSet<LinkId>,
 }
 
 struct Watched {
     user: UserId,
-    /// By place: everybody may watch one user, and all come again after a failover.
+    /// A map, because all users may watch one user, and all watch again after a failover.
     watchers: HashMap<Place, Arc<dyn Outlet>>,
-    /// They ask as well, and may not know.
+    /// Watchers who are not, or not yet, allowed to see the user's presence.
     strangers: HashMap<Place, Arc<dyn Outlet>>,
-    /// What watchers were told; `None`: nothing yet, because it is not known.
+    /// The state that watchers were last sent. `None` while it is unknown.
     is_online: Option<bool>,
     /// When the user was last connected.
     seen: Option<Timestamp>,
-    /// Not connected: when to say so.
+    /// While the user is not connected: when to report them as offline.
     offline_at: Option<Instant>,
 }
 
-/// Now, by both clocks.
+/// The current time on both clocks.
 #[derive(Clone, Copy)]
 pub(super) struct Moment {
     pub(super) instant: Instant,
     pub(super) wall: Timestamp,
 }
 
-/// When a user may have been connected last.
+/// When a user may last have been connected.
 #[derive(Clone, Copy)]
 pub(super) enum Connected {
     Now,
-    /// Then a session ended, or this home began: one may be on its way here from a former one.
+    /// A session ended at this instant, or this home took over. A session may still be moving here from a former home.
     Until(Instant),
     LongAgo,
 }
@@ -118,7 +120,7 @@ impl Watched {
 }
 
 impl Presence {
-    /// Somebody wants to know of a user. `seen`: when the user was last heard of, as far as it is known.
+    /// Adds a watcher of a user. `seen` is when the user was last connected, as far as that is known.
     pub(super) fn watch(
         &mut self,
         (place, outlet): (Place, Arc<dyn Outlet>),
@@ -145,21 +147,21 @@ impl Presence {
         watched.watchers.insert(place, outlet);
     }
 
-    /// Somebody wants to know of a user, and it is not known yet whether they may: they hear nothing but when to ask again.
+    /// Adds a watcher whose permission is not known yet. It receives nothing except a request to watch again.
     pub(super) fn hold(&mut self, (place, outlet): (Place, Arc<dyn Outlet>), user: UserId) {
         let watched = self.watched.entry(user.key()).or_insert_with(|| Watched::new(user));
         watched.forget(place);
         watched.strangers.insert(place, outlet);
     }
 
-    /// Somebody wants to know of a user and may not: it looks as if the user were away, and had never been there.
+    /// Adds a watcher who is not allowed to see the user. To that watcher, the user appears offline and never seen.
     pub(super) fn turn_away(&mut self, (place, outlet): (Place, Arc<dyn Outlet>), user: UserId) {
         let view = PresenceView { user: user.clone(), online: false, seen: None };
         outlet.push(FromHome::Presence { session: place.1, view });
         self.hold((place, outlet), user);
     }
 
-    /// Whoever watches this user asks again, and may get another answer.
+    /// Makes all watchers of this user watch again, because they may get a different result.
     pub(super) fn audience_changed(&self, user: &UserKey) {
         if let Some(watched) = self.watched.get(user).filter(|_| !is_planted(Planted::WatchersStay)) {
             watched.have_all_ask_again();
@@ -172,7 +174,7 @@ impl Presence {
         }
     }
 
-    /// The user was erased, and with that whom they hid from.
+    /// The user was erased, and with them the settings that hid their presence.
     pub(super) fn forget_seen(&mut self, user: &UserKey) {
         if let Some(watched) = self.watched.get_mut(user) {
             watched.seen = None;
@@ -185,17 +187,18 @@ impl Presence {
         }
     }
 
-    /// A session of this user begins here.
+    /// Records that a session of this user has opened here.
     pub(super) fn comes(&mut self, user: &UserKey, now: Moment) {
         if let Some(watched) = self.watched.get_mut(user) {
             watched.comes(now);
         }
     }
 
-    /// Time has passed: says who has been away for long enough, forgets those whom nobody watches, and sends the watchers of those away
-    /// who are not at home here. A former home sees no session of theirs, and would call them offline in the end.
+    /// The periodic pass: reports users who have been disconnected long enough as offline, drops users without
+    /// watchers, and redirects the watchers of users who are not homed here. A former home sees none of their sessions,
+    /// and would eventually report them as offline.
     ///
-    /// A pass begins at [`UserKey::FIRST`] and has parts; each returns where the next one begins.
+    /// A pass begins at [`UserKey::FIRST`] and runs in batches. Each batch returns where the next one begins.
     pub(super) fn pass(
         &mut self,
         from: UserKey,
@@ -234,14 +237,16 @@ impl Presence {
         next
     }
 
-    /// Whoever asked for a user of this range asks again: this leader had not applied all of its rows yet.
+    /// Makes all watchers of this range's users watch again, because this leader had not applied all of the range's
+    /// rows yet.
     pub(super) fn send_away(&mut self, range: KeyRange) {
         self.gone.extend(self.watched.extract_if(keys_of(range), |_, _| true).map(|(_, watched)| watched));
         self.have_some_ask_again();
     }
 
-    /// A range may have been frozen, and has stayed: who was held meanwhile asks again, and its users get their time to come back.
-    /// Watchers stay, as no row has changed; it would take minutes until all of a large range have asked again.
+    /// Handles a range that may have been frozen and has stayed. Watchers that were held meanwhile watch again, and the
+    /// range's users get time to reconnect. Other watchers stay, because no row has changed, and it would take minutes
+    /// for all of a large range to watch again.
     pub(super) fn thaw(&mut self, range: KeyRange) {
         for (_, watched) in self.watched.range_mut(keys_of(range)) {
             watched.offline_at = None;
@@ -253,7 +258,7 @@ impl Presence {
         self.have_some_ask_again();
     }
 
-    /// Their gateway may not hear of a move before the range is back.
+    /// Requests that a batch of watchers watch again. Their gateway may not learn of a move before the range is back.
     fn have_some_ask_again(&mut self) {
         let mut sent = 0;
         while sent < SENT_AWAY_MAX

@@ -1,7 +1,8 @@
 //! `push.reg` and `push.unreg`. A push address has one owner: the user who registered it last.
 //!
-//! The registration is written first, which keeps the order of a connection's commands. It then claims the address, which takes it
-//! from its previous owner, and is confirmed. Before each push to an unconfirmed device, the leader asks who owns its address.
+//! The registration is written first, which keeps the order of a connection's commands. It then claims the address,
+//! which takes it from its previous owner, and is confirmed. Before each push to an unconfirmed device, the leader
+//! checks who owns its address.
 
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ impl Home {
                     elsewhere: false,
                 });
             }
-            // What waits for the old token's next try, or for the end of the old quiet hours, need not wait any more.
+            // Pushes that wait for a retry with the old token, or for the end of the old quiet hours, can be sent now.
             if let Some(pushes) = home.pushes() {
                 pushes.note([user.key()]);
             }

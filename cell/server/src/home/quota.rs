@@ -1,4 +1,4 @@
-//! How many bytes each user has sent today. Pure. A new leader starts from zero.
+//! Counts the bytes that each user has sent today. It performs no I/O. A new leader starts from zero.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,12 +7,12 @@ use cell_types::{Timestamp, UserKey};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// Users who are counted, at about 40 bytes each. Beyond it the half that has sent least is forgotten.
+/// The most users that are counted, at about 40 bytes each. Beyond that, the half that has sent least is dropped.
 const USERS_MAX: usize = 400_000;
 
 pub(super) struct DailyQuota {
     bytes_max: u64,
-    /// Since 1970, in UTC.
+    /// Days since 1970, in UTC.
     day: u64,
     used: HashMap<UserKey, u64>,
 }
@@ -22,8 +22,10 @@ impl DailyQuota {
         Self { bytes_max, day: 0, used: HashMap::new() }
     }
 
+    /// Charges the user's quota.
+    ///
     /// # Errors
-    /// The quota does not suffice, and is renewed after this time. Nothing was taken.
+    /// When the quota is used up, with the time until it resets. Nothing is charged then.
     pub(super) fn take(&mut self, user: UserKey, bytes: u64, now: Timestamp) -> Result<(), Duration> {
         if now.as_millis() / DAY_MS > self.day {
             (self.day, self.used) = (now.as_millis() / DAY_MS, HashMap::new());
@@ -34,7 +36,7 @@ impl DailyQuota {
             self.used.retain(|_, used| *used > median);
         }
         let used = self.used.entry(user).or_default();
-        // The last message may exceed the quota. Otherwise one that is larger than the whole quota would wait for ever.
+        // The last message may exceed the quota. Otherwise one that is larger than the whole quota would wait forever.
         if *used >= self.bytes_max {
             return Err(Duration::from_millis(DAY_MS - now.as_millis() % DAY_MS));
         }

@@ -1,30 +1,30 @@
-//! Why a home did not carry out a command, as the session is told.
+//! The errors that a session receives when a home does not execute a command.
 
 use cell_core::Rejection;
 use cell_gateway::home::HomeError;
 use cell_protocol::{ErrorCode, LaterError};
 use cell_raft::Unavailable;
 
-/// A client that met a message out of order sends its predecessor first; it is on its way already.
+/// A client whose message was out of order sends its predecessor first, which is already in flight.
 const OUT_OF_ORDER_RETRY_MS: u64 = 100;
 
 /// The queue before the log drains within a few commits.
 pub(super) const OVERLOADED_RETRY_MS: u64 = 250;
 
-/// Cells that were away take what waited for them within seconds.
+/// Cells that were down accept their backlog within seconds.
 const BACKLOG_RETRY_MS: u64 = 2_000;
 
-/// A change of members has 16 parts at most, each one commit.
+/// A membership change has at most 16 parts of one commit each.
 const GROUP_BUSY_RETRY_MS: u64 = 500;
 
-/// A revocation reaches five seconds into the future, for clocks that differ.
+/// A revocation extends five seconds into the future, to allow for clock skew.
 const JUST_REVOKED_RETRY_MS: u64 = 2_000;
 
 /// Ranges take minutes to move away from a full cell, and a volume to grow.
 const DISK_FULL_RETRY_MS: u64 = 5_000;
 
-/// Every command may be repeated (sends and changes of members by their `mid`, reads by their maximum), so an unknown outcome is
-/// asked again.
+/// Every command is idempotent (sends and membership changes by their `mid`, read receipts by their maximum), so an
+/// unknown outcome is retried.
 pub(super) fn unavailable(error: &Unavailable) -> HomeError {
     match error {
         Unavailable::Overloaded => HomeError {
@@ -37,7 +37,7 @@ pub(super) fn unavailable(error: &Unavailable) -> HomeError {
     }
 }
 
-/// Asked at a place that cannot answer; another one can.
+/// This replica cannot serve the request, but another one can.
 pub(super) fn elsewhere(message: &str) -> HomeError {
     HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: message.into(), elsewhere: true }
 }
@@ -57,7 +57,7 @@ pub(super) fn too_fast(retry_ms: u64, why: &str) -> HomeError {
     HomeError { code: ErrorCode::SlowDown, retry_ms: Some(retry_ms), message: why.to_owned(), elsewhere: false }
 }
 
-/// The token that was shown is good no more.
+/// The presented token has been revoked.
 pub(super) fn revoked() -> HomeError {
     HomeError { code: ErrorCode::Token, retry_ms: None, message: "the token was revoked".into(), elsewhere: false }
 }
@@ -70,10 +70,11 @@ pub(super) fn later(error: LaterError, text: &str) -> HomeError {
     HomeError { code: error.nearest(), retry_ms: None, message: error.message(text), elsewhere: false }
 }
 
-/// The replicated state said no.
+/// The replicated state rejected the command.
 pub(super) fn rejected(rejection: Rejection) -> HomeError {
     let (code, retry_ms, elsewhere) = match rejection {
-        // The leader took the command for a repeat, and it no longer is one. Its next attempt is screened again.
+        // `Vetoed`: the leader treated the command as a repeat, which it has ceased to be. Its next attempt is screened
+        // again.
         Rejection::NotOwner | Rejection::Vetoed => (ErrorCode::Unavailable, None, true),
         Rejection::NotFounded | Rejection::NeedsLevel(_) => (ErrorCode::Unavailable, None, false),
         Rejection::NoSuchConversation | Rejection::NoSuchMessage | Rejection::NoSuchMember | Rejection::NoSuchFile => {
@@ -87,7 +88,7 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
         Rejection::Backlog => (ErrorCode::Unavailable, Some(BACKLOG_RETRY_MS), false),
         Rejection::GroupBusy => (ErrorCode::Unavailable, Some(GROUP_BUSY_RETRY_MS), false),
         Rejection::JustRevoked => (ErrorCode::Unavailable, Some(JUST_REVOKED_RETRY_MS), false),
-        // What only planners and other cells ask for is refused to clients.
+        // The remaining rejections concern commands of planners and other cells, which clients may not issue.
         _ => (ErrorCode::Denied, None, false),
     };
     HomeError { code, retry_ms, message: rejection.to_string(), elsewhere }

@@ -1,4 +1,4 @@
-//! Sessions of banned users and of revoked tokens: none is opened, and those that are open end.
+//! Refuses and closes the sessions of banned users and of revoked tokens.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,15 +14,15 @@ use super::subscription::Subscription;
 use super::table::Table;
 
 impl Home {
-    /// As far as this replica knows; `None` if it does not serve the user now.
+    /// The admission according to this replica's state. `None` if it does not currently serve the user.
     pub(super) fn admission(&self, open: &Open) -> Option<Admission> {
         let now = self.replica.time();
         self.replica.query(|state| state.admission(&open.user, &open.device, open.issued_at, now))?.ok()
     }
 
-    /// Whether an erasure has revoked the tokens that this user got at this time.
+    /// Whether an erasure has revoked the tokens that were issued to this user at this time.
     pub(super) fn is_fenced(&self, user: &cell_types::UserId, issued_at: Timestamp) -> bool {
-        // Cleared under the state's lock, so before a later fence sets it.
+        // The flag is cleared under the state's lock, and so before a later fence sets it.
         let check = |state: &cell_core::State| {
             self.may_have_fences.store(state.has_fences(), Ordering::Relaxed);
             state.is_fenced(user, issued_at)
@@ -30,8 +30,8 @@ impl Home {
         self.may_have_fences.load(Ordering::Relaxed) && self.replica.read(check) == Some(true)
     }
 
-    /// Refuses a session on what a quorum has, because a ban or an erasure may be over. In that case the gateway asks again. The
-    /// session never enters the table, so its user does not appear to be online.
+    /// Refuses a session only after a linearizable read, because a ban or an erasure may be over. In that case the
+    /// gateway retries. The session never enters the table, so its user does not appear to be online.
     pub(super) async fn confirm_refusal(self: Arc<Self>, outlet: Arc<dyn Outlet>, open: Open) {
         let turn = self.scheduler.turn(&open.user, READ).await;
         let is_confirmed = turn.is_ok() && self.confirm().await.is_ok();
@@ -41,7 +41,7 @@ impl Home {
     }
 }
 
-/// What a session is told, unless it is admitted.
+/// The message for a session that is not admitted.
 pub(super) fn refusal(admission: Admission, session: SessionId) -> Option<FromHome> {
     match admission {
         Admission::Admitted => None,
@@ -50,7 +50,7 @@ pub(super) fn refusal(admission: Admission, session: SessionId) -> Option<FromHo
     }
 }
 
-/// Ends the sessions of a user, or of one device, that were opened with a token from before.
+/// Closes the sessions of a user, or of one device, whose token was issued before `before`.
 pub(super) fn end_revoked(table: &mut Table, user: &UserKey, device: Option<&DeviceId>, before: Timestamp) {
     let is_revoked =
         |session: &Subscription| session.issued_at < before && device.is_none_or(|device| session.device == *device);
@@ -77,7 +77,7 @@ mod tests {
     use crate::home::outlet::LinkId;
     use crate::home::subscription::tests::subscription;
 
-    /// Sessions that are left of a phone's and a laptop's, whose tokens were issued at 10 and at 20.
+    /// The sessions that remain of a phone's and a laptop's, whose tokens were issued at 10 and at 20.
     fn left(device: Option<&str>, before: u64) -> Vec<u64> {
         let mut table = Table::default();
         for (session, device, issued_at) in [(1, "phone", 10), (2, "laptop", 20)] {

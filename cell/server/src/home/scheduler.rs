@@ -12,10 +12,10 @@ use super::fair_queue::{Cost, FairQueue, Released};
 use super::refusal::{OVERLOADED_RETRY_MS, too_fast};
 use crate::vital;
 
-/// Between rounds while commands wait for their user's rate.
+/// The interval between rounds while commands wait for their user's rate.
 const ROUND: Duration = Duration::from_millis(10);
 
-/// Bytes of an answer, and time of a query, that cost as much as one short message.
+/// The bytes of an answer, and the time of a query, that cost as much as one short message.
 const ANSWER_BYTES_PER_UNIT: usize = 2 << 10;
 const QUERY_TIME_PER_UNIT: Duration = Duration::from_micros(20);
 
@@ -24,7 +24,7 @@ const SCANS_MAX: usize = 2;
 
 type Job = Box<dyn FnOnce(Result<Turn, HomeError>) + Send>;
 
-/// One per process.
+/// A process has one scheduler.
 pub(super) struct Scheduler {
     queue: Mutex<FairQueue<Job>>,
     changed: Notify,
@@ -69,7 +69,7 @@ impl Scheduler {
     /// Waits for a turn.
     pub(super) async fn turn(self: &Arc<Self>, user: &UserId, cost: Cost) -> Result<Turn, HomeError> {
         let (sender, turn) = oneshot::channel();
-        // If nobody waits any more, the turn ends here.
+        // If the caller has stopped waiting, the turn ends here.
         self.run(user, cost, move |turn| drop(sender.send(turn)));
         turn.await.unwrap_or_else(|_| Err(refusal()))
     }
@@ -113,7 +113,7 @@ impl Scheduler {
 }
 
 impl Turn {
-    /// Ends the turn, and charges for an answer of so many bytes.
+    /// Ends the turn, and charges for an answer of `answer_bytes`.
     pub(super) fn end(self, answer_bytes: usize) {
         if answer_bytes >= ANSWER_BYTES_PER_UNIT {
             self.scheduler.lock().charge(&self.user, (answer_bytes / ANSWER_BYTES_PER_UNIT) as u64, Instant::now());

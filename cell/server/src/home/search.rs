@@ -1,7 +1,8 @@
 //! Searches, for the `search` frame and the server API.
 //!
-//! A request does a bounded amount of work and returns a `cursor`. Within one conversation that is one `scan`. Across conversations,
-//! the user's home cell goes through the user's list and asks each conversation's home cell for one.
+//! A request does a bounded amount of work and returns a `cursor`. Within one conversation that is one `scan`. Across
+//! conversations, the user's home cell iterates over the user's list and requests a scan from each conversation's home
+//! cell.
 
 mod cursor;
 mod scan;
@@ -31,13 +32,13 @@ use super::refusal::{rejected, unavailable};
 use super::service::Home;
 use crate::render;
 
-/// Of the messages of a page. One more message of the largest size still fits into a frame.
+/// The most message bytes in a page. One more message of the largest size still fits into a frame.
 const PAGE_BYTES: u32 = 512 << 10;
 
-/// Conversations that one request looks at.
+/// The most conversations that one request searches.
 const CONVERSATIONS_MAX: usize = 64;
 
-/// A request starts on no further conversation after this time.
+/// A request starts no further conversation after this time.
 const STEPS_FOR: Duration = Duration::from_millis(500);
 
 /// Less than the 5 s after which another replica repeats its call.
@@ -138,7 +139,8 @@ impl Home {
         Ok(page)
     }
 
-    /// Where to search, in order: more than one request looks at, unless the user's list ends before.
+    /// The conversations to search, in order. There are more than one request covers, unless the user's list ends
+    /// first.
     async fn positions(&self, user: &UserId, from: Option<Position>) -> Result<Vec<Position>, Failure> {
         let _turn = self.scheduler.turn(user, READ).await.map_err(failure)?;
         let after = from.map(|from| from.place);

@@ -1,4 +1,4 @@
-//! The home as a service: takes what gateways say, tells them what happened.
+//! The home service: handles the messages of gateways, and sends them replies and events.
 
 use std::collections::HashSet;
 use std::num::NonZeroU32;
@@ -37,12 +37,12 @@ use crate::meters::Meters;
 use crate::pushes::Pushes;
 use crate::rpc::Router;
 
-/// Entries of one read of a mailbox: a window's worth is read in a few.
+/// The most entries in one read of a mailbox. A whole window takes a few reads.
 const ENTRIES_PER_READ_MAX: usize = 128;
-/// Bytes of one read of a mailbox.
+/// The most bytes in one read of a mailbox.
 const BYTES_PER_READ_MAX: usize = 256 << 10;
 
-/// For how long a poll's user counts as connected after it: clients that poll come back within a heartbeat.
+/// How long a user counts as connected after a poll. Clients that poll return within a heartbeat.
 const POLLED_FOR: Duration = Duration::from_millis(HEARTBEAT_MS);
 
 const NOT_AT_HOME: &str = "this replica does not lead the user's home cell";
@@ -57,29 +57,29 @@ pub struct Home {
     pub(super) keyring_changed: watch::Sender<u64>,
     pub(super) cell_changed: watch::Sender<u64>,
     pub(super) dispatcher: OnceLock<Arc<Dispatcher>>,
-    /// None where no push provider is set up.
+    /// Unset if no push provider is configured.
     pushes: OnceLock<Arc<Pushes>>,
     pub(super) loads: Loads,
     pub(crate) traffic: crate::capacity::Traffic,
-    /// Held by the one reader who brings log time up to date for all.
+    /// Held by the one reader that advances log time on behalf of all.
     pub(super) sets_time: tokio::sync::Mutex<()>,
     /// One permit for each session that is being opened.
     pub(super) openings: Semaphore,
     pub(super) pacing: Pacing,
     pub(super) moderation: Moderation,
     pub(super) scheduler: Arc<Scheduler>,
-    /// Spares commands a look at the state while no range is frozen.
+    /// Lets commands skip a read of the state while no range is frozen.
     pub(super) may_be_frozen: AtomicBool,
-    /// The same while no user is fenced.
+    /// Lets commands skip a read of the state while no user is fenced.
     pub(super) may_have_fences: AtomicBool,
-    /// The cell's replicated settings are not those of this process yet.
+    /// The cell's replicated settings do not match those of this process yet.
     pub(super) awaits_settings: AtomicBool,
     pub(super) sweeps: super::sweeping::Sweeps,
     /// The bytes that each user has added to the volume through this process.
     pub(super) disk: crate::shares::Shares,
 }
 
-/// What a home uses of its process.
+/// The home's dependencies.
 pub(crate) struct Parts {
     pub(crate) replica: Replica,
     pub(crate) meters: Arc<Meters>,
@@ -93,36 +93,37 @@ pub(super) struct Inner {
     pub(super) acks: PendingAcks,
     pub(super) presence: Presence,
     pub(super) tenure: Tenure,
-    /// Who was said to type where, since the last second began. Commands over HTTP have no session that could remember it.
+    /// The users and conversations for which typing was reported in the current second. Commands over HTTP have no
+    /// session that could track it.
     pub(super) typed: HashSet<(UserKey, ConversationId)>,
     pub(super) missed: Missed,
-    /// The last term in which this replica led and had applied all that its predecessors had.
+    /// The last term in which this replica led and had applied all entries of its predecessors.
     pub(super) caught_up_in: Option<u64>,
 }
 
-/// What one user, or one conversation, may take of a home.
+/// The limits per user and per conversation.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Limits {
-    /// Connections of one user at one time; any number if none.
+    /// The most concurrent connections of one user. `None` means unlimited.
     pub user_connections_max: Option<NonZeroU32>,
-    /// Messages into one conversation in a second; any number if none.
+    /// The most messages per second in one conversation. `None` means unlimited.
     pub conversation_rate: Option<NonZeroU32>,
     /// Short bodies count against a user's rate of copies too.
     pub counts_all_copies: bool,
-    /// Megabytes of one user's messages in a day; any number if none.
+    /// The most megabytes of one user's messages per day. `None` means unlimited.
     pub user_daily_mb: Option<NonZeroU32>,
 }
 
-/// What the metrics show of a home.
+/// A home's statistics, for the metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stats {
     pub sessions: usize,
     pub acks_waiting: usize,
-    /// Users who are looked at for push notifications soon, or tried again.
+    /// Users who are waiting to be checked for push notifications, or for a retry.
     pub pushes_waiting: usize,
 }
 
-/// Connects a replica's effects to the home that is made after it, and that owns the replica.
+/// Connects a replica's effects to the home, which is created after the replica and owns it.
 #[derive(Default)]
 pub struct HomeSlot(std::sync::OnceLock<Weak<Home>>);
 
@@ -134,7 +135,7 @@ impl HomeSlot {
 
 impl EffectSink for HomeSlot {
     fn applied(&self, effects: Vec<Effect>) {
-        // Effects from before the home exists are those of replay: nobody is subscribed yet.
+        // Effects from before the home exists come from replay, when no session is subscribed yet.
         if let Some(home) = self.0.get().and_then(Weak::upgrade) {
             home.applied(effects);
         }
@@ -172,12 +173,12 @@ impl Home {
         home
     }
 
-    /// What is due for other cells is this one's business.
+    /// Sets the dispatcher for cross-cell delivery.
     pub(crate) fn employ(&self, dispatcher: Arc<Dispatcher>) {
         assert!(self.dispatcher.set(dispatcher).is_ok(), "a home has one dispatcher");
     }
 
-    /// Devices of users who are away are this one's business.
+    /// Sets the service that sends push notifications to offline users.
     pub(crate) fn push_by(&self, pushes: Arc<Pushes>) {
         assert!(self.pushes.set(pushes).is_ok(), "a home has one way to push");
     }
@@ -186,7 +187,7 @@ impl Home {
         self.pushes.get()
     }
 
-    /// How heavy the ranges of its cell are for this home. Bytes are left at 0: the state knows them.
+    /// The load of the cell's ranges as this home measures it. `bytes` is left at 0, because the state provides it.
     pub fn loads(&self, ranges: &[OwnedRange]) -> Vec<RangeLoad> {
         self.loads.of(ranges, self.lock().table.keys())
     }
@@ -196,17 +197,18 @@ impl Home {
         self.loads.rate(range)
     }
 
-    /// Bytes per second that a range has grown by in the last few seconds; [`Self::loads`] follows a change only within a minute.
+    /// A range's growth over the last few seconds, in bytes per second. [`Self::loads`] takes up to a minute to follow
+    /// a change.
     pub fn growth(&self, range: KeyRange) -> u64 {
         self.loads.growth(range)
     }
 
-    /// Its mailboxes have got less than one entry a second lately.
+    /// Whether the cell's mailboxes have recently received less than one entry per second.
     pub fn is_idle(&self) -> bool {
         self.growth(KeyRange::ALL) < ENTRY_BYTES_MIN as u64
     }
 
-    /// It has taken over only just now: [`Self::loads`] are not to be trusted yet.
+    /// Whether this replica has only just taken over, so that [`Self::loads`] is not reliable yet.
     pub fn is_measuring(&self) -> bool {
         self.loads.is_measuring()
     }
@@ -215,7 +217,7 @@ impl Home {
         self.inner.lock().expect("no panic happens under this lock")
     }
 
-    /// Takes a message of a gateway's session, in the order of the link. Never blocks.
+    /// Handles a message of a gateway's session, in the order of the link. Never blocks.
     pub fn take(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, message: ToHome) {
         match message {
             ToHome::Open(open) => self.open(link, outlet, open),
@@ -260,7 +262,7 @@ impl Home {
         }
     }
 
-    /// A gateway's link has room again: its sessions get what has waited in their mailboxes.
+    /// Sends the sessions of a link whose congestion has ended the events that have waited in their mailboxes.
     pub fn catch_up_link(&self, link: LinkId) {
         let places = self.lock().table.behind(link);
         places.into_iter().filter(|place| self.lock().table.takes_turn(*place)).for_each(|place| self.catch_up(place));
@@ -272,12 +274,12 @@ impl Home {
         Stats { sessions: inner.table.len(), acks_waiting: inner.acks.len(), pushes_waiting }
     }
 
-    /// Counts up whenever the signing keys changed.
+    /// Increments whenever the signing keys change.
     pub fn keyring_changes(&self) -> watch::Receiver<u64> {
         self.keyring_changed.subscribe()
     }
 
-    /// Counts up whenever the cell's ranges, settings or replicas changed.
+    /// Increments whenever the cell's ranges, settings or replicas change.
     pub fn cell_changes(&self) -> watch::Receiver<u64> {
         self.cell_changed.subscribe()
     }
@@ -285,20 +287,20 @@ impl Home {
     fn watch(&self, place: Place, outlet: &Arc<dyn Outlet>, user: UserId, by: &UserId) {
         let term_led = self.replica.status().borrow().term_led();
         let mut inner = self.lock();
-        // First: a block that is applied after the query must find this watcher.
+        // Registered first: a block that is applied after the query must find this watcher.
         inner.presence.hold((place, outlet.clone()), user.clone());
-        // A block may be in what is not applied yet. The watcher is asked to come again after that.
+        // An entry that is not applied yet may contain a block. The watcher is asked to watch again after the catch-up.
         if term_led.is_none() || term_led != inner.caught_up_in {
             return;
         }
         drop(inner);
         let known = self.replica.query(|state| {
-            // A founding that is applied later would have nobody ask again.
+            // A bootstrap that is applied later would not make any watcher watch again.
             let is_here = state.identity().is_none() || state.owns(user.placement());
             Ok((is_here, state.shows_presence(&user, by)?, state.last_seen(&user)?))
         });
-        // A former home has forgotten who may know, one that hands over may be a former one, and a replica that stops has no answer:
-        // the watcher will ask again.
+        // A former home does not know who may see the user, a home in a cutover may be a former one, and a stopping
+        // replica has no result. In each case the watcher will watch again.
         let Some((true, may_see, seen)) = known else { return };
         let now = self.moment();
         let mut inner = self.lock();
@@ -331,7 +333,7 @@ impl Home {
         }
     }
 
-    /// A device speaks outside of its connection, if it has one.
+    /// Applies an update that a device sent outside its connection, if it has one.
     pub(super) fn tell_connection(
         self: &Arc<Self>,
         user: &UserId,
@@ -346,7 +348,8 @@ impl Home {
             if word.acked.is_some() && acks.is_full() {
                 return Err(unavailable(&Unavailable::Overloaded));
             }
-            // The log takes no more than the mailbox has. It follows its user, for whoever does not wait for the answer.
+            // The log accepts no ack beyond the mailbox's head. The ack follows its user to a new home, for clients
+            // that do not wait for the answer.
             word.acked.inspect(|upto| acks.note(user, device, *upto));
             if !is_here {
                 return Err(elsewhere(NOT_AT_HOME));
@@ -365,14 +368,14 @@ impl Home {
             }
             acks.note(user, device, upto);
         }
-        // Nothing older may follow it.
+        // Merged with the buffered update, so that no older update can follow it.
         word.after(missed.take(key, device)).tell(place.1, connection);
         drop(inner);
         self.catch_up(place);
         Ok(Answer::Done)
     }
 
-    /// Sends what is in the mailbox and fits the window, until the session has everything or its window is full.
+    /// Sends mailbox entries until the session has them all or its window is full.
     pub(super) fn catch_up(&self, place: Place) {
         loop {
             let (user, after, (entries_max, bytes_max)) = {
@@ -394,7 +397,7 @@ impl Home {
                     }
                     return;
                 }
-                // The replica stops: this session finds the next leader.
+                // The replica is stopping, and the session will find the next leader.
                 None => return,
             };
             if entries.is_empty() {
@@ -403,7 +406,7 @@ impl Home {
             let mut inner = self.lock();
             let Some(subscription) = inner.table.get_mut(place).filter(|subscription| subscription.sent() == after)
             else {
-                // Somebody else sent meanwhile: start over from where the session is now.
+                // Another task sent entries meanwhile. Start over from the session's current position.
                 drop(inner);
                 continue;
             };

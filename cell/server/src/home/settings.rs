@@ -11,15 +11,17 @@ use cell_types::{KeepDays, Level};
 
 use super::service::Home;
 
-/// Between two comparisons of the cell's settings with this process's, and while requests wait for the result.
+/// The intervals between comparisons of the cell's settings with this process's: normally, and while requests wait for
+/// the result.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 const AWAITED_PERIOD: Duration = Duration::from_millis(20);
 
 pub(crate) const AWAITED: &str = "the cell is applying its settings";
 
 impl Home {
-    /// Sets the retention periods and the limit of the backlog while this replica leads. From this call on, it serves no request
-    /// before the cell has these periods and records the events of all subscriptions. The future runs until the process ends.
+    /// Sets the retention periods and the limit of the backlog while this replica leads. From this call on, it serves
+    /// no request before the cell has these periods and records the events of all subscriptions. The future runs until
+    /// the process exits.
     pub fn replicate_settings(
         self: Arc<Self>,
         direct: KeepDays,

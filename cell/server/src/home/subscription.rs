@@ -1,4 +1,4 @@
-//! One session's place in its user's mailbox, and its window. Pure.
+//! One session's position in its user's mailbox, and its window. It performs no I/O.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use cell_types::{DeviceId, Timestamp, Useq, UserId, UserKey};
 use super::inline::Announced;
 use super::outlet::Outlet;
 
-/// Of two sessions of one device the one with the greater order wins: time of `hello`, then a random tie-break.
+/// The time of a `hello`, and a random tie-breaker. Among two sessions of one device, the greater order wins.
 pub(super) type HelloOrder = (Timestamp, u64);
 
 /// A session as its home sees it.
@@ -21,22 +21,22 @@ pub(super) struct Subscription {
     pub(super) device: DeviceId,
     pub(super) stay: Stay,
     pub(super) order: HelloOrder,
-    /// Which of the session's openings this is.
+    /// The number of the session's attempt to open.
     pub(super) attempt: u32,
     /// When its token was issued.
     pub(super) issued_at: Timestamp,
     pub(super) outlet: Arc<dyn Outlet>,
     /// Set once the session has asked for messages along with `head`.
     pub(super) inline: Option<Box<Announced>>,
-    /// Until its opening is answered, nothing is sent.
+    /// Nothing is sent until the opening is answered.
     open: bool,
     sent: Useq,
     acked: Useq,
-    /// The newest entry of the mailbox that this subscription heard of.
+    /// The newest mailbox entry that this subscription was notified of.
     known: Useq,
-    /// Lengths of the entries after `acked` up to `sent`; 0 for those that were not shown.
+    /// The lengths of the entries after `acked` up to `sent`, with 0 for those that were skipped.
     unacked: VecDeque<u32>,
-    /// Of those that were.
+    /// The number of unacked entries that were not skipped.
     unacked_events: u64,
     unacked_bytes: usize,
 }
@@ -53,7 +53,7 @@ pub(super) struct Subscriber {
 }
 
 impl Subscription {
-    /// Not open yet; it notes what it hears meanwhile.
+    /// A subscription that is not open yet. It tracks new entries meanwhile.
     pub(super) fn opening(subscriber: Subscriber) -> Self {
         let Subscriber { user, device, stay, order, attempt, issued_at, outlet } = subscriber;
         let key = user.key();
@@ -77,8 +77,8 @@ impl Subscription {
         }
     }
 
-    /// Opens at a place: everything up to `sent` is the client's, of which it has acked `acked`; `lens` are those of the
-    /// entries in between, which a former home may have sent.
+    /// Opens at a position: the client has everything up to `sent`, and has acked up to `acked`. `lens` are the lengths
+    /// of the entries in between, which a former home may have sent.
     pub(super) fn open_at(&mut self, sent: Useq, acked: Useq, head: Useq, lens: Vec<u32>) {
         debug_assert_eq!(lens.len() as u64, sent.get() - acked.get(), "every unacked entry has a length");
         self.open = true;
@@ -101,18 +101,19 @@ impl Subscription {
         self.acked
     }
 
-    /// Whether the device may say that it has everything up to here. One that is being opened may have had it from a former home.
+    /// Whether the device may ack up to here. A session that is opening may have received the entries from a former
+    /// home.
     pub(super) fn was_sent(&self, upto: Useq) -> bool {
         !self.open || upto <= self.sent
     }
 
-    /// Entries up to `floor` are gone, and this session was to get some of them. One that is being opened has no place
-    /// yet: its opening sees the floor.
+    /// Whether entries up to `floor`, which were trimmed, include some that this session has not been sent. A session
+    /// that is opening has no position yet, and its opening sees the floor.
     pub(super) fn is_below(&self, floor: Useq) -> bool {
         self.open && self.sent < floor
     }
 
-    /// Hears of a new entry. True if it is the next one and may be sent now.
+    /// Records a new mailbox entry. Returns true if it is the next one and may be sent now.
     pub(super) fn hears(&mut self, useq: Useq) -> bool {
         if is_planted(Planted::PushLostWhileBusy) && !self.unacked.is_empty() {
             return false;
@@ -121,7 +122,7 @@ impl Subscription {
         self.open && useq == self.sent.next() && self.has_room()
     }
 
-    /// Something is in the mailbox that may be sent now.
+    /// Whether the mailbox has an entry that may be sent now.
     pub(super) fn wants_more(&self) -> bool {
         self.open && self.sent < self.known && self.has_room()
     }
@@ -139,7 +140,7 @@ impl Subscription {
         (usize::try_from(events).unwrap_or(usize::MAX), WINDOW_BYTES_MAX.saturating_sub(self.unacked_bytes))
     }
 
-    /// Notes that the next entry was sent; with length 0, that it was passed over.
+    /// Records that the next entry was sent, or skipped if its length is 0.
     pub(super) fn sends(&mut self, useq: Useq, len: usize) {
         debug_assert_eq!(useq, self.sent.next(), "entries are sent without gaps");
         self.sent = useq;
@@ -149,7 +150,7 @@ impl Subscription {
         self.unacked_bytes += len;
     }
 
-    /// The device has everything up to here. True if that is news.
+    /// Records that the device has everything up to `upto`. Returns true if that advances its ack.
     pub(super) fn acknowledges(&mut self, upto: Useq) -> bool {
         let upto = if self.open { upto.min(self.sent) } else { upto };
         if upto <= self.acked {

@@ -1,4 +1,4 @@
-//! The leader's walk through all users and conversations, by which what is old is removed.
+//! The leader's retention sweep over all users and conversations, which removes old data.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,29 +10,33 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::service::Home;
 
-/// A sweep of the whole key space begins this often: what it removes is days old.
+/// The interval between sweeps of the whole key space. The data that they remove is days old.
 const PERIOD: Duration = Duration::from_secs(600);
 
-/// Users and conversations of one entry: a few milliseconds of work in `apply`, and far more where their rows come from disk.
+/// The most users and conversations in one entry: a few milliseconds of work in `apply`, and far more if their rows
+/// come from disk.
 const ENTITIES_MAX: u32 = 256;
 
-/// After each entry, which changes up to 1,000 rows: checkpoints have to write those, too. Five million entities fit a period.
+/// The pause after each entry, which changes up to 1,000 rows that checkpoints have to write too. Five million entities
+/// fit into one period.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 
-/// A requested sweep waits so many times as long as the last one took, and a caller waits only for one that is this short.
+/// A requested sweep waits this many times the duration of the last one. A caller waits only for a sweep that is
+/// shorter than `AWAITED_MAX`.
 const REST_MULTIPLE: u32 = 2;
 const AWAITED_MAX: Duration = Duration::from_secs(1);
 
-/// Lets an erasure ask for a sweep before it is due.
+/// Lets an erasure request a sweep before it is due.
 #[derive(Default)]
 pub(super) struct Sweeps {
     requested: tokio::sync::Notify,
-    /// When the last whole sweep began, and how long it took.
+    /// When the last complete sweep began, and how long it took.
     last: tokio::sync::watch::Sender<Option<(Instant, Duration)>>,
 }
 
 impl Home {
-    /// Starts a sweep, which removes deleted bodies from all mailboxes. In a small cell it has ended when this returns.
+    /// Starts a sweep, which removes deleted bodies from all mailboxes. In a small cell, the sweep is complete when
+    /// this returns.
     pub(crate) async fn sweep_soon(&self) {
         let (asked_at, mut last) = (Instant::now(), self.sweeps.last.subscribe());
         self.sweeps.requested.notify_one();
@@ -44,9 +48,9 @@ impl Home {
     pub(super) async fn sweep(self: Arc<Self>) {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // The first tick comes at once, while the cell has better things to do.
+        // Skips the first tick, which comes at once, while the cell is busy starting.
         ticks.tick().await;
-        // Kept when a sweep ends early: else the last keys of a large cell might never have their turn.
+        // Kept when a sweep is interrupted. Otherwise the last keys of a large cell might never be swept.
         let mut from = Vec::new();
         loop {
             let requested = async {
@@ -74,7 +78,7 @@ impl Home {
     }
 }
 
-/// Up to the last key. People's messages keep half of the time at least.
+/// Sweeps up to the last key, and leaves at least half of the time to users' messages.
 async fn walk<F>(from: &mut Vec<u8>, mut propose: impl FnMut(Sweep) -> F) -> Result<(), Unavailable>
 where
     F: Future<Output = Result<Reply, Unavailable>>,
@@ -87,7 +91,7 @@ where
                 from.clear();
                 return Ok(());
             }
-            // A cell that is overloaded now and then would never get through.
+            // Retries, because a cell that is occasionally overloaded would otherwise never complete a sweep.
             Err(Unavailable::Overloaded) => {}
             Err(error) => return Err(error),
         }

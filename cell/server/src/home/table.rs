@@ -11,41 +11,41 @@ use super::outlet::LinkId;
 use super::presence::{OFFLINE_AFTER_MAX, keys_of};
 use super::subscription::{HelloOrder, Subscription};
 
-/// Hellos closer together than this count in the order in which they arrive: gateways' clocks tell no more, and a client
-/// that comes back waits longer than the clocks of two gateways differ.
+/// Hellos that are closer together than this count in their order of arrival. Gateways' clocks are no more precise, and
+/// a client that reconnects waits longer than the clocks of two gateways differ.
 const SAME_TIME: Duration = Duration::from_millis(200);
 
-/// The number of the opening that a `hello` itself makes.
+/// The attempt number of the opening that a `hello` itself causes.
 const FIRST_ATTEMPT: u32 = 1;
 
-/// A session at this home: gateways number theirs independently.
+/// Identifies a session at this home. Gateways number their sessions independently.
 pub(super) type Place = (LinkId, SessionId);
 
-/// Subscriptions by place, and places by user.
+/// Subscriptions by session key, and session keys by user.
 #[derive(Default)]
 pub(super) struct Table {
     /// Both are ordered, so that a link or a range costs only its own sessions, and no growth rehashes them all under the home's lock.
     subscriptions: BTreeMap<Place, Subscription>,
     users: BTreeMap<UserKey, Vec<Place>>,
-    /// Those who poll count as connected for a while after each look.
+    /// Users who poll count as connected for a while after each poll.
     polled: BTreeMap<UserKey, Instant>,
-    /// When the last session or poll of a user ended, if that was lately.
+    /// When a user's last session or poll ended, if that was recently.
     went: HashMap<UserKey, Instant>,
-    /// Of each link the session that was caught up last when the link had room again.
+    /// For each link, the session that was caught up last after a congestion.
     turns: BTreeMap<LinkId, Place>,
-    /// Subscriptions of one user; any number if none.
+    /// The most subscriptions of one user. `None` means unlimited.
     user_max: Option<usize>,
 }
 
-/// What became of a subscription that was to be entered.
+/// The outcome of inserting a subscription.
 pub(super) enum Entered {
-    /// It is in; these older ones of the same device were taken out.
+    /// It was inserted, and these older subscriptions of the same device were removed.
     In { replaced: Vec<(Place, Subscription)> },
-    /// A later `hello` of the same device is there already.
+    /// A later `hello` of the same device is already present.
     TooLate,
-    /// The user has as many connections as one may have.
+    /// The user has reached the connection limit.
     TooMany,
-    /// A later attempt of the same session is there already: this one was still on its way over an earlier link.
+    /// A later attempt of the same session is already present. This one was still in flight on an earlier link.
     Outdated,
 }
 
@@ -57,7 +57,7 @@ struct Rival {
 }
 
 impl Rival {
-    /// One link brings hellos in their order, whatever its gateway's clock does.
+    /// One link delivers hellos in order, whatever its gateway's clock does.
     fn is_later_than(&self, link: LinkId, other: &Subscription) -> bool {
         let ((at, _), (other_at, _)) = (self.order, other.order);
         let comes_next = other.attempt == FIRST_ATTEMPT && (self.place.0 == link || at <= other_at.plus(SAME_TIME));
@@ -70,9 +70,9 @@ impl Table {
         Self { user_max, ..Self::default() }
     }
 
-    /// Enters a subscription: of two of one device the later `hello` wins, whoever comes last.
+    /// Inserts a subscription. Among two of one device the later `hello` wins, in whichever order they arrive.
     pub(super) fn enter(&mut self, place: Place, subscription: Subscription) -> Entered {
-        // The same session asks again: its gateway lost our answer, or chose to start over.
+        // The same session is opening again: its gateway lost the answer, or chose to start over.
         self.remove(place);
         let rivals = self.rivals(&subscription);
         if rivals.iter().any(|rival| rival.is_later_than(place.0, &subscription)) {
@@ -134,22 +134,22 @@ impl Table {
         Some((place, self.subscriptions.get_mut(&place)?))
     }
 
-    /// Whether a session of this user is here, or a poll was a short while ago.
+    /// Whether this user has a session here, or has polled recently.
     pub(super) fn has(&self, user: &UserKey) -> bool {
         self.users.contains_key(user) || self.polled.contains_key(user)
     }
 
-    /// Since when that is not so any more. None: for longer than it takes to call anybody offline.
+    /// When the user stopped being connected. `None` if that was long enough ago for any user to count as offline.
     pub(super) fn went_at(&self, user: &UserKey) -> Option<Instant> {
         self.went.get(user).copied()
     }
 
-    /// A poll of this user has ended; the next one is due by then.
+    /// Records that a poll of this user has ended. The next one is due by `next`.
     pub(super) fn note_polled(&mut self, user: UserKey, next: Instant) {
         self.polled.insert(user, next);
     }
 
-    /// Time has passed: whoever has not polled again is not connected any more.
+    /// Expires old entries. A user who has not polled again counts as disconnected.
     pub(super) fn forget_old(&mut self, now: Instant) {
         self.went.retain(|_, at| now < *at + OFFLINE_AFTER_MAX);
         self.went.extend(self.polled.extract_if(.., |_, next| *next <= now).map(|(user, _)| (user, now)));
@@ -164,7 +164,7 @@ impl Table {
         self.users.iter().flat_map(|(user, places)| std::iter::repeat_n(user.placement, places.len()))
     }
 
-    /// A gateway's link broke. Returns who is still to be taken out.
+    /// Handles a gateway's broken link. Returns the sessions that still have to be removed.
     pub(super) fn end_link(&mut self, link: LinkId) -> Vec<Place> {
         self.turns.remove(&link);
         self.of_link(link).map(|(place, _)| *place).collect()
@@ -174,7 +174,8 @@ impl Table {
         self.subscriptions.range((link, SessionId(0))..=(link, SessionId(u64::MAX)))
     }
 
-    /// Who of a link waits for events, first those after the last who [had a turn](Self::takes_turn): a few can crowd it again.
+    /// The sessions of a link that wait for events, starting after the last one that [had a turn](Self::takes_turn),
+    /// because a few sessions can congest the link again.
     pub(super) fn behind(&self, link: LinkId) -> Vec<Place> {
         let behind = self.of_link(link).filter(|(_, subscription)| subscription.wants_more());
         let mut places: Vec<_> = behind.map(|(place, _)| *place).collect();
@@ -183,7 +184,7 @@ impl Table {
         places
     }
 
-    /// Whether this one is to be caught up now.
+    /// Whether this session should be caught up now.
     pub(super) fn takes_turn(&mut self, place: Place) -> bool {
         let wants_more = self.subscriptions.get(&place).is_some_and(Subscription::wants_more);
         if wants_more {
@@ -202,7 +203,7 @@ impl Table {
             .collect()
     }
 
-    /// Takes everything out.
+    /// Removes all subscriptions.
     pub(super) fn drain(&mut self) -> impl Iterator<Item = (Place, Subscription)> + use<> {
         std::mem::replace(self, Self::new(self.user_max)).subscriptions.into_iter()
     }
@@ -348,7 +349,7 @@ mod tests {
     #[test]
     fn a_user_has_so_many_connections_and_a_device_that_comes_again_is_no_further_one() {
         let mut table = Table::new(Some(2));
-        // Also for a replica that has led before.
+        // The limit survives a drain, as on a replica that has led before.
         assert_eq!(table.drain().count(), 0);
         for (n, device) in ["phone", "laptop", "phone"].into_iter().enumerate() {
             let entered = table.enter(place(1, n as u64), subscription(device, 1_000 * n as u64));

@@ -1,4 +1,5 @@
-//! Since when this leader is the home of a user: before that, they may have been connected without its knowing. Pure.
+//! Tracks since when this leader has been the home of a user. Before that, the user may have been connected without its
+//! knowledge. It performs no I/O.
 
 use cell_core::stored::OwnedRange;
 use cell_types::{KeyRange, PlacementKey};
@@ -9,9 +10,9 @@ use super::presence::OFFLINE_AFTER_MAX;
 
 #[derive(Default)]
 pub(super) struct Tenure {
-    /// At the last look. A range that has come shows in the state a moment before it is announced.
+    /// The ranges at the last update. An incoming range shows in the state a moment before it is announced.
     ranges: Vec<OwnedRange>,
-    /// Lately; the latest last.
+    /// The periods that began recently, with the latest last.
     begun: Vec<(KeyRange, Instant)>,
 }
 
@@ -21,13 +22,13 @@ impl Tenure {
         self.begun.push((range, now));
     }
 
-    /// Time has passed, and the cell has these ranges.
+    /// Expires old periods, and records the cell's current ranges.
     pub(super) fn look(&mut self, ranges: &[OwnedRange], now: Instant) {
         self.forget_old(now);
         ranges.clone_into(&mut self.ranges);
     }
 
-    /// None: for longer than it takes to call anybody offline.
+    /// `None` if the period began long enough ago for any user to count as offline.
     pub(super) fn since(&self, key: PlacementKey, now: Instant) -> Option<Instant> {
         if !is_within(&self.ranges, key) {
             return Some(now);

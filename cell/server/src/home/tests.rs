@@ -1,4 +1,4 @@
-//! A home over a real replica that is alone in its cell, where the moment matters more than a simulated world can arrange.
+//! Tests a home on a real replica that is alone in its cell, for timings that a simulation run cannot arrange.
 
 use std::io;
 use std::path::Path;
@@ -30,7 +30,7 @@ use crate::os::volume::FolderVolume;
 use crate::peers::{Belonging, Mesh};
 use crate::rpc::Router;
 
-/// Only a test that fails waits for so long.
+/// Only a failing test waits this long.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 struct Nobody;
@@ -60,7 +60,7 @@ struct Process {
 }
 
 impl Process {
-    /// From its start until it is killed: no last checkpoint is taken.
+    /// Runs a process from its start until it is killed, without a final checkpoint.
     fn lives(folder: &Path, life: impl AsyncFnOnce(&mut Self)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         runtime.block_on(async {
@@ -127,7 +127,7 @@ impl Process {
         self.home.take(LinkId(1), &self.outlet, ToHome::Watch { session, user, by: Some(by) });
     }
 
-    /// What the watcher is told first. It asks again when it is told to, as a gateway does.
+    /// Whether the watcher's first notification is "online". It watches again on request, as a gateway does.
     async fn sees_online(&mut self, session: SessionId, user: UserId, by: UserId) -> bool {
         loop {
             self.watches(session, user.clone(), by.clone());
@@ -141,7 +141,7 @@ impl Process {
         }
     }
 
-    /// Alice's.
+    /// Creates a group that Alice owns.
     async fn makes_group(&self, users: Vec<UserId>) -> ConversationId {
         let mid = MessageId::from_u128(1);
         let make = MakeGroup { maker: user("alice"), mid, name: "g".into(), history: GroupHistory::Join, users };
@@ -150,7 +150,7 @@ impl Process {
         conversation
     }
 
-    /// A command of the connection with this random number, which is answered `ok`.
+    /// Executes a command on the connection with this nonce, and expects the answer `ok`.
     async fn does(&mut self, by: &str, (nonce, request): (u64, u64), command: HomeCommand) {
         let (session, request) = (SessionId(nonce), RequestId(request));
         let asked = ToHome::Command { session, trace: TraceId(nonce, request), request, user: user(by), command };
@@ -168,7 +168,7 @@ fn user(name: &str) -> UserId {
     name.parse().unwrap()
 }
 
-/// Of everything, to a cell that is not there.
+/// Starts to move the whole key space to a cell that does not exist.
 async fn starts_move(replica: &Replica) -> Attempt {
     let start = StartMove { range: KeyRange::ALL, to: "c1".parse().unwrap() };
     let Ok(Reply::Moving { attempt }) = replica.propose(Command::StartMove(start)).await else { panic!("no move") };
@@ -232,7 +232,7 @@ fn somebody_is_offline_at_once_unless_they_have_just_gone_or_may_be_on_their_way
             if is_first_life {
                 process.found().await;
             }
-            // The home has caught up, and looked which ranges it has.
+            // Waits until the home has caught up and recorded its ranges.
             let has_begun = || {
                 let (inner, far) = (process.home.lock(), Instant::now() + PATIENCE);
                 inner.caught_up_in.is_some() && inner.tenure.since(user("dave").placement(), far) != Some(far)
@@ -242,7 +242,8 @@ fn somebody_is_offline_at_once_unless_they_have_just_gone_or_may_be_on_their_way
                 looks.tick().await;
             }
             if !is_first_life {
-                // As if it had followed for long: just after a start, its ranges are new for other reasons too.
+                // Pretends that the replica has been a follower for a long time. Just after a start, its ranges are new
+                // for other reasons too.
                 process.home.lock().tenure.look(&[(KeyRange::ALL, Epoch::new(1))], Instant::now() + PATIENCE);
                 let term = process.home.replica.status().borrow().term;
                 process.home.clone().begin_when_caught_up(term).await;
@@ -309,7 +310,7 @@ fn commands_for_a_frozen_range_stay_out_of_the_log() {
     Process::lives(folder.path(), async |process| {
         process.found().await;
         let (home, replica) = (process.home.clone(), process.home.replica.clone());
-        // An answer from the log comes only after this task has waited.
+        // An answer from the log arrives only after this task has yielded.
         let mut is_refused_at_once = async || {
             let (session, request) = (SessionId(1), RequestId(1));
             let (trace, command) = (TraceId(7, request), HomeCommand::Block { user: user("bob"), on: true });
@@ -338,7 +339,8 @@ fn an_add_that_is_begun_goes_on_after_a_full_queue() {
         process.found().await;
         let (replica, mid) = (process.home.replica.clone(), MessageId::from_u128(1));
         let conversation = process.makes_group(Vec::new()).await;
-        // It shares an entry with the first part, and is answered just before: the second finds no room.
+        // This command shares an entry with the first part, and is answered just before it. The second part then finds
+        // the queue full.
         let crowded = replica.clone();
         replica.submit(Command::RemoveEnded, move |_| {
             (0..40_000).for_each(|_| crowded.submit(Command::RemoveEnded, drop));

@@ -1,4 +1,4 @@
-//! Copying a range while people chat: a checkpoint of it first, then what has changed since, until little is left.
+//! Copies a range while it is being served: first a checkpoint, and then the changes since, until few are left.
 
 use std::iter::Peekable;
 use std::pin::pin;
@@ -20,63 +20,64 @@ use super::rate::CHUNK_BYTES;
 use super::tools::Tools;
 use crate::calls::{Line, Told};
 
-/// Rows that changed are looked up under the lock, so many at a time; and as many more for each millisecond that this process was
-/// busy with others after the last look, or a busy range would change faster than it is looked at.
+/// Changed rows are read under the lock, this many at a time. As many more are read for each millisecond that this
+/// process spent on other tasks since the last read. Otherwise a busy range would change faster than it is read.
 const ROWS_PER_LOOK: usize = 50;
 const ROWS_PER_LOOK_MAX: usize = 500;
 
-/// After a round of more rows, the keys of the next one are sealed first: copying so many holds the state for a millisecond.
+/// After a larger round, the next round's keys are sealed first: copying this many locks the state for a millisecond.
 const UNSEALED_ROWS_MAX: usize = 10_000;
 
-/// While a range is copied once, what has changed of the copied part follows so often: else its keys would pile up for hours.
+/// During the initial copy, changes to the copied part are sent this often, or their keys would pile up for hours.
 const CATCH_UP_PERIOD: Duration = Duration::from_secs(30);
 
-/// While the digest is computed, the target hears so often that the copy goes on: it gives up one that is silent.
+/// While the digest is computed, the target gets a keepalive at this interval, because it abandons a silent copy.
 const SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(20);
 
-/// A target that cannot take the range in this time is given up.
+/// The move is aborted if the target does not accept the range within this time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Between attempts while the target does not take what it is sent.
+/// The pause between attempts while the target does not accept the data.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A copy under way.
+/// A copy in progress.
 pub(super) struct Copy<'a> {
     tools: &'a Tools,
     outgoing: &'a Outgoing,
     term: u64,
     source: CellName,
     progress: CopyProgress,
-    /// The target has nothing of a later entry but what was in this replica's checkpoints, or under the keys of an earlier one.
+    /// The target has no data from a later entry, except what was in this replica's checkpoints, or under the keys of
+    /// an earlier entry.
     horizon: u64,
     /// How long the target took for the last message.
     took: Duration,
-    /// When the next chunk may go, by the rate.
+    /// When the rate allows the next chunk.
     next_at: Instant,
-    /// What is sent now goes at once, whatever the rate: the sooner it is there, the less changes meanwhile, and people wait for that.
+    /// Rows bypass the rate limit: the sooner they arrive, the less changes meanwhile, which users would wait for.
     hurries: bool,
 }
 
-/// Everything is at the target but what changes now.
+/// A copy that lacks only the latest changes.
 pub(super) struct Ready {
     pub(super) progress: CopyProgress,
     /// See [`ChangedRows::without_transient_after`].
     pub(super) horizon: u64,
-    /// Of the range as the target has it.
+    /// The digest of the range as the target has it.
     pub(super) digest: RunningDigest,
     /// Thousandths of a mailbox entry per second.
     pub(super) load: u64,
 }
 
-/// Rows of one message, in chunks, and whether they are the last ones.
+/// The rows of one message, in chunks, and whether they are the last ones.
 type Batch = (Vec<Vec<StagedRow>>, bool);
 
-/// Of the rows of a round that were not looked up yet.
+/// The keys of a round's rows that have not been read yet.
 type Keys<'a> = Peekable<Box<dyn Iterator<Item = Bytes> + Send + 'a>>;
 
 /// Why a step did not succeed.
 pub(super) enum Stop {
-    /// Somebody else ended the move, or leads.
+    /// Another actor ended the move, or another replica leads.
     Ended,
     GivenUp(&'static str),
 }
@@ -99,22 +100,23 @@ impl<'a> Copy<'a> {
 
     pub(super) async fn run(mut self, line: &mut Line) -> Result<Ready, Stop> {
         self.offer(line).await?;
-        // A former leader's copy is not brought to its end in vain.
+        // Fails early, so that a former leader's copy is not completed if it cannot be used.
         self.known_changes()?;
         self.find_horizon().await;
-        // Links to the target take their time, and a light range is frozen within milliseconds of the hint below.
+        // Links to the target take time to open, and a light range is frozen within milliseconds of the hint below.
         self.tools.caller.board.expect(&self.outgoing.to);
         self.sweep(line).await?;
-        // Also if an earlier leader has swept.
+        // Also set if an earlier leader did the initial copy.
         self.tools.progress.set(self.outgoing.attempt, 1_000);
         self.follow_changes(line, None).await?;
         let digest = self.digest(line).await?;
-        // A quiet range has nothing more to send, and frozen it would wait for a target that has gone meanwhile.
+        // A quiet range has nothing more to send. Once frozen, it would wait for a target that has failed meanwhile.
         self.sign_of_life(line).await?;
-        // Again: after a long copy those links have ended as idle, and other gateways have sessions here.
+        // Repeated, because after a long copy those links have closed as idle, and other gateways have sessions here.
         self.tools.caller.board.expect(&self.outgoing.to);
         let digest = self.follow_changes(line, Some(digest)).await?.expect("it was given");
-        // Last, since those rounds may take seconds: a load that rises meanwhile would make the target seem light.
+        // Measured last: those rounds may take seconds, and a load that rises meanwhile would make the target seem
+        // light.
         let load = self.tools.home.rate(self.outgoing.range);
         Ok(Ready { progress: self.progress.clone(), horizon: self.horizon, digest, load })
     }
@@ -148,7 +150,7 @@ impl<'a> Copy<'a> {
         }
     }
 
-    /// After the offer: a former leader may have sent any row that was committed before. Without an answer, no row is left out.
+    /// Runs after the offer: a former leader may have sent any row committed before. If it fails, no row is omitted.
     async fn find_horizon(&mut self) {
         let replica = &self.tools.caller.replica;
         if replica.read_index().await.is_ok() {
@@ -156,7 +158,8 @@ impl<'a> Copy<'a> {
         }
     }
 
-    /// Copies every row once, out of the newest checkpoint at each moment. While some are on their way, the next are read.
+    /// The initial copy: sends every row once, from the newest checkpoint at each moment. The next rows are read while
+    /// the previous ones are in flight.
     async fn sweep(&mut self, line: &mut Line) -> Result<(), Stop> {
         let (tools, outgoing) = (self.tools, self.outgoing);
         if self.progress.is_swept {
@@ -189,19 +192,19 @@ impl<'a> Copy<'a> {
                 batch = next?;
                 continue;
             }
-            // Nothing is read ahead now: it would be older than what the target is about to have.
+            // Nothing is read ahead here, because it would be older than what the target is about to have.
             self.stage(line, staged).await?;
             let began = Instant::now();
             self.catch_up(line).await?;
-            // Not only with the next one: the keys of three periods would count together.
+            // Recorded now and not only at the next catch-up, or the keys of three periods would accumulate.
             self.note_copied(None).await;
-            // The sweep keeps half of the time at least.
+            // Leaves at least half of the time to the initial copy.
             catch_up_at = Instant::now() + period.max(began.elapsed());
             batch = read(tools, outgoing, self.progress.clone(), self.step_bytes(line)).await?;
         }
     }
 
-    /// Brings the part that was swept up to the newest checkpoint, out of which the rest will be read.
+    /// Brings the copied part up to the newest checkpoint, from which the rest will be read.
     async fn catch_up(&mut self, line: &mut Line) -> Result<(), Stop> {
         let as_of = fresh_reader(self.tools, self.progress.as_of).await?.index();
         if as_of == self.progress.as_of {
@@ -234,13 +237,13 @@ impl<'a> Copy<'a> {
         }
     }
 
-    /// Both cells learn that the other one is still there.
+    /// Lets both cells confirm that the other one is still available.
     async fn sign_of_life(&mut self, line: &mut Line) -> Result<(), Stop> {
         let progress = CopyProgress { next: self.progress.next + 1, ..self.progress.clone() };
         self.stage(line, vec![(Vec::new(), progress)]).await
     }
 
-    /// How far a key is in the range, as parts of a thousand: keys are spread evenly.
+    /// A key's position in the range, in thousandths. Keys are spread evenly.
     fn permille(&self, key: &[u8]) -> u32 {
         let range = self.outgoing.range;
         let Some(at) = key.get(..8).and_then(|start| start.try_into().ok()).map(u64::from_be_bytes) else { return 0 };
@@ -248,7 +251,7 @@ impl<'a> Copy<'a> {
         u32::try_from(done).unwrap_or(1_000)
     }
 
-    /// Sends what has changed, round after round. With a digest the freeze comes next.
+    /// Sends the changes in rounds. With a digest, the freeze comes next.
     async fn follow_changes(
         &mut self,
         line: &mut Line,
@@ -262,7 +265,7 @@ impl<'a> Copy<'a> {
             self.still_on()?;
             let round_began = Instant::now();
             let (changed, as_of) = self.changed()?;
-            // The first round with a digest has what changed while that was computed, which may be much.
+            // The first round with a digest has the changes from while that was computed, which may be many.
             self.hurries = digest.is_some() && round > 0;
             let (mut left, mut unsent, mut count) = (changed.keys().peekable(), Vec::new(), 0);
             while left.peek().is_some() {
@@ -276,7 +279,7 @@ impl<'a> Copy<'a> {
                         return Err(self.outrun("too many rows changed since the digest was computed"));
                     }
                     digest = Some(after);
-                    // The digest began with a checkpoint that is newer than the copy. After one round both know the same.
+                    // The digest began with a checkpoint that is newer than the copy. After one round, they agree.
                     if round > 0 {
                         rows = different;
                     }
@@ -301,21 +304,21 @@ impl<'a> Copy<'a> {
         Ok(digest)
     }
 
-    /// Has every replica forget what the target has, and seal the rest; before a round whose predecessor had so many rows. Only memory
-    /// and speed depend on what becomes of it.
+    /// Makes every replica drop the keys that the target has, and seal the rest. It runs before a round, and
+    /// `last_count` is the number of rows in the previous one. Its outcome affects only memory and speed.
     async fn note_copied(&self, last_count: Option<usize>) {
         let note = Command::NoteCopied(NoteCopied { attempt: self.outgoing.attempt, as_of: self.progress.as_of });
         match last_count {
             Some(1..=UNSEALED_ROWS_MAX) => self.tools.caller.replica.submit(note, drop),
-            // Much may have changed. Or nothing has, and only an entry tells that from a cell that is stuck.
+            // Much may have changed. Or nothing has, and only a committed entry distinguishes that from a stuck cell.
             _ => drop(self.tools.caller.replica.propose(note).await),
         }
     }
 
-    /// Rows for one message, which the target's own users wait behind. Their keys are not left afterwards.
+    /// Reads the rows for one message, behind which the target's own users wait. It consumes their keys.
     async fn look_up(&self, left: &mut Keys<'_>) -> Result<Vec<StagedRow>, Stop> {
         let (mut rows, mut bytes, mut at_once) = (Vec::new(), 0, ROWS_PER_LOOK);
-        // Whole chunks, whoever feels them: only the sweep takes smaller steps.
+        // Always whole chunks, even if users notice them. Only the initial copy takes smaller steps.
         let bytes_max = CHUNK_BYTES * chunks_of(self.tools.rate.step_bytes(self.took, self.growth(), false));
         while bytes < bytes_max && left.peek().is_some() {
             let looked = self.tools.caller.replica.query(|state| {
@@ -340,7 +343,7 @@ impl<'a> Copy<'a> {
         Ok(rows)
     }
 
-    /// Keys of the rows that changed since the target has them, and up to which entry.
+    /// The keys of the rows that have changed since they were copied, and the index up to which that holds.
     fn known_changes(&self) -> Result<(ChangedRows, u64), Stop> {
         let Self { outgoing, progress, .. } = self;
         let changed = self.tools.caller.replica.read(|state| {
@@ -355,7 +358,7 @@ impl<'a> Copy<'a> {
         })
     }
 
-    /// The same for a round that sends them.
+    /// Like `known_changes`, for a round that sends the rows.
     fn changed(&mut self) -> Result<(ChangedRows, u64), Stop> {
         let (changed, applied) = self.known_changes()?;
         let changed = changed.without_transient_after(self.horizon);
@@ -363,13 +366,13 @@ impl<'a> Copy<'a> {
         Ok((changed, applied))
     }
 
-    /// Half of the range takes half as long, and changes half as fast.
+    /// Aborts the move and reports the range as too large. Half of it takes half as long, and changes half as fast.
     fn outrun(&self, why: &'static str) -> Stop {
         self.tools.progress.take_too_long(self.outgoing.range);
         Stop::GivenUp(why)
     }
 
-    /// Has the target take rows, each part with how far the copy is by it; not faster than the rate.
+    /// Sends rows to the target within the rate limit. Each part carries the copy's progress after it.
     async fn stage(&mut self, line: &mut Line, parts: Parts) -> Result<(), Stop> {
         let Some((_, last)) = parts.last().cloned() else { return Ok(()) };
         let bytes: usize = parts.iter().flat_map(|(rows, _)| rows).map(weigh).sum();
@@ -390,13 +393,13 @@ impl<'a> Copy<'a> {
                     self.progress = progress;
                     return Ok(());
                 }
-                // It went on from elsewhere: another leader of this cell has sent something.
+                // The target is at a different position, because another leader of this cell has sent rows.
                 Ok(Some(Told::Copied(_))) => return Err(Stop::Ended),
                 Ok(Some(Told::Rejected(code, _))) if code == "no_such_move" => {
                     return Err(Stop::GivenUp("the target aborted the move"));
                 }
                 _ if line.lacks_room() && since.elapsed() > PATIENCE => {
-                    // The same range would fill it again and again.
+                    // The same range would fill the volume at every attempt.
                     self.tools.progress.take_too_long(self.outgoing.range);
                     return Err(Stop::GivenUp("the target's volume is nearly full"));
                 }
@@ -421,8 +424,8 @@ impl<'a> Copy<'a> {
         self.tools.home.growth(self.outgoing.range)
     }
 
-    /// This replica still leads in the same term, and nobody has ended the move. Nor has a freeze come through that was given up for
-    /// lost: the range's users would wait until all of it is summed up again.
+    /// Checks that this replica still leads in the same term, that the move has not ended, and that no freeze that was
+    /// presumed lost has been committed. In that last case, users would wait until the whole digest is computed again.
     fn still_on(&self) -> Result<(), Stop> {
         let is_served = |outgoing: Outgoing| !outgoing.is_frozen;
         let is_on =
@@ -439,7 +442,7 @@ fn rows_per_look(busy: Duration) -> usize {
     (ROWS_PER_LOOK as u128 * (1 + busy.as_millis())).min(ROWS_PER_LOOK_MAX as u128) as usize
 }
 
-/// A checkpoint that has everything up to an entry.
+/// A reader of a checkpoint that includes the entry at `index`.
 async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
     let replica = &tools.caller.replica;
     loop {
@@ -453,7 +456,7 @@ async fn fresh_reader(tools: &Tools, index: u64) -> Result<RangeReader, Stop> {
     }
 }
 
-/// What comes next in a sweep that is so far.
+/// Reads the next rows of the initial copy after `progress`.
 async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, step_bytes: u64) -> Result<Batch, Stop> {
     let reader = fresh_reader(tools, progress.as_of).await?;
     let (range, bytes_max) = (outgoing.range, step_bytes.min(CHUNK_BYTES as u64) as usize);
@@ -475,8 +478,8 @@ async fn read(tools: &Tools, outgoing: &Outgoing, progress: CopyProgress, step_b
     read.await.map_err(unreadable)
 }
 
-/// The digest has many rows that have changed lately: freeing them may take longer than a hand-over, so nobody waits for it. But it
-/// must not stay while the target is waited for, because it keeps the state file from using pages again.
+/// Frees the digest in the background: it holds many recently changed rows, and freeing them may outlast a cutover. It
+/// must not be kept while the mover waits for the target, because it prevents the state file from reusing pages.
 pub(super) fn free(digest: RunningDigest) {
     spawn(run_blocking(move || drop(digest)));
 }

@@ -1,4 +1,4 @@
-//! Sees to it that every move out of this cell has somebody who drives it while this replica leads.
+//! Runs a task for every move out of this cell while this replica leads.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -18,10 +18,10 @@ use crate::home::Home;
 use crate::pieces::Pieces;
 use crate::vital;
 
-/// A snapshot brings moves whose effects this process has not seen: so they are looked at anyway.
+/// The state is also polled, because a snapshot installs moves whose effects this process has not seen.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until the process ends. `backups` is `None` while backups are off.
+/// Runs until the process exits. `backups` is `None` while backups are off.
 pub(crate) fn start(
     caller: Caller,
     home: Arc<Home>,
@@ -65,9 +65,9 @@ pub(crate) fn start(
     });
 }
 
-/// Brings one move to its end, or as far as this replica leads.
+/// Drives one move until it ends, or this replica loses leadership.
 async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
-    // What the log says of the move is only sure once everything before this term is applied.
+    // The move's state is certain only once all entries before this term are applied.
     if tools.caller.replica.read_index().await.is_err() {
         return;
     }
@@ -80,11 +80,12 @@ async fn drive(tools: &Tools, attempt: Attempt, term: u64) {
     }
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch: outgoing.epoch };
     if tools.caller.board.contests(&own) {
-        // This cell's volumes have gone back. Each move that is given up raises the epoch, until it would outrank the true owner.
+        // This cell's volumes were rolled back. Each aborted move raises the epoch, which would eventually supersede
+        // the true owner's.
         return tracing::debug!(%range, "not moving a range that another cell owns at a later epoch");
     }
     if tools.caller.board.successors(&own).contains(&own.cell) {
-        // The target has refused: its epoch would not outrank the one that everybody knows.
+        // The target has refused: its epoch would not supersede the one that all cells know.
         tracing::warn!(%range, %to, "range move aborted: the directory lists the range in this cell at a later epoch");
         tools.home.meters.move_given_up();
         return tools.take_back(attempt, false).await;

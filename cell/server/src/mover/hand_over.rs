@@ -1,4 +1,5 @@
-//! The moment of a move that people could feel: nobody is served from the freeze until the target has the range.
+//! The cutover, the only step of a move that users can notice: the range is not served from the freeze until the target
+//! owns it.
 
 use std::time::Duration;
 
@@ -16,20 +17,21 @@ use super::messages::messages;
 use super::tools::Tools;
 use crate::calls::{Failed, Line, Told};
 
-/// A range that is not handed over in this time stays, and is tried again later.
+/// A range whose cutover takes longer stays in this cell, and is retried later.
 const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 
-/// Of the rows that are read after the freeze, before patches are made of them: the whole cell waits meanwhile.
+/// The size limit of the rows that are read after the freeze, before they become patches. The whole cell waits
+/// meanwhile.
 const LAST_BYTES_MAX: usize = 64 << 20;
 
-/// Between questions to the target, doubled up to the larger one: users of the range wait meanwhile.
+/// The bounds of the backoff between queries to the target. The range's users wait meanwhile.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// How often a target is told that a move was given up: it gives up by itself what does not go on.
+/// The most attempts to notify a target of an aborted move. The target also abandons a stalled move by itself.
 const REFUSALS_MAX: usize = 3;
 
-/// Freezes, sends the last rows, and has the target take the range.
+/// Freezes the range, sends the last rows, and makes the target install it.
 pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, mut ready: Ready) {
     let Some(began) = freeze(tools, outgoing).await else { return free(ready.digest) };
     let since = Some(began);
@@ -65,16 +67,16 @@ pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, ter
     }
 }
 
-/// When the range was asked to freeze, if it has.
+/// Returns when the freeze was proposed, if it succeeded.
 async fn freeze(tools: &Tools, outgoing: &Outgoing) -> Option<Instant> {
     let first = Instant::now();
     loop {
         let (began, freeze) = (Instant::now(), FreezeRange { attempt: outgoing.attempt });
         match tools.caller.replica.propose(Command::FreezeRange(freeze)).await {
             Ok(Reply::Done) => return Some(began),
-            // To begin anew would be to read the whole range again, in the very cell that is to be relieved.
+            // Starting over would read the whole range again, in the very cell that the move should relieve.
             Err(Unavailable::Overloaded) if first.elapsed() < HAND_OVER_MAX => sleep(PAUSE_MIN).await,
-            // Taken back meanwhile, or not the leader any more: whoever leads sees it.
+            // The move was aborted meanwhile, or this replica lost leadership. The current leader handles it.
             _ => return None,
         }
     }
@@ -84,7 +86,7 @@ fn rows_of(command: &Command) -> usize {
     if let Command::StageRows(stage) = command { stage.rows.len() } else { 0 }
 }
 
-/// Answers to the last message.
+/// Sends the messages, and returns the results of the last one.
 async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>, Failed> {
     let mut told = Vec::new();
     for commands in messages {
@@ -93,7 +95,8 @@ async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>
     Ok(told)
 }
 
-/// What is still missing at the target, and at the end the order to take the range; mostly in one message.
+/// The rows that the target still lacks, followed by the command to install the range. They usually fit into one
+/// message.
 fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Ready) -> Option<Vec<Vec<Command>>> {
     let Ready { ref progress, horizon, ref mut digest, load } = *ready;
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
@@ -120,14 +123,14 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Read
     Some(messages)
 }
 
-/// Finds out what became of a frozen range, however long it takes: only the target knows. `since` is when it was frozen, if this
-/// leader did it.
+/// Determines the outcome for a frozen range, however long that takes, because only the target knows it. `since` is
+/// when the range was frozen, if this leader froze it.
 pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, since: Option<Instant>) {
     let mut pause = PAUSE_MIN;
     let Outgoing { range, epoch, .. } = *outgoing;
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch };
     while tools.term() == Some(term) && tools.outgoing(outgoing.attempt).is_some() {
-        // A later epoch can only have come of the target's answer, which others may have heard sooner.
+        // A later epoch can only result from the target's decision, which other cells may have learned sooner.
         let later = tools.caller.board.successors(&own);
         let told = if later.is_empty() {
             line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop())
@@ -156,13 +159,13 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
     }
 }
 
-/// Whether no other leader has ended the attempt. If one has, a later epoch may come of a later move, of a part of the range; and a
-/// directory keeps what it has heard first of an epoch.
+/// Whether no other leader has ended the attempt. If one has, a later epoch may stem from a later move of a part of the
+/// range, and a directory keeps the first claim that it receives for an epoch.
 async fn is_still_open(tools: &Tools, outgoing: &Outgoing) -> bool {
     tools.caller.replica.read_index().await.is_ok() && tools.outgoing(outgoing.attempt).is_some()
 }
 
-/// Tells the target of a move that has ended.
+/// Notifies the target of a move that has ended.
 pub(super) async fn refuse(line: &mut Line, tools: &Tools, outgoing: &Outgoing) {
     for _ in 0..REFUSALS_MAX {
         if line.call(vec![refusal(tools, outgoing)]).await.is_ok() {
@@ -177,7 +180,7 @@ fn refusal(tools: &Tools, outgoing: &Outgoing) -> Command {
     Command::RefuseRange(RefuseRange { source: tools.caller.mesh.belonging().cell.clone(), attempt, range, epoch })
 }
 
-/// Sends everybody to the new owner, and lets go.
+/// Routes all traffic to the new owner, and releases the range.
 async fn release(tools: &Tools, outgoing: &Outgoing, since: Option<Instant>) {
     if let Some(pause) = since.map(|since| since.elapsed()) {
         let (range, to, millis) = (outgoing.range, &outgoing.to, pause.as_millis());

@@ -14,15 +14,15 @@ use tokio::time::sleep;
 use super::tools::{Tools, open_restore};
 use crate::pieces::Pieces;
 
-/// Between two questions to an owner.
+/// The interval between queries to an owner.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What becomes of a whole copy outside of a restore.
+/// What happens to a complete copy outside a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kept {
-    /// For [`release`].
+    /// The copy waits for [`release`].
     Waits,
-    /// Backups are off.
+    /// The copy is removed, because backups are off.
     Goes,
 }
 
@@ -36,7 +36,7 @@ impl Kept {
     }
 }
 
-/// Runs until the process ends. Removing the first row makes a copy an ordinary leftover on every replica.
+/// Runs until the process exits. Removing the first row makes a copy an ordinary leftover on every replica.
 pub(super) async fn release(tools: Tools, pieces: Arc<Pieces>) {
     let replica = &tools.caller.replica;
     loop {

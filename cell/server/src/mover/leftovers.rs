@@ -1,4 +1,4 @@
-//! Removing what is left of ranges that went, and giving up ranges that do not come any more.
+//! Removes the leftover rows of ranges that have moved away, and refuses incoming moves that were abandoned.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,33 +16,36 @@ use super::read_ahead::ReadAhead;
 use super::tools::Tools;
 use crate::vital;
 
-/// Rows of one entry at most while the log is quick, which take up to a millisecond, and the pause after it: others' commands wait
-/// behind it.
+/// The most rows in one entry while the log is fast, and the pause after each entry. The rows take up to a millisecond,
+/// and other commands wait behind them.
 const ROWS_PER_ENTRY_MAX: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The same where each entry takes long anyway: the cell's next move waits for the end.
+/// The most rows in one entry when each entry is slow anyway. The cell's next move waits for the removal to finish.
 const ROWS_PER_SLOW_ENTRY_MAX: u64 = 500;
 
-/// About what a row has: rows are removed as fast as they may be copied. Blocks of history are ten times as large, and go by their bytes.
+/// The approximate size of a row, so that rows are removed as fast as they may be copied. Blocks of history are ten
+/// times as large, and are limited by their bytes.
 const ROW_BYTES: u64 = 200;
 const ENTRY_BYTES_MAX: usize = 512 << 10;
 
-/// Those limits keep the rate up to entries that take so long. Where all take longer they grow with that, up to so many times: else a
-/// saturated cell would remove a range more slowly than it has copied it (ADR 0041).
+/// Those limits sustain the rate for entries that take up to this long. If all entries take longer, the limits grow in
+/// proportion, by at most `SCALE_MAX`. Otherwise a saturated cell would remove a range more slowly than it has copied
+/// it (ADR 0041).
 const SLOW_ENTRY: Duration = Duration::from_millis(50);
 const TIMES_MAX: u32 = 4;
 
-/// Between a follower's looks at how far the removal is.
+/// The interval at which a follower checks the progress of the removal.
 const FOLLOWER_PAUSE: Duration = Duration::from_millis(25);
 
-/// Between looks when there is nothing to remove.
+/// The poll interval while there is nothing to remove.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A copy that does not go on for so long was forgotten by its source: refusing it is always safe.
+/// A copy without progress for this long was abandoned by its source. Refusing it is always safe.
 const STALE_AFTER: Duration = Duration::from_secs(90);
 
-/// Runs until the process ends. In two tasks: a removal can take hours, and a cell takes no range while it waits for another.
+/// Runs until the process exits. It uses two tasks, because a removal can take hours, and a cell accepts no range while
+/// it waits for another.
 pub(super) fn start(tools: Tools, changes: watch::Receiver<u64>, kept: Kept) {
     let (remover, mut remover_changes) = (tools.clone(), changes.clone());
     vital::spawn(async move {
@@ -56,7 +59,7 @@ pub(super) fn start(tools: Tools, changes: watch::Receiver<u64>, kept: Kept) {
     vital::spawn(refuse_abandoned(tools, changes));
 }
 
-/// False if the process ends.
+/// Waits for a change or the next poll. Returns false if the process is exiting.
 async fn next_look(changes: &mut watch::Receiver<u64>) -> bool {
     !matches!(timeout(LOOK_INTERVAL, changes.changed()).await, Ok(Err(_)))
 }
@@ -90,7 +93,7 @@ async fn refuse_abandoned(tools: Tools, mut changes: watch::Receiver<u64>) {
     }
 }
 
-/// Until none are left. Followers only read them ahead.
+/// Removes rows until none are left. Followers only read them ahead.
 async fn remove_rows(tools: &Tools, kept: Kept) {
     let replica = &tools.caller.replica;
     let next = |state: &State| {
@@ -126,19 +129,19 @@ struct Took {
 }
 
 impl Took {
-    /// How many times the usual limits apply. By the quicker one: a single stall says nothing.
+    /// The factor by which the usual limits are scaled. It uses the faster entry, so that a single stall has no effect.
     fn times(self) -> u32 {
         (self.last.min(self.before).div_duration_f32(SLOW_ENTRY).ceil() as u32).clamp(1, TIMES_MAX)
     }
 }
 
-/// How many bytes of rows an entry removes at most.
+/// The most bytes of rows that one entry removes.
 fn bytes_per_entry(rate: MoveRate, took: Took) -> usize {
     let bytes = rate.bytes_per_s() as f64 * (took.last + PAUSE).as_secs_f64();
     (bytes as usize).min(ENTRY_BYTES_MAX * took.times() as usize)
 }
 
-/// How many rows an entry removes.
+/// The number of rows that one entry removes.
 fn rows_per_entry(rate: MoveRate, took: Took) -> u32 {
     let bytes = u128::from(rate.bytes_per_s()) * PAUSE.as_millis() / 1_000;
     let usual = u32::try_from(bytes / u128::from(ROW_BYTES)).unwrap_or(u32::MAX).clamp(1, ROWS_PER_ENTRY_MAX);

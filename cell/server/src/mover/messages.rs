@@ -1,19 +1,21 @@
-//! Rows of a range, cut into what goes to its target at once. Pure.
+//! Splits the rows of a range into messages for its target. It performs no I/O.
 
 use cell_core::transfer::{CopyProgress, StagedRow, weigh};
 
 use super::rate::CHUNK_BYTES;
 
-/// Chunks that are sent at once.
+/// The most chunks in one message.
 pub(super) const CHUNKS_MAX: usize = 4;
 
-/// No further chunk follows so many bytes: one may end with a group's row of some MiB, and a frame between processes has 8.
+/// No further chunk is added beyond this size. A chunk may end with a group's row of several MiB, and a peer frame
+/// holds 8 MiB.
 pub(super) const MESSAGE_BYTES: usize = CHUNKS_MAX * CHUNK_BYTES;
 
-/// What one message brings: chunks of rows, each with how far the copy is by it.
+/// The contents of one message: chunks of rows, each with the copy's progress after it.
 pub(super) type Parts = Vec<(Vec<StagedRow>, CopyProgress)>;
 
-/// Rows that changed, in messages that every frame and log entry has room for; only the last one brings the copy up to `as_of`.
+/// Splits changed rows into messages that fit into any frame and log entry. Only the last one advances the copy to
+/// `as_of`.
 pub(super) fn messages(rows: Vec<StagedRow>, progress: &CopyProgress, as_of: u64) -> Vec<Parts> {
     let (mut chunks, mut bytes) = (vec![Vec::new()], 0);
     for row in rows {

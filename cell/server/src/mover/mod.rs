@@ -1,5 +1,6 @@
-//! Drives the moves of ranges out of this cell, as its leader: copy while people chat, freeze, hand over, let go
-//! (`docs/concepts/sharding.md`). Everything that must survive is in the logs of source and target: a new leader goes on from there.
+//! Drives the moves of ranges out of this cell, as its leader: copy while serving, freeze, cut over, release
+//! (`docs/concepts/sharding.md`). All durable state is in the logs of the source and the target, so a new leader
+//! continues from there.
 
 mod copy;
 mod drive;

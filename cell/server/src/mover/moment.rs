@@ -1,53 +1,54 @@
-//! When the rounds of changes end, and the range is frozen. Pure.
+//! Decides when the rounds of changes end and the range is frozen. It performs no I/O.
 //!
-//! The hand-over is one more round, for which people wait, and a round takes about as long as the one before it.
+//! The cutover is one more round, for which users wait, and a round takes about as long as the previous one.
 
 use std::time::Duration;
 
-/// So few changed rows go over within some milliseconds.
+/// This many changed rows are transferred within milliseconds.
 const FEW_ROWS: usize = 100;
 
-/// A round in which more than this part of the rows of the last one changed is as short as rounds get.
+/// Rounds have converged when one has more than this fraction of the previous round's rows.
 const SHORTER: f64 = 0.7;
 
-/// Where more changes during every round, so many show how much it is when both cells are quick.
+/// If more rows change during every round, this many rounds show the minimum that is reached when both cells are fast.
 const ROUNDS_TO_LEARN: usize = 10;
 
-/// A round with up to this part of the rows of the smallest one is such a moment.
+/// A round with up to this multiple of the smallest round's rows is near that minimum.
 const NEARLY: f64 = 1.2;
 
-/// After a longer round than this the hand-over would be too long.
+/// After a longer round, the cutover would take too long.
 const CALM: Duration = Duration::from_millis(25);
 
-/// After so long a round will do that is among the quicker ones, and after twice as long any: somebody waits for the move to end.
+/// After this time, any of the faster rounds is good enough, and after twice this time any round is. An administrator
+/// may be waiting for the move.
 const GOOD_MOMENT_WITHIN: Duration = Duration::from_secs(5);
 
-/// The quicker ones are one in so many.
+/// One in this many rounds counts as one of the faster rounds.
 const QUICKER: usize = 4;
 
-/// What changes during a longer round is too much to be looked up while people wait, if that can be helped.
+/// The changes during a longer round are too many to read while users wait, if that can be avoided.
 pub(super) const LONG_ROUND: Duration = Duration::from_millis(250);
 
-/// Patience ends with none of so many long rounds that took twice or half as long as the one before: those are a stall, and making
-/// up for it.
+/// The deadline is deferred for up to this many long rounds that took twice or half as long as the previous one. Those
+/// are a stall and the recovery from it.
 const REPRIEVES: u32 = 8;
 
-/// What rounds are for.
+/// The purpose of the rounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Aim {
-    /// Until little changes during one, or they do not get shorter.
+    /// Run until few rows change during a round, or the rounds stop getting shorter.
     CatchUp,
-    /// Until one is among the shortest and both cells are quick.
+    /// Run until a round is among the shortest and both cells are fast.
     Freeze,
 }
 
 /// The rounds so far.
 pub(super) struct Rounds {
     aim: Aim,
-    /// Rows of the last one, and of the smallest that had any.
+    /// The rows of the last round, and of the smallest round that had any.
     last: usize,
     smallest: usize,
-    /// What each took, the quickest first.
+    /// The duration of each round, fastest first.
     times: Vec<Duration>,
     last_took: Duration,
     reprieves: u32,
@@ -58,12 +59,14 @@ impl Rounds {
         Self { aim, last: usize::MAX, smallest: usize::MAX, times: Vec::new(), last_took: Duration::ZERO, reprieves: 0 }
     }
 
-    /// Whether no more follow this one, which had so many rows, took so long, and ended so long after the first began.
+    /// Records a round of `rows` rows that `took` this long and ended `elapsed` after the first began. Returns whether
+    /// it is the last one.
     pub(super) fn end_with(&mut self, rows: usize, took: Duration, elapsed: Duration) -> bool {
         let has_learnt = self.times.len() >= ROUNDS_TO_LEARN;
         let is_small = rows <= FEW_ROWS;
         let is_good = match (rows, self.aim) {
-            // No change may mean that nobody writes, or that this cell is stuck: the entry between two rounds tells which.
+            // No change may mean that no user writes, or that this cell is stuck. The entry between two rounds
+            // distinguishes the two.
             (0, _) => self.last == 0,
             (_, Aim::CatchUp) => is_small || rows as f64 > SHORTER * self.last as f64,
             (_, Aim::Freeze) => {
@@ -93,7 +96,7 @@ impl Rounds {
 mod tests {
     use super::*;
 
-    /// After how many milliseconds rounds end, of runs of so many with so many rows and milliseconds.
+    /// The milliseconds after which the rounds end. Each run is a number of rounds with their rows and milliseconds.
     fn end(aim: Aim, runs: &[(usize, usize, u64)]) -> Option<u128> {
         let (mut rounds, mut elapsed) = (Rounds::new(aim), Duration::ZERO);
         let mut all = runs.iter().flat_map(|(count, rows, ms)| vec![(*rows, Duration::from_millis(*ms)); *count]);

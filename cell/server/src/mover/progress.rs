@@ -1,4 +1,4 @@
-//! How far moves have come and what they cost, for those who watch. Only the leader that drives them knows.
+//! The progress and cost of moves, for the status. Only the leader that drives the moves knows them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard};
@@ -8,13 +8,13 @@ use cell_core::transfer::{Outgoing, Transfers};
 use cell_types::{ArrivedMove, Attempt, Claim, KeyRange, MovePhase, MoveStatus};
 use tokio::time::Instant;
 
-/// Who watches looks every few seconds, and asks about a thousand ranges at once at most.
+/// An observer polls every few seconds, and tracks at most a thousand ranges at once.
 const ARRIVED_MAX: usize = 1_000;
 
-/// What could not be handed over in time once is cut before it moves again, unless that is long ago.
+/// A range whose cutover timed out within this period is split before it moves again.
 const TOO_LONG_KEPT: Duration = Duration::from_secs(600);
 
-/// Of the moves that this process drives, or has driven.
+/// The progress of the moves that this process drives or has driven.
 #[derive(Debug, Default)]
 pub struct Progress(Mutex<Known>);
 
@@ -25,7 +25,7 @@ struct Known {
     took_too_long: Vec<(KeyRange, Instant)>,
 }
 
-/// Of one range.
+/// The copied part of one range.
 #[derive(Debug, Default)]
 struct Copied {
     permille: u32,
@@ -45,7 +45,7 @@ impl Progress {
         self.known().under_way.remove(&attempt);
     }
 
-    /// To be called before the range is let go, so that whoever sees that it went finds this.
+    /// Call this before the range is released, so that an observer that sees the release also sees this record.
     pub(super) fn arrive(&self, outgoing: &Outgoing, pause: Duration) {
         let mut known = self.known();
         known.arrived.truncate(ARRIVED_MAX - 1);
@@ -59,19 +59,19 @@ impl Progress {
         self.known().took_too_long.push((range, Instant::now()));
     }
 
-    /// Ranges that could not be handed over in time lately.
+    /// The ranges whose cutover has recently timed out.
     pub fn took_too_long(&self) -> Vec<KeyRange> {
         let mut known = self.known();
         known.took_too_long.retain(|(_, at)| at.elapsed() < TOO_LONG_KEPT);
         known.took_too_long.iter().map(|(range, _)| *range).collect()
     }
 
-    /// The last moves that arrived, the newest first.
+    /// The last completed moves, newest first.
     pub fn arrived(&self) -> Vec<ArrivedMove> {
         self.known().arrived.iter().copied().collect()
     }
 
-    /// Every unfinished move out of a cell; one is finished when the last row of its range is removed.
+    /// Every unfinished move out of a cell. A move is finished when the last row of its range is removed.
     pub fn of(&self, transfers: &Transfers) -> Vec<MoveStatus> {
         let known = self.known();
         let status = |outgoing: &Outgoing| MoveStatus {
@@ -84,7 +84,7 @@ impl Progress {
             },
         };
         let cleaning = transfers.leftovers.iter().filter_map(|left| {
-            // Of a copy that a later one has displaced, only the later one's keys are concluded.
+            // If a later copy has displaced this one, only the keys of the later one have a concluded claim.
             let owner = |claim: &&Claim| claim.range.overlaps(left.range);
             let to = transfers.claims().iter().find(owner)?.cell.clone();
             // No row is removed yet while the copy is kept for the owner's backup or for a restore.

@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
-/// Bytes of one log entry at the target, which others' commands wait behind.
+/// The size of one log entry at the target, which other commands wait behind.
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
-/// Bytes per second that a considerate copy takes at most.
+/// The maximum rate of an adaptive copy, in bytes per second.
 const CONSIDERATE: u64 = 10_000_000;
 
-/// And at least, however busy the target is: a cell that is to be relieved must get rid of something.
+/// The minimum rate, however busy the target is. An overloaded source cell must be able to shed load.
 const CONSIDERATE_MIN: u64 = 2_000_000;
 
-/// What is sent keeps the target busy for one part in so many of the time.
+/// The copy keeps the target busy for one part in this many of the time.
 const PARTS: u32 = 5;
 
-/// A copy is so many times as fast as its range grows: each round of changes then takes that part of the time of the one before.
+/// A copy is this many times as fast as its range grows. Each round of changes is then shorter than the previous one by
+/// this factor.
 const LEAD: u64 = 5;
 
-/// Steps in a second with which a fixed rate is kept, because each waits for the disk. At a very low rate there are four: a whole
-/// chunk would be the work of seconds, in which nothing else is sent.
+/// The steps per second of a fixed rate, each of which waits for the disk. At a very low rate there are four, because a
+/// whole chunk would take seconds, in which nothing else is sent.
 const FIXED_STEPS_PER_S: u64 = 20;
 const FIXED_STEPS_PER_S_MIN: u64 = 4;
 
@@ -30,10 +31,10 @@ const CONSIDERATE_STEPS_PER_S: u64 = 32;
 /// How fast a range may be copied.
 #[derive(Debug, Clone, Copy)]
 pub enum MoveRate {
-    /// 10 MB/s, and down to 2 while the target takes long to answer: then people wait for the same disk and cores. Faster than
-    /// either if the range grows so fast that the copy would not catch up.
+    /// 10 MB/s, and down to 2 MB/s while the target responds slowly, because users then wait for the same disk and
+    /// cores. It exceeds both if the range grows so fast that the copy would not catch up.
     Considerate,
-    /// So many bytes per second, whatever others feel of it.
+    /// This many bytes per second, regardless of the effect on users.
     Fixed(u64),
 }
 
@@ -45,7 +46,8 @@ impl MoveRate {
         }
     }
 
-    /// From a message to the next, if the target took so long for it and the range grows by so many bytes per second.
+    /// The interval from one message to the next. The target `took` this long for the message, and the range grows by
+    /// `growth` bytes per second.
     pub(super) fn interval(self, bytes: usize, took: Duration, growth: u64) -> Duration {
         let at = |rate: u64| Duration::from_secs_f64(bytes as f64 / rate as f64);
         match self {
@@ -54,8 +56,8 @@ impl MoveRate {
         }
     }
 
-    /// Bytes of the next step if the last one took so long; it `is_felt` if people chat in either cell. Only for the rate's sake are
-    /// they more than one chunk.
+    /// The size of the next step if the last one `took` this long. It `affects_users` if either cell has traffic. A
+    /// step exceeds one chunk only if the rate requires it.
     pub(super) fn step_bytes(self, took: Duration, growth: u64, is_felt: bool) -> u64 {
         let (usual, needed) = match self {
             Self::Considerate => {
@@ -67,8 +69,8 @@ impl MoveRate {
         usual.min(CHUNK_BYTES as u64).max(needed)
     }
 
-    /// Bytes that a step has to make up for if the last one took so long: steps of one size fall below the least rate where the
-    /// log is slow. A fixed rate has no least one.
+    /// The bytes that a step needs to keep the minimum rate if the last one `took` this long. With a slow log, steps of
+    /// a constant size would fall below that rate. A fixed rate has no minimum.
     pub(super) fn arrears(self, took: Duration, growth: u64) -> u64 {
         match self {
             Self::Considerate => (least(growth) as f64 * took.as_secs_f64()) as u64,
@@ -77,7 +79,7 @@ impl MoveRate {
     }
 }
 
-/// Bytes per second.
+/// The minimum rate, in bytes per second.
 fn least(growth: u64) -> u64 {
     CONSIDERATE_MIN.max(growth.saturating_mul(LEAD))
 }
@@ -86,7 +88,7 @@ fn least(growth: u64) -> u64 {
 mod tests {
     use super::*;
 
-    /// With a quick, a busy and a stuck target.
+    /// The intervals with a fast, a busy and a stuck target.
     fn intervals(rate: MoveRate, growth: u64) -> [u128; 3] {
         [1, 10, 60_000].map(|ms| rate.interval(200_000, Duration::from_millis(ms), growth).as_millis())
     }

@@ -1,7 +1,8 @@
-//! Reading the rows of a range that went shortly before they are removed, on every replica and off its reactor.
+//! Reads the rows of a moved range shortly before they are removed, on every replica and off its reactor.
 //!
-//! `apply` reads each row that it removes, and its process serves nobody meanwhile. A follower has never read the range's history, so
-//! each row would keep its clients waiting for the disk. The leader also learns here how large the rows are.
+//! `apply` reads each row that it removes, and its process serves no client meanwhile. A follower has never read the
+//! range's history, so each row would keep its clients waiting for the disk. The leader also learns here how large the
+//! rows are.
 
 use std::collections::VecDeque;
 
@@ -9,7 +10,7 @@ use cell_core::transfer::{Leftover, RangeReader};
 use cell_raft::runtime::run_blocking;
 use cell_types::{Epoch, KeyRange};
 
-/// Of one read.
+/// The size of one read.
 const STEP_BYTES: usize = 64 << 10;
 
 /// The read-ahead window, 2 MiB: what four entries remove, or one in a saturated cell, and far less than redb's cache
@@ -17,13 +18,15 @@ const STEP_BYTES: usize = 64 << 10;
 /// ms even when removal was paced by size.
 const STEPS_AHEAD: usize = 32;
 
-/// How far one leftover was read. Rows are removed in about the order of their keys, so counting them tells how far ahead that is.
+/// How far one leftover has been read. Rows are removed roughly in key order, so counting them shows how far ahead the
+/// reads are.
 pub(super) struct ReadAhead {
     of: (KeyRange, Epoch),
     /// The last key that was read.
     after: Vec<u8>,
     is_at_end: bool,
-    /// [`cell_core::State::rows_forgotten`] at the last look, and when each step that was read will have been removed.
+    /// [`cell_core::State::rows_forgotten`] at the last check, and its value once each step that was read has been
+    /// removed.
     forgotten: u64,
     step_ends: VecDeque<u64>,
 }
@@ -39,7 +42,7 @@ impl ReadAhead {
         }
     }
 
-    /// Whether it can go on with this. The count begins anew when a snapshot is installed.
+    /// Whether this state still applies to the leftover. The count restarts when a snapshot is installed.
     pub(super) fn is_for(&self, left: &Leftover, forgotten: u64) -> bool {
         self.of == (left.range, left.epoch) && self.forgotten <= forgotten
     }
@@ -61,7 +64,8 @@ impl ReadAhead {
         run_blocking(move || self.read_on(step)).await
     }
 
-    /// How many rows are next within about so many bytes, at least one. `None`: all that is left is less, or in memory only.
+    /// The number of next rows that fit into about `bytes`, at least one. `None` if the remaining rows are fewer, or
+    /// only in memory.
     pub(super) fn rows(&self, bytes: usize) -> Option<u64> {
         self.step_ends.get(bytes.div_ceil(STEP_BYTES).clamp(1, STEPS_AHEAD) - 1).map(|end| end - self.forgotten)
     }
@@ -79,7 +83,7 @@ impl ReadAhead {
         }
     }
 
-    /// `step` is as [`RangeReader::pass`].
+    /// `step` behaves like [`RangeReader::pass`].
     fn read_on(mut self, step: impl Fn(&[u8]) -> Option<(u64, Vec<u8>)>) -> Self {
         while self.wants_more() {
             let Some((rows, last)) = step(&self.after) else { return Self { is_at_end: true, ..self } };
@@ -98,7 +102,7 @@ mod tests {
         Leftover { range: KeyRange::ALL, epoch: Epoch::new(1), after: Vec::new() }
     }
 
-    /// In a range of a hundred steps of ten rows, whose last keys are their numbers.
+    /// Advances in a range of a hundred steps of ten rows, whose last keys are their numbers.
     fn go_on(mut ahead: ReadAhead, after: u8, forgotten: u64) -> ReadAhead {
         ahead.note_removed(vec![after], forgotten);
         ahead.read_on(|after| (after[0] < 100).then(|| (10, vec![after[0] + 1])))

@@ -1,4 +1,4 @@
-//! What every part of a move needs of this process.
+//! The dependencies that every step of a move shares.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,24 +29,24 @@ pub(super) struct Tools {
 }
 
 impl Tools {
-    /// This task has waited so long for its turn.
+    /// Reports how long this task waited to be scheduled.
     pub(super) fn note_turn(&self, waited: Duration) {
         if waited > SATURATED {
             self.caller.replica.make_way();
         }
     }
 
-    /// The Raft term in which this replica leads now. A halted process moves nothing.
+    /// The Raft term in which this replica currently leads. A halted process moves nothing.
     pub(super) fn term(&self) -> Option<u64> {
         self.caller.replica.status().borrow().term_led().filter(|_| !self.caller.is_halted())
     }
 
-    /// The move as the replicated state has it; `None` once it has ended, or is not the mover's to end.
+    /// The move in the replicated state. `None` once it has ended, or if the mover may not end it.
     pub(super) fn outgoing(&self, attempt: Attempt) -> Option<Outgoing> {
         self.all_outgoing().into_iter().find(|outgoing| outgoing.attempt == attempt)
     }
 
-    /// Without those to a cell that is being restored: the restore decides who owns their ranges.
+    /// Excludes moves to a cell that is being restored, because the restore decides who owns their ranges.
     pub(super) fn all_outgoing(&self) -> Vec<Outgoing> {
         let read = |state: &State| {
             let fenced = open_restore(state).map(|restore| restore.cells).unwrap_or_default();
@@ -55,7 +55,8 @@ impl Tools {
         self.caller.replica.read(read).unwrap_or_default()
     }
 
-    /// The range stays; if it is frozen, only if it `is_refused` by its target. Whoever leads next sees it if this comes to nothing.
+    /// Aborts the move. A frozen range is only kept if it `is_refused` by its target. If the proposal fails, the next
+    /// leader handles the move.
     pub(super) async fn take_back(&self, attempt: Attempt, is_refused: bool) {
         self.home.expect_thaw();
         if let Err(error) = self.caller.replica.propose(Command::TakeBack(TakeBack { attempt, is_refused })).await {

@@ -1,4 +1,5 @@
-//! `POST /drain/RATE`, by which a pod's `preStop` hook has its replica prepare for the end. Answered when that is done.
+//! `POST /drain/RATE`, by which a pod's `preStop` hook drains its replica before shutdown. It responds when the drain
+//! is complete.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -25,7 +26,8 @@ pub(crate) struct Drainable {
     pub(crate) replica: Option<Replica>,
 }
 
-/// Only for callers that show the cluster's token. This port has no TLS, so while TLS is required they must also be in the pod.
+/// Only for callers that present the cluster's token. This port has no TLS, so while TLS is required they must also be
+/// in the pod.
 pub(crate) fn route(process: Drainable, security: PeerSecurity) -> Router {
     let drain = move |Path(rate): Path<NonZeroU32>,
                       Extension(seat): Extension<Seat>,

@@ -22,20 +22,21 @@ use tokio::task::{JoinHandle, yield_now};
 use super::scrape::Scrape;
 use crate::health::Health;
 
-/// Anybody may reach this port: a request's head has so many bytes and so much time at most.
+/// Any peer may reach this port, so a request's head is limited in size and time.
 const HEAD_LEN_MAX: usize = 8 << 10;
 const HEAD_WITHIN: Duration = Duration::from_secs(5);
 
-/// Their descriptors are among the few that the store and peers need. The oldest gives way, or whoever holds them all would have the
-/// probes fail.
+/// These connections use file descriptors that the store and peers need. The oldest is evicted, because a client that
+/// held them all would otherwise make the probes fail.
 const CONNECTIONS_MAX: usize = 64;
 
-/// Comes with each request, of its connection.
+/// Protects a connection from eviction. Each of its requests carries it.
 #[derive(Clone, Default)]
 pub(super) struct Seat(Arc<AtomicBool>);
 
 impl Seat {
-    /// This connection gives way to no other: it has shown the cluster's token, and its request ends with it.
+    /// Exempts this connection from eviction: it has presented the cluster's token, and closing it would cancel its
+    /// request.
     pub(super) fn keep(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -50,7 +51,7 @@ struct Ops {
     scrape: Scrape,
 }
 
-/// Serves the operators' port until the process ends.
+/// Serves the metrics port until the process exits.
 pub async fn serve(listener: TcpListener, health: Arc<dyn Health>, scrape: Scrape, drain: Router) {
     let ops = Arc::new(Ops { health, scrape });
     let router = Router::new()
@@ -82,7 +83,7 @@ async fn accept(mut listener: impl Listener<Addr = SocketAddr>, router: Router) 
             }
         });
         open.push_back((seat, task));
-        // It has its turn before a crowd behind it takes its place.
+        // Lets the new connection run before a burst of later ones evicts it.
         yield_now().await;
     }
 }

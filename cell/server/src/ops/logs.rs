@@ -7,29 +7,30 @@ use tracing_subscriber::EnvFilter;
 
 use crate::options::LogFormat;
 
-/// Lines that wait to be written, some megabytes. More are dropped: a replica must not wait for whoever reads its log.
+/// The most lines that wait to be written: some megabytes. More are dropped, because a replica must not wait for the
+/// reader of its log.
 const WAITING_LINES_MAX: usize = 8_192;
 
-/// The thread that writes the log. When this is dropped, what waits has about a second to be written.
+/// The thread that writes the log. When this is dropped, the queued lines have about a second to be written.
 pub struct Logs {
     dropped: ErrorCounter,
     _writer: WorkerGuard,
 }
 
 impl Logs {
-    /// Counts the lines for which there was no room.
+    /// Counts the lines that were dropped because the queue was full.
     pub fn dropped(&self) -> ErrorCounter {
         self.dropped.clone()
     }
 }
 
-/// Starts logging for the process. Errors on a filter that cannot be read.
+/// Starts logging for the process. Fails if the filter is invalid.
 pub fn start(filter: &str, format: LogFormat) -> io::Result<Logs> {
     let filter = parse(filter)?;
     let queue = NonBlockingBuilder::default().buffered_lines_limit(WAITING_LINES_MAX).thread_name("log");
     let (queue, writer) = queue.finish(io::stderr());
     let dropped = queue.error_counter();
-    // A complaint about a line would go straight to standard error.
+    // An internal error about a line would be written directly to standard error.
     let logs = tracing_subscriber::fmt().with_env_filter(filter).with_writer(queue).log_internal_errors(false);
     let started = match format {
         LogFormat::Text => logs.with_ansi(false).try_init(),
@@ -39,7 +40,7 @@ pub fn start(filter: &str, format: LogFormat) -> io::Result<Logs> {
     Ok(Logs { dropped, _writer: writer })
 }
 
-/// Errors as [`start`] would.
+/// Parses a filter, with the same errors as [`start`].
 pub fn parse(filter: &str) -> io::Result<EnvFilter> {
     EnvFilter::try_new(filter)
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, format!("invalid log filter `{filter}`: {error}")))

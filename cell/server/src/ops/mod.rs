@@ -1,4 +1,4 @@
-//! What people on call see: health, metrics, logs. Another listener, never the clients'.
+//! Observability: health, metrics and logs. They use a separate port from clients.
 
 pub(crate) mod drain;
 mod http;

@@ -1,4 +1,4 @@
-//! Everything that `/metrics` shows: what was counted, and what is read when somebody asks.
+//! The contents of `/metrics`: counters, and values that are read at each scrape.
 
 use std::fmt;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub struct Scrape {
 }
 
 impl Scrape {
-    /// `certificate`: of the clients' port, if that has one.
+    /// `certificate` is that of the client port, if it has one.
     pub fn new(
         assembly: &Assembly,
         lines_dropped: ErrorCounter,
@@ -46,7 +46,7 @@ impl Scrape {
         Self { registry }.with(clients).with(Live { home, replica, dispatcher, volume, backups })
     }
 
-    /// As [`Self::new`], without the metrics of a replica.
+    /// Like [`Self::new`], without the metrics of a replica.
     pub fn of_gateway(
         assembly: &GatewayAssembly,
         lines_dropped: ErrorCounter,
@@ -58,7 +58,7 @@ impl Scrape {
         Self { registry }.with(Clients { gateway, token_keys, lines_dropped, certificate })
     }
 
-    /// Adds the metrics of another part.
+    /// Adds the metrics of another component.
     #[must_use]
     pub fn with(mut self, collector: impl Collector) -> Self {
         self.registry.register_collector(Box::new(collector));
@@ -73,7 +73,7 @@ impl Scrape {
     }
 }
 
-/// What is read at each scrape from every process that serves clients.
+/// The values that each scrape reads from every process that serves clients.
 struct Clients {
     gateway: Arc<Gateway>,
     token_keys: JwtKeys,
@@ -120,7 +120,7 @@ impl Collector for Clients {
     }
 }
 
-/// What is read at each scrape from a replica.
+/// The values that each scrape reads from a replica.
 struct Live {
     home: Arc<Home>,
     replica: Replica,
@@ -209,7 +209,7 @@ impl Collector for Live {
              known.",
             stalled,
         )?;
-        // Also of a replica that waits for a majority.
+        // This also works on a replica that is waiting for a quorum.
         if let Some(holdings) = self.replica.holdings() {
             write.gauge("ranges", "Number of ranges that this replica's cell owns.", holdings.ranges.len() as u64)?;
             let frozen = holdings.transfers.outgoing.iter().filter(|outgoing| outgoing.is_frozen).count();
@@ -255,7 +255,7 @@ impl Collector for Live {
     }
 }
 
-/// Shapes of metrics, so that the lists below are only names and numbers.
+/// Helpers for each metric type, so that the lists of metrics contain only names and values.
 struct Write<'a> {
     encoder: DescriptorEncoder<'a>,
 }

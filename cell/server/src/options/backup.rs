@@ -66,7 +66,7 @@ pub struct BackupOptions {
 }
 
 impl BackupOptions {
-    /// For how long a backup outside the cluster can bring an attachment back. `None` without one.
+    /// How long an external backup can restore an attachment. `None` without such a backup.
     pub(crate) fn reach(&self) -> Option<Duration> {
         let is_external = matches!(self.backup_store, Some(Location::Folder(_) | Location::S3(_)));
         is_external.then(|| Duration::from_hours(24) * self.backup_keep_days)

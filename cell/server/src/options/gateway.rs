@@ -5,7 +5,7 @@ use clap::Args;
 use super::CommonOptions;
 use crate::os::peer_address::PeerAddress;
 
-/// That of a pod's name.
+/// The maximum length of a pod's name.
 const NAME_LEN_MAX: usize = 253;
 
 /// Flags of one gateway.

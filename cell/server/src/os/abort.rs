@@ -1,23 +1,23 @@
-//! What a process leaves behind when it panics in a way that nobody can catch.
+//! Marks the volume for verification when a panic aborts the process.
 
 use std::panic::{set_hook, take_hook};
 use std::sync::Arc;
 
 use super::volume::FolderVolume;
 
-/// What the standard library says before it aborts. Its `can_unwind` would tell too, and is not stable.
+/// The standard library's message before it aborts. `can_unwind` would show the same, but is not stable.
 const PANIC_IN_A_PANIC: &str = "panic in a destructor during cleanup";
 
-/// From now on an abort has the next process verify this volume.
+/// Installs a panic hook, so that an abort makes the next process verify this volume.
 pub fn note_on(volume: &Arc<FolderVolume>) {
     let (volume, usual) = (Arc::downgrade(volume), take_hook());
     set_hook(Box::new(move |panic| {
-        // First: the process is ended if it cannot tell of the panic.
+        // This comes first, because the process is terminated if it cannot report the panic.
         let volume = volume.upgrade().filter(|_| panic.payload_as_str() == Some(PANIC_IN_A_PANIC));
         let noted = volume.map(|volume| cell_raft::check_at_next_start(&*volume));
         usual(panic);
         if let Some(Err(error)) = noted {
-            // What is logged would still wait to be written when the process ends.
+            // A log line would still be queued when the process exits.
             eprintln!("failed to mark the volume for verification after an abort: {error}");
         }
     }));
@@ -29,7 +29,7 @@ mod tests {
 
     use super::*;
 
-    /// Set in the process that aborts, which is this test once more.
+    /// Set in the child process that aborts, which runs this test again.
     const FOLDER: &str = "FOLDER_OF_AN_ABORT";
 
     struct Panics;

@@ -16,13 +16,14 @@ use tonic::transport::Server;
 use super::clients::ACCEPT_PAUSE;
 use super::peer_security::PeerSecurity;
 
-/// A caller whose machine is gone closes nothing. After this much silence, the kernel begins to probe it.
+/// A caller whose machine has failed does not close its connection. After this much silence, the kernel begins to probe
+/// it.
 const PROBE_AFTER: Duration = Duration::from_secs(60);
 
 /// How long calls may continue on a connection that must close: the time limit of a change.
 const CLOSE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Of the pipe between a socket and its gRPC server: HTTP/2's default flow-control window.
+/// The size of the pipe between a socket and its gRPC server: HTTP/2's default flow-control window.
 const PIPE_LEN: usize = 64 << 10;
 
 /// Runs until the process exits.

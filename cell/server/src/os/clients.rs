@@ -1,4 +1,4 @@
-//! The clients' port.
+//! The client port.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +12,19 @@ use tokio::time::sleep;
 
 use super::tls::Acceptor;
 
-/// Pause after a failed `accept`, which fails at once while descriptors are short.
+/// The pause after a failed `accept`, which fails at once while file descriptors are exhausted.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Connections taken in a row. When all clients of another replica come at once, what is done for these must not keep this replica
-/// from telling the others that it leads: they would elect another leader, and everybody would begin anew.
+/// The most connections that are accepted without yielding. When all clients of another replica arrive at once, they
+/// must not delay this replica's Raft heartbeats. Otherwise the cell would elect another leader, and all sessions would
+/// start over.
 const IN_A_ROW_MAX: u32 = 16;
 
-/// A client whose machine confirms nothing for so long is gone: one that only reads shows it by nothing else. As long as another
-/// one's silence is borne.
+/// A client whose machine acknowledges no data for this long is presumed dead. For a client that only reads, there is
+/// no other sign. It equals the idle timeout of other clients.
 const GONE_AFTER_MS: u32 = IDLE_MS as u32;
 
-/// Hands every connection to the gateway, until the task is ended; through TLS if there is an acceptor.
+/// Passes every connection to the gateway until the task is cancelled, through TLS if there is an acceptor.
 pub async fn accept(listener: TcpListener, tls: Option<Acceptor>, gateway: Arc<Gateway>) {
     let tls = tls.map(Arc::new);
     let mut in_a_row = 0;
@@ -35,7 +36,7 @@ pub async fn accept(listener: TcpListener, tls: Option<Acceptor>, gateway: Arc<G
         }
         match listener.accept().await {
             Ok((stream, peer)) => {
-                // Frames are coalesced already; waiting for more would only add delay.
+                // Frames are coalesced already, so waiting for more would only add delay.
                 let ready = stream.set_nodelay(true).and_then(|()| Ok(set_tcp_user_timeout(&stream, GONE_AFTER_MS)?));
                 if let Err(error) = ready {
                     tracing::debug!(%error, "client disconnected before it was served");

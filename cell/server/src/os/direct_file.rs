@@ -27,7 +27,7 @@ pub(super) struct DirectFile {
 
 #[derive(Debug)]
 struct Buffers {
-    /// Has room for an aligned window.
+    /// Large enough for an aligned window.
     bytes: Vec<u8>,
     /// The offset and the contents of the block that was written last. An append usually begins in it.
     last_block: Option<(u64, [u8; BLOCK_LEN])>,
@@ -123,9 +123,9 @@ impl StorageBackend for DirectFile {
 struct Window {
     /// The offset of its first block in the file.
     start: u64,
-    /// Where the caller's bytes are, counted from there.
+    /// The position of the caller's bytes, relative to `start`.
     within: Range<usize>,
-    /// Which of the caller's bytes they are.
+    /// The position of those bytes in the caller's buffer.
     of_data: Range<usize>,
 }
 

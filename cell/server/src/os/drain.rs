@@ -1,4 +1,5 @@
-//! `cell drain`: asks a running replica to prepare for its end, and waits. An image holds no other program that could.
+//! `cell drain`: asks a running replica to prepare for shutdown, and waits. The image contains no other program that
+//! could do that.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -28,10 +29,10 @@ pub struct Drain {
 }
 
 impl Drain {
-    /// Returns when the clients are gone; how long that may take is for the caller to say, as a pod's grace period does.
+    /// Returns when all clients have disconnected. The caller limits the wait, as a pod's grace period does.
     ///
     /// # Errors
-    /// If the replica is not reached, or refuses.
+    /// If the replica is unreachable, or refuses.
     pub fn run(self) -> anyhow::Result<()> {
         let Self { metrics, peer_token, rate } = self;
         let runtime = tokio::runtime::Builder::new_current_thread()

@@ -20,21 +20,22 @@ use rustix::io::{pwritev, retry_on_intr};
 
 use super::gathered::{Gathered, span};
 
-/// A checkpoint writes tens of megabytes. Left to its end, their sync would hold up the log's, which people wait for, on the
-/// same disk for as long as it takes.
+/// A checkpoint writes tens of megabytes. A single sync at its end would delay the log's syncs on the same disk, which
+/// users wait for, for its whole duration.
 const UNSYNCED_BYTES_MAX: usize = 256 << 10;
 
-/// More is written without waiting for a sync. Half as much again as redb holds back of the state file, and scatters at its end.
+/// Beyond this, buffered data is written without waiting for a sync. It is 1.5 times what redb holds back of the state
+/// file and scatters at the end of a commit.
 const GATHERED_BYTES_MAX: usize = 48 << 20;
 
-/// Written in place. The volume's lock keeps other processes away, so the file itself takes no locks.
+/// The file is written in place. The volume's lock excludes other processes, so the file itself takes no locks.
 #[derive(Debug)]
 pub(super) struct VolumeFile {
     file: File,
-    /// Never held while the disk is waited for: readers need it.
+    /// Never held while waiting for the disk, because readers need it.
     gathered: Mutex<Gathered>,
-    /// Held by whoever changes something. Has the first failure: redb's readers write too, to make room in its cache, and ignore
-    /// errors. The next commit would count as durable without the pages that a failed sync has lost.
+    /// Held during every change, and holds the first failure. redb's readers write too, to free space in its cache, and
+    /// ignore errors. The next commit would then count as durable without the pages that a failed sync has lost.
     writing: Mutex<Option<io::Error>>,
 }
 
@@ -47,7 +48,7 @@ impl VolumeFile {
         self.gathered.lock().expect("no panic happens under this lock")
     }
 
-    /// One at a time, and none after one that failed.
+    /// Runs one change at a time, and none after one has failed.
     fn change(&self, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let mut failed = self.writing.lock().expect("no panic happens under this lock");
         if failed.is_none() {
@@ -56,7 +57,8 @@ impl VolumeFile {
         failed.as_ref().map_or(Ok(()), |error| Err(io::Error::new(error.kind(), error.to_string())))
     }
 
-    /// Makes all that is gathered durable. What it syncs too early does no harm: redb relies on the order of its own syncs only.
+    /// Makes all buffered data durable. Syncing some of it early is harmless, because redb relies only on the order of
+    /// its own syncs.
     fn write_out(&self) -> io::Result<()> {
         let mut unsynced = 0;
         loop {
@@ -71,7 +73,7 @@ impl VolumeFile {
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
-            // Only now: readers find it in one place or the other.
+            // Removed only after the write, so that readers find the data in the buffer or in the file.
             self.gathered().forget(offset..offset + written as u64);
             unsynced += written;
         }
@@ -79,8 +81,9 @@ impl VolumeFile {
     }
 }
 
-/// Linux keeps pages that it failed to write, and takes them for clean (Rebello et al., "Can Applications Recover from fsync
-/// Failures?", USENIX ATC 2020). The next process would read them, sync without an error, and build on what no disk has.
+/// Linux keeps pages that it failed to write, and marks them clean (Rebello et al., "Can Applications Recover from
+/// fsync Failures?", USENIX ATC 2020). The next process would read them, sync without an error, and build on data that
+/// is not on disk.
 pub(super) fn sync(file: &File) -> io::Result<()> {
     file.sync_data().inspect_err(|_| {
         #[cfg(target_os = "linux")]
@@ -96,7 +99,8 @@ impl StorageBackend for VolumeFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        // Before the file is read: afterwards they may be gone from here, and have come too late there.
+        // The buffer is read before the file. In the other order, data could leave the buffer after the file was read
+        // without it.
         let newer = self.gathered().within(span(offset, out));
         if newer.iter().map(|(_, part)| part.len()).sum::<usize>() < out.len() {
             self.file.read_exact_at(out, offset)?;
@@ -157,7 +161,7 @@ mod tests {
 
     #[test]
     fn no_sync_succeeds_after_one_that_failed_in_a_write() {
-        // It takes all writes and refuses to sync.
+        // This file accepts all writes and refuses to sync.
         let mut file = VolumeFile::new(File::options().write(true).open("/dev/null").unwrap());
         let failed = file.write(0, &vec![7; GATHERED_BYTES_MAX]).unwrap_err();
         file.file = tempfile::tempfile().unwrap();

@@ -1,11 +1,12 @@
-//! What was written to a file and is still in memory, by offset: so that neighbours go to the disk together. Pure.
+//! Buffers a file's writes in memory, ordered by offset, so that adjacent writes reach the disk together. It performs
+//! no I/O.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
 
-/// Pieces that do not overlap; the later write counts.
+/// Non-overlapping pieces. The later write wins.
 #[derive(Debug, Default)]
 pub(super) struct Gathered {
     pieces: BTreeMap<u64, Bytes>,
@@ -39,7 +40,7 @@ impl Gathered {
         }
     }
 
-    /// The first piece with those that follow without a gap, until they have so many bytes.
+    /// The first piece and those that follow it without a gap, until they total `bytes`.
     pub(super) fn first_run(&self, bytes: usize) -> Option<(u64, Vec<Bytes>)> {
         let (&start, _) = self.pieces.first_key_value()?;
         let (mut run, mut len) = (Vec::new(), 0);
@@ -65,7 +66,7 @@ impl Gathered {
     }
 }
 
-/// Where bytes lie that begin at an offset.
+/// The byte range of `data` at `offset`.
 pub(super) fn span(offset: u64, data: &[u8]) -> Range<u64> {
     offset..offset + data.len() as u64
 }

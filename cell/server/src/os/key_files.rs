@@ -23,7 +23,8 @@ use super::clock::SystemClock;
 /// Every step of a rotation waits for this. A Secret volume is in memory, so reading it costs microseconds.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// In a Secret volume, the link to the folder with the present version of all files. The kubelet replaces it atomically.
+/// In a Secret volume, the link to the folder with the current version of all files. The kubelet replaces it
+/// atomically.
 const DATA_LINK: &str = "..data";
 
 /// The kubelet replaces the link once per change of the Secret, so the second attempt nearly always succeeds.
@@ -51,7 +52,7 @@ pub(super) type Files = BTreeMap<String, Vec<u8>>;
 type Load = Box<dyn FnMut(&Files, Timestamp, &mut LoadedKeys) -> anyhow::Result<()> + Send>;
 
 struct Group {
-    /// For messages.
+    /// Describes the group in messages.
     what: String,
     folder: PathBuf,
     names: Vec<String>,

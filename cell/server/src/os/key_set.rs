@@ -15,11 +15,11 @@ use cell_types::Timestamp;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long a withdrawn key is still good here.
+/// How long a withdrawn key stays valid here.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
 const URL_INTERVAL: Duration = Duration::from_secs(300);
 
-/// After a look that failed, and at least between looks that tokens with unknown keys cause.
+/// The pause after a failed refresh, and the minimum between refreshes that tokens with unknown keys cause.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// A provider rarely moves its keys, and a failed fetch repeats the discovery sooner.
@@ -29,7 +29,7 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(3600);
 const DOCUMENT_LEN_MAX: usize = 256 << 10;
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(10), response_len_max: DOCUMENT_LEN_MAX };
 
-/// Where a JSON Web Key Set is.
+/// The location of a JSON Web Key Set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeySet {
     File(PathBuf),
@@ -85,7 +85,8 @@ impl Display for KeySet {
     }
 }
 
-/// Keeps the keys as they are published, for ever. While there is no answer, or one that is no key set, those that were known stay good.
+/// Keeps the keys up to date indefinitely. While there is no response, or one that is not a key set, the known keys
+/// stay valid.
 pub async fn follow(set: KeySet, keys: JwtKeys, now: impl Fn() -> Timestamp) {
     let mut reader = Reader { set, client: Client::new("the identity provider"), discovery: None };
     let mut before = Bytes::new();
@@ -110,7 +111,7 @@ pub async fn follow(set: KeySet, keys: JwtKeys, now: impl Fn() -> Timestamp) {
             }
         };
         sleep(PAUSE).await;
-        // Either it is time again, or a token names a key that may be new.
+        // Waits until the next refresh is due, or a token names a key that may be new.
         drop(timeout(next - PAUSE, keys.missed()).await);
     }
 }

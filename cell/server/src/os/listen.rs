@@ -6,14 +6,14 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use rustix::net::sockopt;
 use tokio::net::{TcpListener, TcpSocket};
 
-/// Connections that wait to be taken: all clients of another replica may come at once. Whoever finds no room tries again after
-/// seconds. The machine has the last word (`net.core.somaxconn`, mostly 4,096).
+/// The listen backlog. All clients of another replica may arrive at once, and a client that does not fit retries only
+/// after seconds. The kernel caps it (`net.core.somaxconn`, usually 4,096).
 const WAITING_MAX: u32 = 65_535;
 
 /// The kubelet sets this variable in every container.
 const IN_A_POD: &str = "KUBERNETES_SERVICE_HOST";
 
-/// Binds a port; an error names it and what it is for.
+/// Binds a port. An error names the port and its purpose.
 ///
 /// In a pod, `0.0.0.0` includes IPv6, so the same flags serve IPv4, IPv6 and dual-stack networks. Elsewhere it does
 /// not, because the host's firewall may cover only IPv4.
@@ -37,7 +37,7 @@ fn open_dual_stack(ipv4: SocketAddr) -> io::Result<TcpListener> {
 }
 
 fn bind(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
-    // What is left of connections of a former process must not be in the way.
+    // Lingering connections of a former process must not block the port.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(WAITING_MAX)

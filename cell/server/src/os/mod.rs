@@ -1,4 +1,5 @@
-//! The machine behind the seams: the only place in a cell's process that touches sockets, files, clocks, randomness.
+//! The production implementations of the seams: the only part of a cell's process that touches sockets, files, clocks
+//! and randomness.
 
 pub mod abort;
 pub(crate) mod admin_port;

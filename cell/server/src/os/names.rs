@@ -1,6 +1,8 @@
-//! Where peers' names point. Looked up at each dial, because a restarted pod has another address; but a slow name server stops nothing.
+//! Resolves the host names of peers. A name is resolved at each dial, because a restarted pod has a different address,
+//! but a slow DNS server blocks nothing.
 //!
-//! A look-up cannot be called off, and keeps one of the threads that also write the log for up to half a minute: so each name has two at most.
+//! A lookup cannot be cancelled, and occupies one of the threads that also write the log for up to half a minute. So
+//! each name has at most two lookups in flight.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,27 +15,27 @@ use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-/// A dial waits until a look-up is so old, and then goes by the answer before.
+/// A dial waits until a lookup is this old, and then uses the previous result.
 const ANSWER_MAX: Duration = Duration::from_millis(300);
 
-/// A second look-up begins when the first is so old: its packet may be lost.
+/// A second lookup starts when the first is this old, because its packet may be lost.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// By `HOST:PORT`.
+/// The entries by `HOST:PORT`.
 #[derive(Debug, Default)]
 pub(super) struct Names(Mutex<BTreeMap<String, watch::Sender<Name>>>);
 
 #[derive(Debug)]
 struct Name {
-    /// Under way, and when the last one began.
+    /// The number of lookups in flight, and when the last one began.
     look_ups: u8,
     asked_at: Instant,
-    /// The last answer; an error in words.
+    /// The last result, with any error as text.
     found: Result<Vec<SocketAddr>, String>,
 }
 
 impl Name {
-    /// Whether a look-up is to begin.
+    /// Whether to start a lookup.
     fn ask(&mut self, now: Instant) -> bool {
         let begins = self.look_ups == 0 || (self.look_ups == 1 && now >= self.asked_at + AGAIN_AFTER);
         if begins {
@@ -44,7 +46,8 @@ impl Name {
 
     fn answer(&mut self, found: Result<Vec<SocketAddr>, String>) {
         self.look_ups -= 1;
-        // `EAI_AGAIN` of glibc and of musl, of which only the words come here: the name server has failed, not the name.
+        // `EAI_AGAIN` of glibc and of musl, of which only the message is available here. The DNS server has failed, not
+        // the name.
         let is_temporary = |why: &String| why.contains("Temporary failure") || why.contains("Try again");
         if !found.as_ref().is_err_and(is_temporary) {
             self.found = found;
@@ -81,7 +84,7 @@ impl Names {
             let name = answers.borrow();
             (name.asked_at, name.look_ups)
         };
-        // In time or not, the last answer counts.
+        // The last result is used, whether or not the lookup finished in time.
         drop(timeout_at(asked_at + ANSWER_MAX, answers.wait_for(|name| name.look_ups < look_ups.max(1))).await);
         answers.borrow().found.clone().map_err(io::Error::other)
     }
@@ -96,7 +99,8 @@ mod tests {
     const UNKNOWN: Result<u16, &str> = Err("Name or service not known");
     const DOWN: Result<u16, &str> = Err("Temporary failure in name resolution");
 
-    /// The port that a dial goes to and the milliseconds that it waits, if a name server asked now would answer so after so long.
+    /// The port that a dial uses and the milliseconds that it waits, if the DNS server would return `answer` after
+    /// `millis`.
     async fn dialled(names: &Names, answer: Result<u16, &'static str>, millis: u64) -> (Option<u16>, u128) {
         let look_up = async move {
             sleep(Duration::from_millis(millis)).await;

@@ -25,7 +25,8 @@ use super::key_files::{Files, Key, KeyFiles};
 use crate::log_limit::Seldom;
 use crate::peers::PeerTokens;
 
-/// For a caller's first byte and its handshake, which may go through the port forwarding of a distant API server.
+/// The time limit for a caller's first byte and its handshake, which may go through the port forwarding of a distant
+/// API server.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Clones share their state.
@@ -45,7 +46,7 @@ struct Trust {
     withdrawals: u64,
 }
 
-/// The terms under which one connection was opened.
+/// The TLS settings and the trust under which one connection was opened.
 pub(super) struct Terms {
     pub(super) tls: Tls,
     withdrawals: u64,
@@ -93,14 +94,15 @@ impl PeerSecurity {
         self.trust.borrow().tls.clone()
     }
 
-    /// For a connection that opens now.
+    /// The current trust, for a connection that is opening.
     pub(super) fn terms(&self) -> Terms {
         let trust = self.trust.subscribe();
         let Trust { tls, withdrawals } = trust.borrow().clone();
         Terms { tls, withdrawals, trust }
     }
 
-    /// Completes a connection to one of the two ports. None if the caller has left or was refused, which is logged.
+    /// Completes a connection to one of the two ports. `None` if the caller has disconnected or was refused, which is
+    /// logged.
     pub(super) async fn accept(&self, port: &str, socket: TcpStream, from: SocketAddr) -> Option<(Stream, Terms)> {
         let terms = self.terms();
         let accepted = tokio::time::timeout(ACCEPT_TIMEOUT, terms.tls.accept(socket)).await;

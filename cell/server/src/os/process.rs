@@ -1,4 +1,4 @@
-//! What this process asks of the operating system about itself.
+//! Queries and sets this process's limits and attributes in the operating system.
 
 use std::io;
 use std::os::unix::process::parent_id;
@@ -12,7 +12,8 @@ use rustix::process::{
     setpriority_process, setrlimit,
 };
 
-/// A thread then gets a third of what another one gets of a busy core (`sched(7)`): three replicas count as one, and none starves.
+/// A thread then gets a third of another thread's share of a busy core (`sched(7)`). So three replicas count as one,
+/// and none starves.
 const NICER_BY: i32 = 5;
 
 /// The unit of CPU times in `/proc`. Linux fixes it at a hundredth of a second on x86-64 and AArch64.
@@ -21,13 +22,13 @@ const TICK_MS: u64 = 10;
 /// Where a container finds its own control group.
 pub const CGROUP: &str = "/sys/fs/cgroup";
 
-/// Control groups of version 1 say "none" by a number near 2^63.
+/// Control groups of version 1 express "no limit" as a number near 2^63.
 const MEMORY_LIMIT_MAX: u64 = 1 << 50;
 
-/// The bytes of memory that this control group may have, of version 2 or 1 (`cgroups(7)`). `None` where there is no limit.
+/// The memory limit of this control group in bytes, for version 2 or 1 (`cgroups(7)`). `None` if there is no limit.
 ///
 /// # Errors
-/// When a file that says the limit is there, and cannot be read or understood.
+/// When the file with the limit exists, but cannot be read or parsed.
 pub fn memory_limit(cgroup: &Path) -> io::Result<Option<u64>> {
     let files = ["memory.max", "memory/memory.limit_in_bytes"].map(|file| cgroup.join(file));
     let Some(file) = files.iter().find(|file| file.exists()) else { return Ok(None) };
@@ -38,7 +39,7 @@ pub fn memory_limit(cgroup: &Path) -> io::Result<Option<u64>> {
     read().map_err(|error: io::Error| io::Error::other(format!("failed to read {}: {error}", file.display())))
 }
 
-/// The cores that this control group may use, of version 2 or 1. `None` where there is no limit.
+/// The CPU limit of this control group in cores, for version 2 or 1. `None` if there is no limit.
 pub fn cpu_limit(cgroup: &Path) -> io::Result<Option<f64>> {
     let files = ["cpu.max", "cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us"].map(|file| cgroup.join(file));
     let texts = files.iter().filter(|file| file.exists()).map(std::fs::read_to_string);
@@ -68,31 +69,32 @@ pub fn machine_memory() -> io::Result<u64> {
     total.map(|kib: u64| kib << 10).ok_or_else(|| io::Error::other("/proc/meminfo has no MemTotal"))
 }
 
-/// Asks for SIGKILL when the parent ends. Call from the main thread, before others start: the kernel ties the request
-/// to the thread that makes it. Errors if the parent is gone already.
+/// Requests SIGKILL when the parent exits. Call it from the main thread before others start, because the kernel ties
+/// the request to the calling thread. Fails if the parent has already exited.
 pub fn die_with_parent(parent: u32) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    // The parent may have ended before the request; then this process has another parent by now.
+    // The parent may have exited before the request, in which case this process has a different parent.
     if parent_id() != parent {
         return Err(io::Error::other("the parent process has already exited"));
     }
     Ok(())
 }
 
-/// Raises the soft limit of open files to the hard one; returns it.
+/// Raises the soft limit of open files to the hard limit, and returns it.
 pub fn raise_open_files() -> io::Result<u64> {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum })?;
     Ok(limit.maximum.unwrap_or(u64::MAX))
 }
 
-/// Lets other processes go first from now on; there is no way back. Linux keeps a priority for each thread, and new ones inherit it.
+/// Irreversibly lowers the priority of this process. Linux keeps a priority for each thread, and new threads inherit
+/// it.
 pub fn lower_priority() -> io::Result<()> {
     let nice = getpriority_process(None)? + NICER_BY;
     for thread in std::fs::read_dir("/proc/self/task")? {
         let id = thread?.file_name().to_string_lossy().parse().map_err(io::Error::other)?;
         match setpriority_process(Pid::from_raw(id), nice) {
-            // It may have ended meanwhile.
+            // The thread may have exited meanwhile.
             Ok(()) | Err(Errno::SRCH) => {}
             Err(error) => return Err(error.into()),
         }
@@ -100,7 +102,7 @@ pub fn lower_priority() -> io::Result<()> {
     Ok(())
 }
 
-/// Reads a secret that another process wrote; white space around it does not count.
+/// Reads a secret that another process wrote. Surrounding whitespace is ignored.
 pub fn read_secret(path: &Path) -> io::Result<String> {
     let text = input::read_text(path, SECRET_LEN_MAX).map_err(|error| {
         io::Error::new(error.kind(), format!("failed to read the secret {}: {error}", path.display()))

@@ -1,10 +1,10 @@
-//! Requests to end, from whoever started this process.
+//! Shutdown signals.
 
 use std::io;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Waits for SIGTERM or SIGINT and names it.
+/// Waits for SIGTERM or SIGINT, and returns its name.
 pub async fn asked_to_end() -> io::Result<&'static str> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;

@@ -22,7 +22,8 @@ pub(crate) fn read_key(file: &Path) -> anyhow::Result<Arc<Key>> {
     Ok(Arc::new(key))
 }
 
-/// Fails if the key is unusable now. Later it passes the failure on, so that no backup continues under a key that is gone.
+/// Fails if the key is unusable at the start. Later failures are passed on, so that no backup continues under a key
+/// that was removed.
 pub(crate) fn follow_key(file: &Path, key_files: &KeyFiles) -> anyhow::Result<CurrentKey> {
     let (sender, key) = watch::channel(Ok(read_key(file)?));
     // A pipe can be read only once.

@@ -1,4 +1,4 @@
-//! TLS on the clients' port, with a certificate that is replaced while the process runs.
+//! TLS on the client port, with a certificate that is reloaded while the process runs.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,26 +24,26 @@ use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 use x509_cert::der::Decode;
 
-/// Whoever renews certificates does so days before the old one ends.
+/// Certificates are renewed days before they expire.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What `ring` signs with.
+/// The key types that `ring` can sign with.
 const KEYS_TAKEN: &str = "the key must be unencrypted RSA (2,048 to 4,096 bits), ECDSA P-256 or P-384, or Ed25519";
 
-/// What TLS runs over.
+/// The transport under TLS.
 type Socket = Rewound<TcpStream>;
 
-/// The certificate of the clients' port and its key.
+/// The client port's certificate and its key.
 #[derive(Debug)]
 pub struct Certificate {
     files: CertificateFiles,
-    /// The files' contents, by which a change is seen.
+    /// The files' contents, which are compared to detect a change.
     texts: (Vec<u8>, Vec<u8>),
     current: Arc<Current>,
     validity: watch::Sender<Option<Validity>>,
 }
 
-/// From when to when a certificate is valid, in seconds since 1970 (RFC 5280, 4.1.2.5).
+/// A certificate's validity period, in seconds since 1970 (RFC 5280, 4.1.2.5).
 #[derive(Debug, Clone, Copy)]
 pub struct Validity {
     pub start: u64,
@@ -51,7 +51,8 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// Of the first certificate: clients may do without the others. One that cannot be read here may still do for them.
+    /// The validity of the first certificate, because clients may not need the others. A certificate that cannot be
+    /// parsed here may still work for clients.
     fn of(chain: &CertifiedKey) -> Option<Self> {
         let read = x509_cert::Certificate::from_der(chain.cert.first()?);
         let read = read.inspect_err(
@@ -69,7 +70,7 @@ impl Validity {
     }
 }
 
-/// Both in PEM; the certificate with its intermediate ones, as in a Kubernetes Secret of type `kubernetes.io/tls`.
+/// PEM files with the certificate chain and the key, as in a Kubernetes Secret of type `kubernetes.io/tls`.
 #[derive(Debug, Clone)]
 pub struct CertificateFiles {
     pub certificate: PathBuf,
@@ -85,7 +86,7 @@ impl ResolvesServerCert for Current {
     }
 }
 
-/// What TLS is made of, here and wherever this process is a client.
+/// The cryptography provider for TLS, both here and where this process is a client.
 #[expect(
     deprecated,
     reason = "it lacks the post-quantum algorithms; the provider that has them takes a C toolchain and minutes to build"
@@ -95,8 +96,10 @@ pub(super) fn cryptography() -> CryptoProvider {
 }
 
 impl Certificate {
+    /// Loads the certificate.
+    ///
     /// # Errors
-    /// When the files are missing, no certificate and key, or do not belong together.
+    /// When the files are missing, are not a certificate and a key, or do not match.
     pub fn open(files: CertificateFiles) -> io::Result<Self> {
         let texts = files.read()?;
         let first = files.parse(&texts)?;
@@ -104,20 +107,21 @@ impl Certificate {
         Ok(Self { files, texts, current: Arc::new(Current(RwLock::new(Arc::new(first)))), validity })
     }
 
-    /// Of the one that clients get at the moment, if it can be read.
+    /// The validity of the current certificate, if it can be parsed.
     pub fn validity(&self) -> watch::Receiver<Option<Validity>> {
         self.validity.subscribe()
     }
 
-    /// Shows the certificate of the moment, in handshakes on so many threads.
+    /// Starts an acceptor that presents the current certificate, with `threads` threads for handshakes.
     ///
     /// # Errors
-    /// When they cannot be started.
+    /// When the threads cannot be started.
     pub fn acceptor(&self, threads: usize) -> io::Result<Acceptor> {
         Acceptor::start(self.current.clone(), threads)
     }
 
-    /// Takes what was renewed, for ever. Files that are no good are said, and the certificate that was good stays.
+    /// Reloads renewed certificates indefinitely. Invalid files are logged, and the last valid certificate stays in
+    /// use.
     pub async fn follow(mut self, now: impl Fn() -> Timestamp) {
         if let Some(flaw) = self.flaw(now()) {
             tracing::error!(file = %self.files.certificate.display(), "clients will reject the TLS certificate: {flaw}");
@@ -140,7 +144,7 @@ impl Certificate {
         self.validity.borrow().and_then(|validity| validity.flaw(now))
     }
 
-    /// Whether there was a new one.
+    /// Returns whether there was a new certificate.
     fn look(&mut self, now: Timestamp) -> io::Result<bool> {
         let texts = self.files.read()?;
         if self.texts == texts {
@@ -176,7 +180,7 @@ impl CertificateFiles {
         }
         let key =
             PrivateKeyDer::from_pem_slice(key).map_err(|error| wrong(&self.key, format!("{error}; {KEYS_TAKEN}")))?;
-        // Checks that they belong together.
+        // Also checks that the key matches the certificate.
         CertifiedKey::from_der(chain, key, &cryptography()).map_err(|error| {
             wrong(
                 &self.key,
@@ -190,11 +194,11 @@ fn wrong(file: &Path, why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", file.display()))
 }
 
-/// Speaks TLS 1.2 and 1.3. Handshakes have threads of their own: each takes milliseconds, anybody can ask for thousands at once, and
-/// Raft's heartbeats would wait behind them all.
+/// Accepts TLS 1.2 and 1.3. Handshakes have dedicated threads: each takes milliseconds, any client can start thousands
+/// at once, and Raft's heartbeats would wait behind them all.
 pub struct Acceptor {
     tls: TlsAcceptor,
-    /// None only while it is dropped.
+    /// `None` only during the drop.
     threads: Option<Runtime>,
 }
 
@@ -209,7 +213,8 @@ impl Acceptor {
         Ok(Self { tls: TlsAcceptor::from(Arc::new(config)), threads: Some(threads) })
     }
 
-    /// Nothing is done before the first read: a connection that the gateway refuses ends at once, however busy those threads are.
+    /// Nothing happens before the first read. So a connection that the gateway refuses closes at once, however busy the
+    /// handshake threads are.
     pub fn accept(&self, stream: Socket) -> SecureStream {
         let new = |threads: &Runtime| State::New(threads.handle().clone(), Box::new(self.tls.accept(stream)));
         SecureStream(self.threads.as_ref().map_or(State::Failed, new))
@@ -225,7 +230,8 @@ impl Drop for Acceptor {
     }
 }
 
-/// A client's connection whose first read waits for the handshake: so that the gateway's own limits of time and number hold for it.
+/// A client's connection whose first read waits for the handshake, so that the gateway's limits on time and number
+/// apply to the handshake.
 pub struct SecureStream(State);
 
 enum State {
@@ -284,7 +290,7 @@ impl AsyncWrite for SecureStream {
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.0 {
             State::Open(stream) => Pin::new(&mut **stream).poll_shutdown(cx),
-            // Nobody to say farewell to.
+            // Without a completed handshake, there is nothing to shut down.
             _ => Poll::Ready(Ok(())),
         }
     }
@@ -301,7 +307,7 @@ mod tests {
 
     use super::*;
 
-    /// Has no certificate, and knows on which thread it was asked for one.
+    /// Has no certificate, and records the thread on which one was requested.
     #[derive(Debug, Default)]
     struct Asked(RwLock<Option<ThreadId>>);
 

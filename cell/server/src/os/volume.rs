@@ -13,19 +13,19 @@ use redb::StorageBackend;
 use super::direct_file::DirectFile;
 use super::file::VolumeFile;
 
-/// Held while a process uses the folder; no file of the replica.
+/// Locked while a process uses the folder. It is not one of the replica's files.
 const LOCK: &str = "lock";
 
-/// Files in one folder, which this process has to itself.
+/// The files in one folder, which this process uses exclusively.
 #[derive(Debug)]
 pub struct FolderVolume {
     folder: PathBuf,
-    /// The lock ends with the process, however it ends.
+    /// The lock is released when the process exits, however it exits.
     lock: File,
 }
 
 impl FolderVolume {
-    /// Opens the folder, created if it is missing. Errors while another process uses it.
+    /// Opens the folder, and creates it if it is missing. Fails while another process uses it.
     pub fn open(folder: &Path) -> io::Result<Self> {
         fs::create_dir_all(folder).map_err(|error| {
             io::Error::new(error.kind(), format!("failed to create the data directory {}: {error}", folder.display()))
@@ -59,7 +59,7 @@ impl FolderVolume {
 }
 
 impl Drop for FolderVolume {
-    /// Closing the file is not enough: a child that is just being started has it open too.
+    /// Closing the file is not enough, because a child that is being spawned has it open too.
     fn drop(&mut self) {
         if let Err(error) = self.lock.unlock() {
             tracing::warn!(%error, "failed to unlock the data directory; the lock is released when this process exits");
@@ -88,7 +88,7 @@ impl Volume for FolderVolume {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.folder)? {
-            // Only we write here; a name that is no text is not ours.
+            // Only this process writes here, and it uses no name that is not valid UTF-8.
             if let Ok(name) = entry?.file_name().into_string()
                 && name != LOCK
             {
@@ -121,7 +121,7 @@ impl Volume for FolderVolume {
     fn file_identity(&self, names: &[&str]) -> io::Result<Option<FileIdentity>> {
         let created: io::Result<Vec<_>> =
             names.iter().map(|name| Ok(identity(&fs::metadata(self.folder.join(name))?))).collect();
-        // Nothing of ours writes to this file.
+        // The replica never writes to this file.
         let lock = self.lock.metadata()?;
         Ok(Some(FileIdentity {
             created: created?.join(" "),

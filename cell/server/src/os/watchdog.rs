@@ -1,5 +1,5 @@
-//! Ends a process whose last words find no reader. Unlike the log, they go straight to standard error, and a replica that waits there
-//! neither serves nor is started again.
+//! Terminates a process whose final message has no reader. Unlike the log, that message is written directly to standard
+//! error, and a replica that blocks there neither serves nor is restarted.
 
 use std::convert::Infallible;
 use std::panic::{set_hook, take_hook};
@@ -9,10 +9,11 @@ use std::time::Duration;
 /// Long enough for a backtrace on a busy machine.
 const WRITING_MAX: Duration = Duration::from_secs(10);
 
-/// The same as that of a panic in `main`.
+/// The exit code of a panic in `main`.
 const PANIC_CODE: i32 = 101;
 
-/// From now on a panic that cannot be told ends the process, also one that would have been caught.
+/// Installs a panic hook that terminates the process if a panic cannot be reported, even one that would have been
+/// caught.
 pub fn watch_panics() {
     let usual = take_hook();
     set_hook(Box::new(move |panic| {
@@ -21,12 +22,12 @@ pub fn watch_panics() {
     }));
 }
 
-/// The process is about to end with this exit code, and does so even if it cannot say why.
+/// Ensures that the process exits with this code, even if it cannot write the reason.
 pub fn watch_end(code: i32) {
     std::mem::forget(arm(code));
 }
 
-/// Exits unless what is returned is dropped in time.
+/// Exits unless the returned value is dropped in time.
 fn arm(code: i32) -> Sender<Infallible> {
     let (armed, disarmed) = mpsc::channel();
     let watch = move || {
@@ -53,7 +54,7 @@ mod tests {
 
     use super::*;
 
-    /// Set in the process that is watched, which is the test once more.
+    /// Set in the watched child process, which runs the test again.
     const IS_CHILD: &str = "IS_WATCHED";
 
     /// The exit code of a test in a process of its own.
@@ -63,7 +64,7 @@ mod tests {
         timeout(6 * WRITING_MAX, again.status()).await.expect("it still waits").unwrap().code()
     }
 
-    /// The same with a standard error that is full and never read.
+    /// Like `code_of`, with a standard error that is full and never read.
     async fn code_if_unread(test: &str) -> Option<i32> {
         let (_unread, mut errors) = UnixStream::pair().unwrap();
         errors.set_nonblocking(true).unwrap();

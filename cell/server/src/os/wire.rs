@@ -26,33 +26,33 @@ use super::names::Names;
 use super::peer_address::PeerAddress;
 use super::peer_security::{PeerSecurity, Terms};
 
-/// A peer that does not answer a SYN within this is treated as down; an election takes as long.
+/// A peer that does not answer a SYN within this time is treated as down. An election takes as long.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A machine that is gone does not say so. A connection to it breaks after this time, and the next dial finds where the peer is
-/// now: on Kubernetes under another address.
+/// A machine that has failed sends no notice. A connection to it breaks after this time, and the next dial finds the
+/// peer's current address, which changes on Kubernetes.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// When nothing is sent, the kernel asks this often whether the peer is still there.
+/// The interval of TCP keepalive probes on an idle connection.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 
 /// Frames taken from the queue for one flush.
 const FRAMES_PER_FLUSH_MAX: usize = 64;
 
-/// Frames are gathered up to this size for one write, and so share TLS records. It is the size of rustls's send buffer.
+/// Frames are batched up to this size for one write, and so share TLS records. It is the size of rustls's send buffer.
 const WRITE_LEN: usize = 64 << 10;
 
-/// For connecting and the TLS handshake together. The greeting that follows has the same limit.
+/// The time limit for connecting and the TLS handshake together. The greeting that follows has the same limit.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Connections whose terms are withdrawn close at random moments within this time, so that they do not all reopen at once.
+/// Connections whose trust is revoked close at random moments within this time, so that they do not all reopen at once.
 const CLOSE_WITHIN: Duration = Duration::from_secs(3);
 
 /// TCP between the processes of a cluster.
 #[derive(Debug)]
 pub struct TcpWire {
     listener: Option<TcpListener>,
-    /// Those of the own cell and the seeds as this process was told, all others as they are heard of.
+    /// The addresses of this cell's replicas and of the seeds come from the flags, and all others from gossip.
     addresses: RwLock<BTreeMap<ReplicaName, String>>,
     own: BTreeSet<ReplicaName>,
     names: Names,
@@ -105,7 +105,8 @@ impl Wire for TcpWire {
             let (socket, from) = self.listener.as_ref().ok_or(io::ErrorKind::Unsupported)?.accept().await?;
             configure(&socket)?;
             let (security, (connection, pumps)) = (self.security.clone(), Pumps::new());
-            // The TLS handshake counts as part of the greeting, whose limits of time and number end it by dropping the connection.
+            // The TLS handshake counts as part of the greeting, whose limits on time and number end it by dropping the
+            // connection.
             spawn(async move {
                 let accepted = tokio::select! {
                     accepted = Box::pin(security.accept("peer", socket, from)) => accepted,
@@ -124,7 +125,7 @@ impl Wire for TcpWire {
     }
 
     fn learn(&self, of: &ReplicaName, address: &str) {
-        // Where the own cell's replicas are, this process was told when it was started.
+        // The addresses of this cell's replicas are fixed by the flags.
         if !self.own.contains(of) && self.known(of).as_deref() != Some(address) {
             let mut addresses = self.addresses.write().expect("no panic happens under this lock");
             addresses.insert(of.clone(), address.to_owned());
@@ -132,7 +133,7 @@ impl Wire for TcpWire {
     }
 }
 
-/// A connection's ends that face the socket.
+/// The socket-facing ends of a connection's channels.
 struct Pumps {
     to_write: mpsc::Receiver<Bytes>,
     read_out: mpsc::Sender<Bytes>,
@@ -145,7 +146,7 @@ impl Pumps {
         (Connection { outgoing, incoming }, Self { to_write, read_out })
     }
 
-    /// Supervises one task per direction, so that waiting for the terms to end costs nothing per frame.
+    /// Supervises one task per direction, so that waiting for a revocation costs nothing per frame.
     async fn run(self, stream: Stream, terms: Terms) {
         let withdrawn = terms.withdrawn(&stream).then(|()| sleep(CLOSE_WITHIN.mul_f64(random_fraction())));
         let mut tasks = match stream {

@@ -1,4 +1,5 @@
-//! The first frames of a connection between processes: who calls, for what, and the proof of belonging.
+//! The first frames of a connection between processes: the caller's identity, the purpose, and the proof of cluster
+//! membership.
 
 use std::time::Duration;
 
@@ -15,10 +16,10 @@ use super::{PeerTokens, take_if_there};
 /// Never changes: release 0.1.0 refuses any other. Compatibility is expressed by the [`Levels`] that follow the greeting.
 const PEER_VERSION: u32 = 13;
 
-/// Both ends are on one network; what takes longer is dead or not one of ours.
+/// Both ends are on one network. A peer that takes longer is dead or not part of the cluster.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why two processes do not talk.
+/// Why a handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the peer closed the connection during the handshake")]
@@ -35,7 +36,8 @@ pub enum Error {
     NoCommonLevel { theirs: Levels, ours: Levels },
 }
 
-/// The feature levels at which a process can run. They follow the greeting and its answer, where release 0.1.0 does not look.
+/// The feature levels at which a process can run. They follow the greeting and its response, where release 0.1.0
+/// ignores them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Levels {
     oldest: Level,
@@ -58,7 +60,7 @@ impl std::fmt::Display for Levels {
     }
 }
 
-/// What the accepting side found wrong.
+/// Why the accepting side refused the connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     #[error("the caller uses peer protocol version {theirs}, not {ours}")]
@@ -86,30 +88,30 @@ pub enum Purpose {
     Raft(Channel),
     /// A gateway's sessions at their home.
     Sessions,
-    /// What one cell's leader has for another's.
+    /// Commands from one cell's leader to another's.
     Commands,
-    /// Who is where, and owns what.
+    /// The addresses and ranges of cells.
     Gossip,
     /// One request about pieces or about a cell's backup. From feature level 4 on.
     Backup,
-    /// Requests of the server API, on their way to a leader. From feature level 5 on.
+    /// Requests of the server API that are forwarded to a leader. From feature level 5 on.
     Api,
-    /// A gateway without storage asks for signing keys, time and fences. From feature level 5 on.
+    /// A gateway without storage requests signing keys, time and fences. From feature level 5 on.
     Grant,
 }
 
-/// Follows the [`Levels`], where earlier programs do not look.
+/// Follows the [`Levels`], where older versions ignore it.
 #[derive(Debug, Serialize, Deserialize)]
 struct Postscript {
-    /// Of the sender's cell.
+    /// The incarnation of the sender's cell.
     incarnation: Incarnation,
-    /// Of the receiver's cell, as far as the sender knows.
+    /// The fence of the receiver's cell, as far as the sender knows.
     fence: Era,
-    /// Only to a replica of the same cell.
+    /// Sent only to a replica of the same cell.
     rolled_back: Option<String>,
 }
 
-/// Who this process is, and the secret that proves it.
+/// This process's identity, and the secret that proves it.
 #[derive(Debug, Clone)]
 pub struct Belonging {
     pub cluster: ClusterId,
@@ -127,19 +129,19 @@ struct Greeting {
     cluster: ClusterId,
     from: ReplicaName,
     to: ReplicaName,
-    /// Of the cell that is called, as far as the caller knows.
+    /// The incarnation of the called cell, as far as the caller knows.
     incarnation: Option<Incarnation>,
     purpose: Purpose,
 }
 
 impl Belonging {
-    /// Of a gateway without storage, which belongs to no real cell.
+    /// The identity of a gateway without storage, which belongs to no real cell.
     pub fn of_gateway(cluster: ClusterId, name: &str, token: PeerTokens) -> Self {
         let (cell, replica) = (CellName::gateways(), ReplicaName::of_gateway(name));
         Self { cluster, cell, incarnation: Incarnation::FIRST, replica, token }
     }
 
-    /// Introduces this process on a connection that it dialled.
+    /// Performs the handshake on a connection that this process dialed.
     pub async fn introduce(
         &self,
         standing: &Standing,
@@ -165,7 +167,7 @@ impl Belonging {
         Ok(peer)
     }
 
-    /// Hears who dialled and answers.
+    /// Performs the handshake on a connection that this process accepted.
     pub async fn receive(&self, standing: &Standing, connection: &mut Connection) -> Result<(Peer, Purpose), Error> {
         let (greeting, levels, postscript) = receive::<Greeting>(connection).await?;
         if let Err(refusal) = self.check(&greeting) {
@@ -180,7 +182,7 @@ impl Belonging {
         Ok((peer, greeting.purpose))
     }
 
-    /// Sessions and commands need two ends that may serve. The other purposes look at the [`Peer`] themselves.
+    /// Sessions and commands require that both ends may serve. The other purposes check the [`Peer`] themselves.
     pub(super) fn admit(&self, standing: &Standing, peer: &Peer, purpose: Purpose) -> Result<(), Refusal> {
         match purpose {
             Purpose::Raft(_) | Purpose::Gossip | Purpose::Backup => Ok(()),
@@ -214,7 +216,7 @@ impl Belonging {
         if greeting.version != PEER_VERSION {
             return Err(Refusal::Version { theirs: greeting.version, ours: PEER_VERSION });
         }
-        // The token comes before everything that would tell a stranger about this cluster.
+        // The token is checked before anything whose error would reveal details of this cluster.
         if !self.token.accepts(&greeting.token) {
             return Err(Refusal::Token);
         }
@@ -361,7 +363,7 @@ mod tests {
     async fn levels_only_follow_the_handshake_of_the_first_release() {
         let (received, answer) = greeted_with(FIRST_GREETING.to_vec()).await;
         assert_eq!(received.unwrap().1, Purpose::Raft(Channel::Log));
-        // The levels, and a postscript: incarnation 1, no fence, not rolled back.
+        // The levels, and a trailer: incarnation 1, no fence, not rolled back.
         let appended: &[u8] = &[1, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
         assert_eq!(answer, [&[0], appended].concat());
 

@@ -1,4 +1,4 @@
-//! Dials and accepts connections between processes, with the handshake made.
+//! Dials and accepts connections between processes, and performs their handshakes.
 
 use std::io;
 use std::sync::Arc;
@@ -16,17 +16,17 @@ use super::standing::{Peer, Standing};
 use crate::log_limit::Seldom;
 use crate::vital;
 
-/// Handshakes of callers under way at once: a cell has few peers, the rest are strangers.
+/// The most concurrent incoming handshakes. A cell has few peers, so any further callers are outsiders.
 const HANDSHAKES_MAX: usize = 64;
 
-/// A peer's greeting comes right behind its connection. Whoever has said nothing for so long gives way when all places are taken: it
-/// then takes over 1,000 connections a second to keep peers waiting.
+/// A peer sends its greeting right after connecting. A caller that has been silent for this long is evicted when all
+/// slots are taken. It then takes over 1,000 connections per second to keep peers waiting.
 const GREETS_WITHIN: Duration = Duration::from_millis(50);
 
-/// Accepted connections that wait to be taken.
+/// The most accepted connections that wait to be dispatched.
 const ACCEPTED_QUEUED_MAX: usize = 64;
 
-/// Pause after a failed `accept`, which fails at once while descriptors are short.
+/// The pause after a failed `accept`, which fails at once while file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// A connection that another process of this cluster dialled.
@@ -66,7 +66,7 @@ impl Mesh {
         Ok(self.meet(to, incarnation, purpose).await?.0)
     }
 
-    /// As [`Self::dial_cell`], and also returns who answered.
+    /// Like [`Self::dial_cell`], and also returns the peer's identity.
     pub(crate) async fn meet(
         &self,
         to: &ReplicaName,
@@ -101,7 +101,7 @@ impl Mesh {
         &self.belonging
     }
 
-    /// Starts accepting; every connection whose caller proved that it belongs here comes out of the channel.
+    /// Starts accepting. The channel yields every connection whose caller has proved that it belongs to the cluster.
     pub fn listen(self: &Arc<Self>) -> mpsc::Receiver<Accepted> {
         let (accepted, receiver) = mpsc::channel(ACCEPTED_QUEUED_MAX);
         vital::spawn(self.clone().accept_all(accepted));
@@ -146,7 +146,7 @@ impl Mesh {
     async fn receive(&self, mut connection: Connection, mut is_full: watch::Receiver<bool>) -> Result<Accepted, Error> {
         let gives_way = async {
             sleep(GREETS_WITHIN).await;
-            // An error means that nothing is accepted any more, which is as good a reason.
+            // An error means that the listener has stopped, which also justifies closing the connection.
             drop(is_full.wait_for(|is_full| *is_full).await);
         };
         let (from, purpose) = tokio::select! {
@@ -171,7 +171,7 @@ mod tests {
 
     use super::*;
 
-    /// Who dials waits in its queue until it accepts.
+    /// A caller waits in this port's queue until the port accepts.
     struct Port(mpsc::Sender<Connection>, Mutex<mpsc::Receiver<Connection>>);
 
     impl Wire for Port {
@@ -186,7 +186,7 @@ mod tests {
         }
     }
 
-    /// It calls itself.
+    /// A mesh that dials itself.
     fn mesh() -> (Arc<Mesh>, ReplicaName) {
         let (dialled, waiting) = mpsc::channel(4_096);
         let (cluster, cell, incarnation) = ("local".parse().unwrap(), "c0".parse().unwrap(), Incarnation::new(1));

@@ -1,4 +1,4 @@
-//! Connections between the processes of a cell: each is for one purpose, and both ends prove where they belong.
+//! Connections between the processes of a cluster. Each has one purpose, and both ends prove their identity.
 
 mod handshake;
 mod mesh;
@@ -10,7 +10,7 @@ pub use mesh::{Accepted, Mesh};
 pub use standing::{Peer, Standing};
 pub use tokens::PeerTokens;
 
-/// Reads a field at the end of a frame that earlier programs do not send.
+/// Reads a trailing field of a frame, which older versions do not send.
 pub(crate) fn take_if_there<T: serde::de::DeserializeOwned + Default>(bytes: &[u8]) -> postcard::Result<(T, &[u8])> {
     if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
 }

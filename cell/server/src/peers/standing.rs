@@ -1,8 +1,8 @@
-//! Which incarnations of other cells this process refuses, and whether it may still serve itself.
+//! Which incarnations of other cells this process refuses, and whether it may still serve.
 //!
-//! Fences come from the cell's replicated state, from the descriptors of restored cells, and from handshakes. They only rise.
-//! A process that is fenced or rolled back is *halted*: it has no sessions and exchanges no commands. It still replicates,
-//! hears gossip and serves pieces, because a restore may need it to load a state.
+//! Fences come from the cell's replicated state, from the descriptors of restored cells, and from handshakes. They only
+//! rise. A process that is fenced or rolled back is *halted*: it has no sessions and exchanges no commands. It still
+//! replicates, receives gossip and serves pieces, because a restore may need it to load a state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use tokio::sync::watch;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
     pub replica: ReplicaName,
-    /// Of its cell. Zero for release 0.1.0, which does not state it.
+    /// The incarnation of its cell. Zero for release 0.1.0, which does not send it.
     pub incarnation: Incarnation,
 }
 
-/// Shared by all parts of a process.
+/// The fences and the rollback state, shared by all components of a process.
 #[derive(Debug)]
 pub struct Standing {
     cell: CellName,
@@ -65,7 +65,7 @@ impl Standing {
         self.known.borrow().rolled_back.clone()
     }
 
-    /// Why this process serves nobody, if it is rolled back or fenced.
+    /// Why this process serves no clients, if it is rolled back or fenced.
     pub fn why_halted(&self) -> Option<String> {
         let known = self.known.borrow();
         if known.refuses(&self.cell, self.incarnation) {
@@ -97,7 +97,7 @@ impl Standing {
         });
     }
 
-    /// An incarnation that runs fences the earlier ones, also at cells that were added after its restore.
+    /// A running incarnation fences the earlier ones, even in cells that were added after its restore.
     pub(crate) fn note_running(&self, cell: &CellName, incarnation: Incarnation) {
         let era = Era::of_incarnation(incarnation);
         self.fence(cell, era);

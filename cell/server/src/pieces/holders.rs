@@ -20,11 +20,11 @@ use super::Pieces;
 use super::wire::{self, Request, Response};
 use crate::peers::Purpose;
 
-/// Between probes of a holder that is down, and of one whose cell is decommissioned and probably gone.
+/// The intervals between probes of a holder that is down, and of one whose cell is decommissioned and probably deleted.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const RETIRED_PROBE_INTERVAL: Duration = Duration::from_secs(600);
 
-/// A process that has just started hears of the other cells within a few rounds of gossip.
+/// A process that has just started discovers the other cells within a few rounds of gossip.
 const DISCOVERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The holders that are down, with the time of the last attempt to reach each.
@@ -38,14 +38,15 @@ impl Outages {
 }
 
 impl Pieces {
-    /// Before a replica that may have no state reads the store `cells`: waits for gossip to name the holders, and probes them all.
+    /// Waits for gossip to discover the holders, and probes them all. A replica that may have no state calls it before
+    /// it reads the store `cells`.
     pub async fn discover(&self) -> Result<(), Cause> {
         let own = &self.mesh.belonging().cell;
         let knows_another = || self.board.cells().iter().any(|cell| cell != own);
         let mut changes = self.board.changes();
         let complete =
             changes.wait_for(|_| knows_another() && self.board.unheard_owners().iter().all(|cell| cell == own));
-        // A cell that stays unheard of is down, and the code may make up for its pieces.
+        // A cell that stays undiscovered is down, and the erasure code may compensate for its pieces.
         if timeout(DISCOVERED_WITHIN, complete).await.is_err() && !knows_another() {
             return Err(Cause::Unreachable("this replica has not heard of another cell".into()));
         }
@@ -82,7 +83,7 @@ impl Pieces {
         }
     }
 
-    /// With its cell, and whether that is decommissioned.
+    /// Every replica with its cell, and whether that cell is decommissioned.
     fn replicas(&self) -> Vec<(CellName, ReplicaName, bool)> {
         let own = &self.mesh.belonging().cell;
         let others = self.board.replicas().into_iter().filter(|(cell, ..)| cell != own);
@@ -113,7 +114,7 @@ impl Holders for Pieces {
                 (false, false) => HolderState::Up,
                 (false, true) => HolderState::Retiring,
                 (true, false) => HolderState::Down,
-                // Counting it as down would make every incomplete object look as if it might be complete.
+                // Counting it as down would make every incomplete object appear possibly complete.
                 (true, true) => return None,
             };
             Some(Holder { cell, replica, state })

@@ -1,8 +1,9 @@
-//! What cells do for each other's backups. Every replica holds pieces of the store `cells` on its volume, and reaches those of
-//! the others. With any store, a leader answers which of its ranges are stored, so that their former owners can delete their copies.
+//! How cells support each other's backups. Every replica holds pieces of the store `cells` on its volume, and accesses
+//! those of the others. With any store, a leader reports which of its ranges are stored, so that their former owners
+//! can delete their copies.
 //!
 //! ```text
-//! CellsStore -> holders (who is up) -> wire (one request per connection) -> serve -> shelf (files)
+//! CellsStore -> holders (which are up) -> wire (one request per connection) -> serve -> local (files)
 //! ```
 
 mod holders;
@@ -47,17 +48,17 @@ impl Pieces {
         Arc::new_cyclic(|this| Self { this: this.clone(), mesh, board, slots, shelf, outages, stored })
     }
 
-    /// This cell's backup now restores these ranges; none if it has no complete chain.
+    /// Sets the ranges that this cell's backup can restore. There are none if it has no complete chain.
     pub fn note_stored(&self, ranges: Vec<OwnedRange>) {
         self.stored.note(ranges);
     }
 
-    /// By gossip, which knows them even if the cell has lost its volumes.
+    /// The ranges according to gossip, which knows them even if the cell has lost its volumes.
     pub(crate) fn ranges_of_own_cell(&self) -> Vec<cell_types::KeyRange> {
         self.board.ranges_of(&self.mesh.belonging().cell)
     }
 
-    /// The ranges that a cell's backup has held for ten seconds; none if its leader does not respond.
+    /// The ranges that a cell's backup has held for ten seconds. There are none if its leader does not respond.
     pub(crate) async fn stored_by(&self, cell: &CellName) -> Vec<OwnedRange> {
         let Some((leader, _)) = self.board.replica(cell, 0) else { return Vec::new() };
         match self.request(&leader, Request::Stored, Bytes::new()).await {
@@ -69,7 +70,7 @@ impl Pieces {
         }
     }
 
-    /// Answers the request on a connection.
+    /// Serves the request on a connection.
     pub(crate) async fn serve(self: Arc<Self>, from: Peer, mut connection: Connection) {
         let served = async {
             let (request, body) = wire::receive(&mut connection, wire::FRAME_WITHIN).await?;

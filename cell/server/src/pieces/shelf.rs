@@ -19,19 +19,20 @@ use tokio::time::sleep;
 /// A whole object with a header and padding.
 pub(super) const PIECE_LEN_MAX: usize = OBJECT_LEN_MAX + 2 * HEADER_LEN_MAX;
 
-/// A piece has this name, and a number, until it is durable.
+/// A piece has this prefix and a number as its name until it is durable.
 const PARTIAL_PREFIX: &str = "partial-piece.";
 
 /// Soon after a start, so that a replica that restarts daily checks its pieces too.
 const FIRST_CHECK_AFTER: Duration = Duration::from_secs(3_600);
 const CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
-/// After each piece of the check, which then reads about 100 MB a second at most.
+/// The pause after each piece, which limits the check to about 100 MB per second.
 const CHECK_PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) struct Shelf {
     volume: Arc<dyn Volume>,
-    /// What the last read of each file found. The lock also covers opening, renaming and removing: to open a file creates it.
+    /// The result of the last read of each file. The lock also covers opening, renaming and removing, because opening a
+    /// file creates it.
     headers: Mutex<BTreeMap<String, Result<Header, Defect>>>,
     /// The last number of a partial file; `None` until those of earlier processes are removed.
     last_partial: Mutex<Option<u64>>,
@@ -44,7 +45,7 @@ impl Shelf {
 
     pub(super) fn put(&self, object: &str, piece: &[u8]) -> Result<(), Cause> {
         let name = name_of(object)?;
-        // The space that is left belongs to this replica's own cell.
+        // The remaining space is reserved for this replica's own cell.
         if self.volume.space().is_some_and(Space::is_nearly_full) {
             return Err(Cause::Full("the volume of a replica that holds pieces is nearly full".into()));
         }
@@ -113,7 +114,7 @@ impl Shelf {
         if self.volume.exists(&name).map_err(failed)? { self.volume.remove(&name).map_err(failed) } else { Ok(()) }
     }
 
-    /// Runs until the process ends.
+    /// Runs until the process exits.
     pub(super) async fn check_daily(self: Arc<Self>) {
         sleep(FIRST_CHECK_AFTER).await;
         loop {
@@ -212,7 +213,7 @@ mod tests {
     use super::*;
     use crate::os::volume::FolderVolume;
 
-    /// A folder whose file system is as full as the test says.
+    /// A folder whose file system reports the usage that the test sets.
     struct Filled(FolderVolume, u64);
 
     impl Volume for Filled {

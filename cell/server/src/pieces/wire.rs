@@ -18,7 +18,7 @@ use super::shelf::PIECE_LEN_MAX;
 /// Pieces in one response. With the longest names and defects, they still fit into a frame.
 pub(super) const PAGE_LEN: usize = 5_000;
 
-/// A peer that sends or takes no frame for this long counts as down.
+/// A peer that sends or accepts no frame for this long counts as down.
 pub(super) const FRAME_WITHIN: Duration = Duration::from_secs(5);
 
 /// A page of a listing may need the header of each of its files from the disk.
@@ -84,7 +84,7 @@ pub(super) async fn send(connection: &Connection, message: &impl Serialize, mut 
     Ok(())
 }
 
-/// `patience` is for the first frame.
+/// `time_limit` applies to the first frame.
 pub(super) async fn receive<T: DeserializeOwned>(
     connection: &mut Connection,
     patience: Duration,
@@ -117,7 +117,7 @@ mod tests {
 
     use super::*;
 
-    /// What is sent on it comes back.
+    /// A connection that echoes what is sent on it.
     fn echo() -> Connection {
         let (outgoing, incoming) = mpsc::channel(64);
         Connection { outgoing, incoming }

@@ -1,4 +1,5 @@
-//! Which count each device that is away shows on its icon, so that it is lowered when its user reads elsewhere. Pure.
+//! Tracks the unread count on each offline device's icon, so that it can be lowered when its user reads elsewhere. It
+//! performs no I/O.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -12,10 +13,11 @@ use super::waiting::Waiting;
 /// A user who reads several conversations in a row causes one update.
 const GATHER: Duration = Duration::from_secs(2);
 
-/// Users who are looked at in one round, and updates that are under way.
+/// The most users that are checked in one round, and the most updates in flight.
 const UPDATES_MAX: usize = 256;
 
-/// Devices whose count is known; then all are forgotten. A device whose count is unknown gets an update that it may not need.
+/// The most devices whose count is tracked. Beyond that, all are dropped. A device whose count is unknown gets an
+/// update that it may not need.
 const KNOWN_MAX: usize = 200_000;
 
 #[derive(Debug, Default)]
@@ -25,8 +27,8 @@ pub(super) struct Badges {
     under_way: usize,
 }
 
-/// Whether a new entry of a mailbox can lower its user's count. A `Message` can too, if it is the user's own answer, but clients
-/// mark a conversation as read when they show it.
+/// Whether a new mailbox entry can lower its user's count. A `Message` can too, if it is the user's own reply, but
+/// clients mark a conversation as read when they show it.
 pub(crate) fn may_lower_unread(entry: &MailboxKind) -> bool {
     use cell_core::stored::Amendment::Deleted;
     matches!(
@@ -44,12 +46,12 @@ impl Badges {
         self.waiting.note(user, now + GATHER);
     }
 
-    /// The users to look at now.
+    /// The users to check now.
     pub(super) fn take(&mut self, now: Instant, has_device: impl Fn(UserKey) -> bool) -> Vec<UserKey> {
         self.waiting.take(now, UPDATES_MAX.saturating_sub(self.under_way), has_device).0
     }
 
-    /// A push has brought this count to a device.
+    /// Records that a push has sent this count to a device.
     pub(super) fn shows(&mut self, user: UserKey, device: &DeviceId, unread: u64) {
         if self.shown.len() >= KNOWN_MAX {
             self.shown.clear();
@@ -57,7 +59,7 @@ impl Badges {
         self.shown.insert((user, device.clone()), unread);
     }
 
-    /// Whether the device needs an update to this count. It is then under way until [`Self::end_lowering`].
+    /// Whether the device needs an update to this count. The update is then in flight until [`Self::end_lowering`].
     pub(super) fn begin_lowering(&mut self, user: UserKey, device: &DeviceId, unread: u64) -> bool {
         let is_needed = self.shown.get(&(user, device.clone())).is_none_or(|shown| *shown > unread);
         if is_needed {
@@ -67,7 +69,7 @@ impl Badges {
         is_needed
     }
 
-    /// Perhaps of an update that began before all was forgotten.
+    /// The update may have begun before the state was reset.
     pub(super) fn end_lowering(&mut self) {
         self.under_way = self.under_way.saturating_sub(1);
     }

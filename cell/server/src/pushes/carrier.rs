@@ -1,18 +1,19 @@
-//! Whoever carries notifications to devices: the providers, or what a test puts in their place.
+//! The transport for push notifications: the providers, or a test's replacement for them.
 
 use cell_push::{Address, AddressError, Badge, Notification, Outcome, Provider, Pusher};
 use cell_types::{PushRegistration, Timestamp};
 use futures_util::future::BoxFuture;
 
-/// Reaches devices.
+/// Sends notifications to devices.
 pub trait Carrier: Send + Sync + 'static {
-    /// Whether this could ever reach a device; if not, why.
+    /// Checks whether this registration could ever reach a device.
     ///
     /// # Errors
-    /// In words for the client's developer.
+    /// The reason, worded for the client's developer.
     fn check(&self, registration: &PushRegistration) -> Result<(), String>;
 
-    /// Tells a device once; ends within some seconds. `now` is the cell's time, which one wrong clock does not move.
+    /// Makes one attempt to notify a device, which ends within seconds. `now` is the cell's time, which a single wrong
+    /// clock does not affect.
     fn push<'a>(
         &'a self,
         to: &'a PushRegistration,

@@ -23,16 +23,16 @@ use crate::rpc::Router;
 /// The most that a user's other notifications wait for one call.
 const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
 
-/// A group is not asked for so long after a failure.
+/// A group is not queried for this long after a failure.
 pub(super) const SKIPPED_FOR: Duration = Duration::from_secs(5);
 
-/// Groups and mentions, at about 150 bytes each; then all are forgotten.
+/// The most cached groups and mentions, at about 150 bytes each. Beyond that, the cache is cleared.
 const CACHED_MAX: usize = 100_000;
 
 /// Messages that are searched for an earlier mention if the newest one was deleted or hidden.
 const FALLBACK_WORK: u32 = 1_024;
 
-/// The group's home cell did not answer.
+/// The group's home cell did not respond.
 #[derive(Debug)]
 pub(super) struct Unknown;
 
@@ -71,7 +71,8 @@ impl MentionFinder {
         if shared.lock().await.is_skipped() {
             return Err(Unknown);
         }
-        // As the user sees it now: it may have been edited, deleted or hidden since it was indexed.
+        // Reads the message as the user currently sees it. It may have been edited, deleted or hidden since it was
+        // indexed.
         let filter = SearchFilter { mentions: Some(user.clone()), ..SearchFilter::default() };
         let (user, newest, work) = (user.clone(), indexed.cseq, FALLBACK_WORK);
         let step = SearchStep::Messages { user, filter, newest, count: 1, bytes: 0, work };

@@ -1,8 +1,9 @@
-//! Tells devices of users who are away, through push providers.
+//! Notifies the devices of offline users through push providers.
 //!
-//! A user whose mailbox got a message is looked at a few seconds later; each registered device that has not acked it is told,
-//! once per conversation, unless it is read by then. The mailbox is the queue and the state says how far each device was told, so nothing is lost with a leader or by a move.
-//! What waits, and who is tried again when, is in memory and bounded; a provider that fails holds up nobody but its own devices.
+//! A user whose mailbox received a message is checked a few seconds later. Each registered device that has not acked
+//! the message is notified, once per conversation, unless it has been read by then. The mailbox is the queue, and the
+//! state records how far each device was notified, so nothing is lost in a failover or a move. The pending checks and
+//! retries are in memory and bounded. A failing provider delays only its own devices.
 
 mod badges;
 mod carrier;

@@ -1,5 +1,5 @@
-//! Keeps the notifications of each OneSignal subscription below the rate at which OneSignal disables the whole app: ten times its
-//! number of subscriptions in 15 minutes. Pure.
+//! Keeps the notifications of each OneSignal subscription below the rate at which OneSignal disables the whole app: ten
+//! times its number of subscriptions in 15 minutes. It performs no I/O.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const PERIOD: Duration = Duration::from_secs(225);
 pub(super) struct Pace(HashMap<Box<str>, Instant>);
 
 impl Pace {
-    /// Counts a notification. The error says when one may be sent.
+    /// Counts a notification. The error is the time at which one may be sent.
     pub(super) fn take(&mut self, to: &PushRegistration, now: Instant) -> Result<(), Instant> {
         if &*to.provider != "onesignal" {
             return Ok(());

@@ -1,4 +1,4 @@
-//! What a device is told, and when. Pure.
+//! Decides which notifications a device gets, and when. It performs no I/O.
 
 use std::time::Duration;
 
@@ -10,32 +10,32 @@ use cell_push::{Notification, Origin, Sender, Text};
 use cell_types::push::DAY_MINUTES;
 use cell_types::{Timestamp, Useq, UserId};
 
-/// From a message to the look whether a device has it. Connected ones ack within a second.
+/// The delay from a message until the check whether a device has it. Connected devices ack within a second.
 pub(super) const GRACE: Duration = Duration::from_secs(4);
 
 /// A message that another device has is pushed only if it is not read there within this time.
 const READ_WITHIN: Duration = Duration::from_secs(10);
 
-/// Nobody wants to be woken for yesterday's messages.
+/// Older messages cause no notification, because users do not want to be woken for them.
 pub(super) const NEWS_FOR: Duration = Duration::from_secs(24 * 3600);
 
-/// What a device shows of a message that is no text.
+/// The text that a device shows for a message that is not text.
 const NO_TEXT: &str = "New message";
 
 /// In a direct conversation, a system message must not appear under the other user's name.
 const SYSTEM_TITLE: &str = "System message";
 
-/// What is to be done for a device.
+/// The next action for a device.
 #[derive(Debug, PartialEq)]
 pub(super) enum Plan<'a> {
-    /// In this order; with the last the device knows of everything up to `upto`.
+    /// Send these notifications in order. After the last one, the device has been notified of everything up to `upto`.
     Tell { news: Vec<(&'a PushNews, Notification)>, upto: Useq },
-    /// It is to hear nothing for so long.
+    /// Send nothing for this long.
     Quiet(Duration),
 }
 
-/// How long an ack may still take, if the user had everything until lately: a look that an earlier message caused may meet a new one.
-/// What is dated far in the future waits no further.
+/// How long an ack may still take, if the user had everything until recently. A check that an earlier message caused
+/// may see a new one. A message that is dated far in the future gets no further wait.
 pub(super) fn grace_left(due: &PushesDue, now: Timestamp) -> Option<Duration> {
     let since = due.since.filter(|since| *since <= now.plus(GRACE))?;
     Some(since.plus(GRACE).since(now)).filter(|left| !left.is_zero())
@@ -58,7 +58,8 @@ pub(super) fn plan<'a>(due: &'a PushesDue, device: &PushDevice, now: Timestamp) 
     }
 }
 
-/// For how much longer a message may be read on the device that has it. An open tab acks by itself, with nobody in front of it.
+/// How much longer a message may be read on the device that has it. An open tab acks by itself, even if no user is
+/// watching it.
 fn time_to_read(due: &PushesDue, news: &PushNews, now: Timestamp) -> Option<Duration> {
     let left = news.unread_since.plus(READ_WITHIN).since(now);
     (news.useq <= due.acked && !left.is_zero() && left <= 2 * READ_WITHIN).then_some(left)
@@ -66,10 +67,10 @@ fn time_to_read(due: &PushesDue, news: &PushNews, now: Timestamp) -> Option<Dura
 
 fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Timestamp) -> Notification {
     let text = device.registration.shows_text.then(|| text(news, sender(news).map(UserId::as_str)));
-    // A message that came late from another cell has less time left than its news.
+    // A message that arrived late from another cell expires sooner than its notification would.
     let ends = quotable(news).filter(|_| text.is_some()).and_then(|message| message.exp);
     Notification {
-        // Members of a group may call their devices alike.
+        // Members of a group may use the same device IDs.
         id: format!("{}.{}.{:016x}.{}", news.conversation, news.cseq, due.user.placement().get(), device.device),
         user: due.user.to_string(),
         conversation: news.conversation.to_string(),
@@ -80,7 +81,7 @@ fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Time
     }
 }
 
-/// A provider keeps the text for a device that is off, and would show it after the message has ended.
+/// A provider keeps the text for a device that is off, and would show it after the message has expired.
 fn quotable(news: &PushNews) -> Option<&Message> {
     news.message.as_ref().filter(|message| message.exp.is_none_or(|exp| exp.since(message.ts) >= NEWS_FOR))
 }
@@ -89,7 +90,8 @@ fn is_system(news: &PushNews) -> bool {
     news.message.as_ref().is_some_and(|message| message.flags.system)
 }
 
-/// `None` for a system message, and in a large group, whose members' mailboxes hold no messages, unless the news is a mention.
+/// `None` for a system message. It is also `None` in a large group, whose members' mailboxes hold no messages, unless
+/// the user is mentioned.
 pub(super) fn sender(news: &PushNews) -> Option<&UserId> {
     match &news.with {
         _ if is_system(news) => None,
@@ -98,7 +100,7 @@ pub(super) fn sender(news: &PushNews) -> Option<&UserId> {
     }
 }
 
-/// Without the sender's profile.
+/// The origin without the sender's profile.
 fn origin(news: &PushNews) -> Option<Origin> {
     if is_system(news) {
         return Some(Origin::System);
@@ -106,7 +108,7 @@ fn origin(news: &PushNews) -> Option<Origin> {
     sender(news).map(|user| Origin::User(Sender { user: user.to_string(), name: None, avatar: None }))
 }
 
-/// For a notification that has a text.
+/// Adds the sender's profile to a notification that has a text.
 pub(super) fn show_profile(notification: &mut Notification, news: &PushNews, profile: Sender) {
     let name = profile.name.as_deref().filter(|name| !name.trim().is_empty());
     notification.text = Some(text(news, Some(name.unwrap_or(&profile.user))));

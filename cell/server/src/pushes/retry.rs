@@ -1,4 +1,4 @@
-//! When a push that has failed is tried again, and how often. Pure.
+//! When and how often a failed push is retried. It performs no I/O.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
@@ -7,25 +7,25 @@ use cell_core::stored::PushDevice;
 use cell_types::{Useq, UserKey};
 use tokio::time::Instant;
 
-/// The first pause after a push that failed; each further one is twice as long. FCM asks for at least 10 s.
+/// The first pause after a failed push. Each further pause is twice as long. FCM requires at least 10 s.
 const RETRY_FIRST: Duration = Duration::from_secs(10);
 const RETRY_MAX: Duration = Duration::from_secs(3600);
 
-/// Twelve tries take about four hours. Then somebody has to look.
+/// Twelve attempts take about four hours. After that, an administrator has to intervene.
 pub(super) const TRIES_MAX: u32 = 12;
 
-/// A push that is to be tried again.
+/// A push that is scheduled for a retry.
 #[derive(Debug, Clone)]
 pub(super) struct Retry {
     pub(super) failures: u32,
     pub(super) at: Instant,
     token: Box<str>,
-    /// The device had been told of everything up to here when it failed.
+    /// The device had been notified of everything up to here when the push failed.
     told: Useq,
 }
 
 impl Retry {
-    /// After so many failures before this one. `asked`: the pause that the provider wants.
+    /// Schedules a retry after `failures` earlier failures. `retry_after` is the pause that the provider requests.
     pub(super) fn new(user: UserKey, device: PushDevice, failures: u32, asked: Option<Duration>, now: Instant) -> Self {
         let pause = RETRY_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(RETRY_MAX);
         let seed = (user, &device.device, &device.registration.token, device.told, failures);
@@ -33,13 +33,13 @@ impl Retry {
         Self { failures: failures + 1, at, token: device.registration.token, told: device.told }
     }
 
-    /// A push that was not attempted, and so has not failed once more.
+    /// A push that was not attempted, and so does not count as another failure.
     pub(super) fn postponed(device: PushDevice, failures: u32, at: Instant) -> Self {
         Self { failures, at, token: device.registration.token, told: device.told }
     }
 
-    /// Whether that push is still the device's next. Not if it has another token since, its user has acked, or it was told by another
-    /// cell while its range was there.
+    /// Whether this push is still the device's next. It is not if the device has a new token, its user has acked, or
+    /// another cell notified it while the range was there.
     pub(super) fn is_for(&self, device: &PushDevice) -> bool {
         self.token == device.registration.token && device.told <= self.told
     }
@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn a_failure_holds_up_neither_a_new_token_nor_a_later_push() {
         let retry = Retry::new(UserKey::FIRST, phone("a", 7), 0, None, Instant::now());
-        // How far it got before the failure may not be written yet.
+        // The progress before the failure may not be committed yet.
         let devices = [phone("a", 6), phone("a", 7), phone("a", 8), phone("b", 7)];
         assert_eq!(devices.map(|device| retry.is_for(&device)), [true, true, false, false]);
     }

@@ -1,21 +1,23 @@
-//! Ranges whose users are all looked at once, because whoever looked after them before may not have told them yet. Pure.
+//! Ranges whose users are all checked once, because the previous leader or owner may not have notified them yet. It
+//! performs no I/O.
 
 use std::collections::BTreeMap;
 
 use cell_types::{KeyRange, PlacementKey, UserKey};
 
-/// For each range the last user who was given out, or a key before its first.
+/// For each range, the last user who was returned, or a key before its first user.
 #[derive(Debug, Default)]
 pub(super) struct Scans(BTreeMap<KeyRange, Option<UserKey>>);
 
 impl Scans {
-    /// From its start, also if it is being scanned.
+    /// Scans a range from its start, even if it is already being scanned.
     pub(super) fn begin(&mut self, range: KeyRange) {
         let before = range.start().get().checked_sub(1).map(PlacementKey::new);
         self.0.insert(range, before.map(|placement| UserKey { placement, ..UserKey::LAST }));
     }
 
-    /// The next users of one range. `read` gives those after a key in their order, `count_max` of them unless there are fewer.
+    /// The next users of one range. `read` returns the users after a key in order: `count_max` of them, unless there
+    /// are fewer.
     pub(super) fn next(
         &mut self,
         count_max: usize,

@@ -1,4 +1,5 @@
-//! The profiles of senders, fetched from their home cells. A notification goes without one rather than wait for a slow cell.
+//! The profiles of senders, fetched from their home cells. A notification is sent without a profile rather than wait
+//! for a slow cell.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,13 +18,13 @@ use crate::rpc::Router;
 /// of a group to share one lookup.
 const CACHED_FOR: Duration = Duration::from_secs(3);
 
-/// At most 2 KiB each.
+/// The most cached profiles, at up to 2 KiB each.
 const CACHED_MAX: usize = 4_096;
 
-/// The most that a notification waits.
+/// The longest that a notification waits for a profile.
 const LOOKUP_WITHIN: Duration = Duration::from_millis(500);
 
-/// A cell that failed a lookup is not asked for so long, because each wait occupies one of a provider's turns.
+/// A cell that failed a lookup is not queried for this long, because each wait occupies one of a provider's permits.
 const SKIPPED_FOR: Duration = Duration::from_secs(5);
 
 pub(super) struct Senders {
@@ -44,7 +45,7 @@ impl Senders {
         Self { router, cache: Mutex::default() }
     }
 
-    /// `None` if the user's home cell does not answer in time.
+    /// `None` if the user's home cell does not respond in time.
     pub(super) async fn get(&self, user: &UserId) -> Option<Sender> {
         let cell = self.router.owner(user.placement());
         let lookup = self.lock().lookup(user, &cell, Instant::now())?;

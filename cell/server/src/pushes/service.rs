@@ -1,4 +1,4 @@
-//! The leader's rounds: whom to look at, whom to tell, what came of it.
+//! The leader's push loop: which users to check, which devices to notify, and recording the outcomes.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -32,13 +32,13 @@ use crate::vital;
 
 const ROUND: Duration = Duration::from_millis(250);
 
-/// Users that are looked at in one round: some reads each.
+/// The most users that are checked in one round. Each takes a few reads.
 const LOOKS_MAX: usize = 1_000;
 
-/// Outcomes in one command, and so in one round: no more users can be looked at after them.
+/// The most outcomes in one command, and so in one round. No more users than that can be checked afterwards.
 const SETTLED_MAX: usize = LOOKS_MAX;
 
-/// Tells devices of users who are away.
+/// Notifies the devices of offline users.
 pub(crate) struct Pushes {
     replica: Replica,
     carrier: Arc<dyn Carrier>,
@@ -56,17 +56,17 @@ struct Inner {
     scans: Scans,
     badges: Badges,
     pace: super::pace::Pace,
-    /// Devices that are being told, and those that are told again later.
+    /// Devices with a push in flight or a scheduled retry.
     devices: HashMap<UserKey, HashMap<DeviceId, Trying>>,
-    /// By provider.
+    /// The concurrency limit of each provider.
     turns: HashMap<Box<str>, Turns>,
-    /// What the state has yet to know, and whether the device is done with.
+    /// Outcomes that are not committed yet, each with whether the device is finished.
     settled: VecDeque<(SettledPush, bool)>,
 }
 
 impl Inner {
-    /// Keeps only the failures of pushes that are still due for these devices. Others must not count against a later push, nor
-    /// gather while a client registers one device after the other.
+    /// Keeps only the failures of pushes that are still due for these devices. Other failures must not count against a
+    /// later push, or accumulate while a client registers one device after another.
     fn forget_failures(&mut self, user: UserKey, due: &[PushDevice]) {
         self.forget(user, |id, trying| match trying {
             Trying::Again(retry) => !due.iter().any(|device| device.device == *id && retry.is_for(device)),
@@ -83,13 +83,13 @@ impl Inner {
     }
 }
 
-/// A device between the first push to it and what came of it.
+/// The state of a device between its first push and the final outcome.
 enum Trying {
     UnderWay,
     Again(Retry),
 }
 
-/// Everything that one device is to be told now.
+/// All notifications that one device is to receive now.
 struct Job {
     user: UserKey,
     name: cell_types::UserId,
@@ -113,30 +113,31 @@ impl Pushes {
         pushes
     }
 
-    /// Whether a device could be reached there; if not, why.
+    /// Checks whether this registration could reach a device.
     pub(crate) fn check(&self, registration: &PushRegistration) -> Result<(), String> {
         self.carrier.check(registration)
     }
 
-    /// These users got messages, or want to be told in another way.
+    /// Schedules a check of users who have received messages or changed their registration.
     pub(crate) fn note(&self, users: impl IntoIterator<Item = UserKey>) {
         let at = Instant::now() + GRACE;
         let mut inner = self.lock();
         users.into_iter().for_each(|user| inner.waiting.note(user, at));
     }
 
-    /// These users may have fewer unread messages than before.
+    /// Schedules a badge update for users who may have fewer unread messages than before.
     pub(crate) fn note_badges(&self, users: impl IntoIterator<Item = UserKey>) {
         let (mut inner, now) = (self.lock(), Instant::now());
         users.into_iter().for_each(|user| inner.badges.note(user, now));
     }
 
-    /// A range has come, or has stayed after a freeze: who in it was still to be told, nobody here knows.
+    /// Scans a range that has arrived, or has stayed after a freeze. This leader does not know which of its users still
+    /// need a notification.
     pub(crate) fn scan(&self, range: KeyRange) {
         self.lock().scans.begin(range);
     }
 
-    /// Users who wait to be looked at, or for their provider.
+    /// The number of users who wait for a check, or for their provider.
     pub(crate) fn waiting(&self) -> usize {
         let inner = self.lock();
         inner.waiting.len() + inner.turns.values().map(Turns::waiting).sum::<usize>()
@@ -146,7 +147,7 @@ impl Pushes {
         self.inner.lock().expect("no panic happens under this lock")
     }
 
-    /// Not before its log is applied: its checkpoint has messages that were deleted since.
+    /// `None` until the log is applied, because the checkpoint has messages that were deleted since.
     fn term_led(&self) -> Option<u64> {
         let status = self.replica.status();
         let status = status.borrow();
@@ -160,7 +161,7 @@ impl Pushes {
         loop {
             ticks.tick().await;
             let leads = self.term_led();
-            // A follower is told of messages, too, and has nothing to keep.
+            // A follower receives the effects of messages too, and must discard them.
             if leads != term_led || leads.is_none() {
                 term_led = leads;
                 *self.lock() = Inner::default();
@@ -171,7 +172,7 @@ impl Pushes {
             }
             self.settle().await;
             let users = self.replica.read(|state| self.take_due(state)).unwrap_or_default();
-            // A scan gets what is left of a round: it must not make others late.
+            // A scan gets the rest of a round, so that it delays no other user.
             let room = LOOKS_MAX - users.len();
             for due in users.into_iter().filter_map(|user| self.look(user)) {
                 spawn(self.clone().look_for_mentions(due));
@@ -183,7 +184,8 @@ impl Pushes {
         }
     }
 
-    /// Sends the lower count to devices that are away. A failure is not retried: the next push or connection corrects the count.
+    /// Sends the lower count to offline devices. A failure is not retried, because the next push or connection corrects
+    /// the count.
     fn lower_badges(self: &Arc<Self>) {
         let take = |state: &State| self.lock().badges.take(Instant::now(), |user| state.is_push_user(user));
         for user in self.replica.read(take).unwrap_or_default() {
@@ -217,7 +219,8 @@ impl Pushes {
         }
     }
 
-    /// Whether no other user has registered the device's address since. `None` if the cell that knows does not answer.
+    /// Whether no other user has registered the device's address since. `None` if the responsible cell does not
+    /// respond.
     async fn owns(
         &self,
         user: &cell_types::UserId,
@@ -234,7 +237,7 @@ impl Pushes {
         Some(owner.ok()?.is_none_or(|owner| owner == *user))
     }
 
-    /// Whom to look at now.
+    /// The users to check now.
     fn take_due(&self, state: &State) -> Vec<UserKey> {
         let mut inner = self.lock();
         let (users, passed) = inner.waiting.take(Instant::now(), LOOKS_MAX, |user| state.is_push_user(user));
@@ -242,7 +245,7 @@ impl Pushes {
         users
     }
 
-    /// Tells the state what has become of pushes.
+    /// Commits the outcomes of pushes.
     async fn settle(&self) {
         let pushes: Vec<_> = self.lock().settled.iter().take(SETTLED_MAX).map(|(push, _)| push.clone()).collect();
         let count = pushes.len();
@@ -250,19 +253,20 @@ impl Pushes {
             return;
         }
         if let Err(error) = self.replica.propose(Command::SettlePushes(SettlePushes { pushes })).await {
-            // They stay for the next round: a leader that is cut off would tell their devices the same in each. Another leader does so once.
+            // The outcomes stay for the next round. Otherwise a leader that is cut off would notify the same devices in
+            // every round. Another leader repeats them once.
             return tracing::debug!(%error, "failed to record push notification outcomes");
         }
         let (mut inner, now) = (self.lock(), Instant::now());
         let done: Vec<_> = inner.settled.drain(..count).filter(|(_, is_done)| *is_done).collect();
         for (SettledPush { user, device, .. }, _) in done {
-            // Its user may have got more meanwhile.
+            // The user may have received more messages meanwhile.
             inner.waiting.note(user.key(), now);
             inner.forget(user.key(), |known, _| *known == device);
         }
     }
 
-    /// Starts the user's notifications, or returns what is due if [`Self::look_for_mentions`] must come first.
+    /// Starts the user's notifications, or returns what is due if [`Self::check_mentions`] must run first.
     #[must_use]
     fn look(self: &Arc<Self>, user: UserKey) -> Option<PushesDue> {
         let due = self.due(user)?;
@@ -276,21 +280,22 @@ impl Pushes {
         None
     }
 
-    /// `None` if it was acked meanwhile, or the user has moved.
+    /// `None` if everything was acked meanwhile, or the user has moved.
     fn due(&self, user: UserKey) -> Option<PushesDue> {
         let due = self.replica.query(|state| state.pushes_due(user)).flatten();
         self.lock().forget_failures(user, due.as_ref().map_or(&[], |due| &due.devices));
         due
     }
 
-    /// A group whose cell does not answer is asked again later, and does not hold up the user's other notifications.
+    /// A group whose cell does not respond is queried again later, and does not delay the user's other notifications.
     async fn look_for_mentions(self: Arc<Self>, before: PushesDue) {
         let user = before.user.key();
         let found = join_all(before.muted.iter().map(|group| self.mentions.news(&before.user, group))).await;
         if found.iter().any(Result::is_err) {
             self.lock().waiting.note(user, Instant::now() + SKIPPED_FOR);
         }
-        // Devices may have been notified meanwhile. Newer entries were not checked for mentions, and cause a look of their own.
+        // Devices may have been notified meanwhile. Newer entries were not checked for mentions, and cause a separate
+        // check.
         let Some(mut due) = self.term_led().and_then(|_| self.due(user)) else { return };
         due.head = due.head.min(before.head);
         let mentions = found.into_iter().filter_map(|news| news.ok().flatten());
@@ -308,7 +313,7 @@ impl Pushes {
         }
     }
 
-    /// The job of a device, unless it has to wait.
+    /// The job for a device, unless it has to wait.
     fn take_on(&self, user: UserKey, due: &PushesDue, device: &PushDevice) -> Option<Job> {
         let now = Instant::now();
         let (news, head) = match plan(due, device, self.replica.time()) {
@@ -372,7 +377,7 @@ impl Pushes {
                     let device =
                         PushDevice { device: device.clone(), registration: registration.clone(), told: settled.upto };
                     let now = Instant::now();
-                    // The provider gets its pause all the same, and this one is passed over then.
+                    // The provider's pause is still honored, and this notification is skipped after it.
                     if retry.insert(Retry::new(user, device, failures, after, now)).at >= now + ttl {
                         self.give_up(&mut settled, &registration.provider, &news, why);
                     }
@@ -399,7 +404,7 @@ impl Pushes {
         settled.dead.push(DeadPush { device, conversation: news.conversation, useq: news.useq, at, why: why.into() });
     }
 
-    /// Gives a place that has come free to the next who still needs it.
+    /// Gives a free permit to the next user who still needs it.
     async fn pass_on(self: &Arc<Self>, provider: &str) {
         let next = || self.lock().turns.get_mut(provider)?.next();
         while self.term_led().is_some()
@@ -419,7 +424,7 @@ impl Pushes {
         }
         let is_done = retry.is_none();
         if let Some(retry) = retry {
-            // An ack or another token may have come while it was under way.
+            // An ack or a new token may have arrived while the push was in flight.
             inner.waiting.note(user, retry.at.min(Instant::now() + GRACE));
             inner.devices.entry(user).or_default().insert(settled.device.clone(), Trying::Again(retry));
         }

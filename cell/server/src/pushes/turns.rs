@@ -1,22 +1,23 @@
-//! Pushes under way to one provider, and who waits for a place among them. Pure.
+//! Limits the pushes in flight to one provider, and queues the users who wait for a permit. It performs no I/O.
 
 use std::collections::{HashSet, VecDeque};
 
 use cell_types::UserKey;
 
-/// Pushes under way to one provider. Further devices of its wait, and no others with them.
+/// The most pushes in flight to one provider. Its further devices wait, without delaying those of other providers.
 const UNDER_WAY_MAX: usize = 128;
 
 #[derive(Debug, Default)]
 pub(super) struct Turns {
     under_way: usize,
-    /// Nobody looks at them meanwhile: the users of a provider that hangs would take all looks.
+    /// These users are not checked while they wait. Otherwise the users of a hung provider would use up all checks.
     waiting: VecDeque<UserKey>,
     is_waiting: HashSet<UserKey>,
 }
 
 impl Turns {
-    /// Whether a push may begin, until [`Self::end`]. If not, its user comes of [`Self::next`].
+    /// Whether a push may begin. It holds a permit until [`Self::end`]. If it may not, [`Self::next`] returns its user
+    /// later.
     pub(super) fn begin(&mut self, user: UserKey) -> bool {
         let has_place = self.under_way < UNDER_WAY_MAX;
         if has_place {
@@ -27,12 +28,12 @@ impl Turns {
         has_place
     }
 
-    /// Perhaps of a push that began before all was forgotten.
+    /// The push may have begun before the state was reset.
     pub(super) fn end(&mut self) {
         self.under_way = self.under_way.saturating_sub(1);
     }
 
-    /// Who has waited longest, while there is a place.
+    /// The user who has waited longest, if a permit is free.
     pub(super) fn next(&mut self) -> Option<UserKey> {
         let user = if self.under_way < UNDER_WAY_MAX { self.waiting.pop_front()? } else { return None };
         self.is_waiting.remove(&user);

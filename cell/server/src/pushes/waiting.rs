@@ -1,12 +1,12 @@
-//! Users who are to be looked at, each once, and when. Pure.
+//! The users who are scheduled for a check, each once, and when. It performs no I/O.
 
 use std::collections::{BTreeSet, HashMap};
 
 use cell_types::UserKey;
 use tokio::time::Instant;
 
-/// Users without a device of one round, at a fraction of a microsecond each: more than a cell gives messages to in that time. Members of
-/// groups need not exist, so these must not take the turns of others.
+/// The most users without a device that one round skips, at a fraction of a microsecond each. That is more than a cell
+/// delivers messages to in a round. Members of groups need not exist, so these users must not displace others.
 const PASSED_MAX: usize = 20_000;
 
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// The user is looked at then, or sooner if that was said before.
+    /// Schedules a check of the user at `at`, unless an earlier one is scheduled.
     pub(super) fn note(&mut self, user: UserKey, at: Instant) {
         match self.users.get(&user) {
             Some(known) if *known <= at => return,
@@ -27,7 +27,7 @@ impl Waiting {
         self.order.insert((at, user));
     }
 
-    /// Those whose time has come and who have a device, so many at most; and those before them who have none.
+    /// Takes up to `count_max` due users who have a device, and the users before them who have none.
     pub(super) fn take(
         &mut self,
         now: Instant,

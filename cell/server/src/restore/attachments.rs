@@ -14,7 +14,7 @@ use crate::application::Files;
 /// Reads the uploaded files of a state, a page at a time.
 pub(crate) struct Uploads<'a> {
     state: Readable<'a>,
-    /// The ranges that are left, last first. `None` before the first page.
+    /// The remaining ranges, last first. `None` before the first page.
     ranges: Option<Vec<KeyRange>>,
     from: Option<(ConversationId, FileId)>,
 }
@@ -33,7 +33,7 @@ impl<'a> Uploads<'a> {
         Self { state: Readable::Loaded(file), ranges: None, from: None }
     }
 
-    /// Each with its length. A page can be empty.
+    /// The next page of uploads, each with its length. A page can be empty.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<(Object, u64)>>, Error> {
         if self.ranges.is_none() {
             let copies = self.query(|state, _| Ok(state.copies())).await?;
@@ -56,7 +56,7 @@ impl<'a> Uploads<'a> {
     ) -> Result<T, Error> {
         match self.state {
             Readable::Running(replica) => {
-                // Entries are applied between two pages.
+                // Lets entries be applied between two pages.
                 tokio::task::yield_now().await;
                 replica.query(|state| query(state, replica.time())).ok_or(Error::NotOpen)
             }
@@ -85,7 +85,8 @@ pub(super) async fn bring_back(reader: &Reader, file: &File, files: &Files) -> R
                 }
             };
             match retry(reader.patience, restore).await {
-                // It was uploaded in the last moment, or the copy is damaged. No message should be lost for that.
+                // The file was uploaded at the last moment, or its copy is damaged. No message should be lost because
+                // of that.
                 Err(
                     error @ (Error::Attachment(_)
                     | Error::Store(cell_backup::store::Error {
@@ -105,8 +106,8 @@ pub(super) async fn bring_back(reader: &Reader, file: &File, files: &Files) -> R
     Ok(())
 }
 
-/// For a cluster that is restored from the backup of `source`. It inherits a store that it shares with that cluster only if it
-/// `replaces` that cluster.
+/// Decides who owns the file store of a cluster that is restored from the backup of `source`. It inherits a store that
+/// it shares with that cluster only if it `replaces` that cluster.
 pub(super) async fn settle_owner(
     files: &Files,
     source: &ClusterFile,

@@ -11,7 +11,7 @@ use cell_types::{CellName, ClusterId, Era, KeyRange, Level, Timestamp};
 use super::source::Reader;
 use super::{Error, Source};
 
-/// What a store holds of a whole cluster.
+/// The backup of a whole cluster in a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreContents {
     pub cluster: ClusterId,
@@ -21,14 +21,14 @@ pub struct StoreContents {
     pub ranges_without_copy: Vec<KeyRange>,
     /// Every cell that has objects, including decommissioned ones.
     pub names_used: BTreeSet<CellName>,
-    /// Of any object or range.
+    /// The highest era of any object or range.
     pub highest_era: Era,
     pub settings: Option<ClusterSettings>,
 }
 
 pub(super) struct Plan {
     pub(super) chain: Chain,
-    /// By the objects' headers, which state only owned ranges.
+    /// The expected result according to the objects' headers, which list only owned ranges.
     pub(super) expected: Loaded,
 }
 
@@ -54,7 +54,7 @@ pub async fn check_store(source: &Source, at: Option<Timestamp>) -> Result<Store
     })
 }
 
-/// For a cell that returns to a running cluster.
+/// Plans the restore of a cell that returns to a running cluster.
 pub(super) async fn plan_single(
     reader: &Reader,
     cell: &CellName,
@@ -76,7 +76,7 @@ pub(super) async fn plan_single(
     Ok(plan)
 }
 
-/// For a cell of a whole cluster. `None` if the cell did not exist at that time.
+/// Plans the restore of one cell of a whole cluster. `None` if the cell did not exist at that time.
 pub(super) async fn plan_member(
     reader: &Reader,
     cell: &CellName,

@@ -19,13 +19,13 @@ use super::{Error, Source};
 /// Chunks of about 8 MiB that are fetched and decoded while one is written.
 const CHUNKS_AHEAD: usize = 4;
 
-/// Log objects are many and mostly small, so latency counts. They wait compressed.
+/// Log objects are many and mostly small, so latency dominates. They stay compressed while they wait.
 const LOGS_AHEAD: usize = 16;
 
 /// A verification survives a short outage of the store.
 const VERIFY_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Takes the bytes that are loaded, and those of the whole chain.
+/// Receives the bytes loaded so far, and those of the whole chain.
 pub(super) type Progress<'a> = &'a (dyn Fn(u64, u64) + Send + Sync);
 
 /// Loads the chain into a scratch file. It stops at the first object that is missing or wrong.
@@ -38,7 +38,7 @@ pub(crate) async fn load_chain(
     replay(&Reader { source: source.clone(), patience: VERIFY_PATIENCE }, chain, file, progress).await
 }
 
-/// The same without a file: every object is decrypted and decoded, and must continue its predecessor.
+/// Like [`load_chain`] without a file: every object is decrypted and decoded, and must continue its predecessor.
 pub(crate) async fn read_chain(source: &Source, chain: &Chain, progress: Progress<'_>) -> Result<(), Error> {
     let reader = Reader { source: source.clone(), patience: VERIFY_PATIENCE };
     let mut count = counter(chain, progress);
@@ -114,7 +114,7 @@ async fn merged_since(reader: &Reader, chain: &Chain, missing: &LogName) -> Resu
     Ok(is_whole.then_some(rest))
 }
 
-/// Takes the length of each object that was read.
+/// Returns a progress counter that takes the length of each object that was read.
 fn counter(chain: &Chain, progress: Progress<'_>) -> impl FnMut(usize) {
     let (total, mut loaded) = (chain.base_bytes + chain.log_bytes, 0_u64);
     move |bytes| {

@@ -1,4 +1,5 @@
-//! Drives the two walks of a restore, as the leader. Their place is in the replicated state, so a new leader continues there.
+//! Drives the two walks of a restore, as the leader. Their position is in the replicated state, so a new leader
+//! continues there.
 
 use std::time::Duration;
 
@@ -8,10 +9,10 @@ use cell_types::Era;
 use cell_types::restore::RestoreStage;
 use tokio::time::sleep;
 
-/// Between two checks while there is nothing to do.
+/// The interval between checks while there is nothing to do.
 const IDLE_PAUSE: Duration = Duration::from_millis(200);
 
-/// Between two checks of the backlog.
+/// The interval between checks of the backlog.
 const DELIVERY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Rows of the backlog that are read under the state's lock at once.

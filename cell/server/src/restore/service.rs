@@ -1,4 +1,4 @@
-//! Answers the admin calls `inspect`, `load` and `restore_step`, and runs the load in the background.
+//! Serves the admin calls `inspect`, `load` and `restore_step`, and runs the load in the background.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -24,10 +24,10 @@ use crate::calls::records_all;
 use crate::pieces::Pieces;
 use crate::vital;
 
-/// A load fails when the store has been unreachable for so long.
+/// A load fails when the store has been unreachable for this long.
 const LOAD_PATIENCE: Duration = Duration::from_secs(60);
 
-/// A load that needs the store only for its notes reports after so long that it lacks them.
+/// A load that needs the store only for its notes reports after this long that it lacks them.
 const NOTES_PATIENCE: Duration = Duration::from_secs(10);
 
 pub struct Restorer {
@@ -144,7 +144,7 @@ impl Restorer {
             return Ok(if is_own { self.complete(source, loaded, NOTES_PATIENCE).await } else { loaded });
         };
         let stored = match reader.settings().await {
-            // They only say where the attachments are, and a cell must not stay lost for that.
+            // The settings only locate the attachments, and a cell must not stay lost because of them.
             Err(Error::Seal(error)) if matches!(source, LoadSource::Backup { .. }) => {
                 tracing::warn!(%error, "restoring without the stored settings");
                 self.sources.files.as_ref().map(|files| files.attachments())
@@ -187,7 +187,7 @@ impl Restorer {
         }
     }
 
-    /// Only once the state is loaded, so that a wrong key or a damaged backup leaves the stores to their owner.
+    /// Runs only once the state is loaded, so that a wrong key or a damaged backup leaves the stores to their owner.
     async fn inherit_stores(&self, source: &Reader, attachments: Option<&Attachments>) -> Result<(), Error> {
         if let Some(files) = &self.sources.files {
             let predecessor = ClusterFile::read(&*source.source.store).await?;
@@ -200,7 +200,7 @@ impl Restorer {
         Ok(())
     }
 
-    /// Adds to a state that does not come from a store what the store and the other cells know.
+    /// Completes a state that does not come from a store with the store's notes and the other cells' knowledge.
     async fn complete(&self, source: LoadSource, mut loaded: Loaded, patience: Duration) -> Loaded {
         loaded.notes_error = self.add_own_notes(&mut loaded, patience).await.err().map(|error| error.to_string());
         if source == LoadSource::Nothing {

@@ -50,7 +50,7 @@ impl Default for Sources {
     }
 }
 
-/// A source, and how long each call to it is repeated while it is unreachable.
+/// A source, and how long each call to it is retried while it is unreachable.
 #[derive(Clone)]
 pub(super) struct Reader {
     pub(super) source: Source,
@@ -91,7 +91,7 @@ impl Reader {
         run_blocking(move || open(&key, sealed).map_err(Into::into)).await
     }
 
-    /// As [`Self::read`] for many objects, in order. Up to `ahead` are read while the caller works on earlier ones.
+    /// Like [`Self::read`] for many objects, in order. Up to `ahead` are read while the caller works on earlier ones.
     pub(super) fn read_ahead<N, T>(
         &self,
         names: Vec<N>,
@@ -120,7 +120,7 @@ impl Reader {
     }
 }
 
-/// Repeats a call for so long while its error is retryable.
+/// Retries a call for up to `retry_for` while its error is retryable.
 pub(super) async fn retry<T, E: Into<Error>, F: Future<Output = Result<T, E>>>(
     patience: Duration,
     call: impl Fn() -> F,

@@ -114,7 +114,7 @@ impl Backup {
     }
 
     async fn send(&mut self) -> Timestamp {
-        // Log times have milliseconds.
+        // Log times have a resolution of milliseconds.
         tokio::time::sleep(Duration::from_millis(3)).await;
         let send = SendMessage {
             sender: "alice".parse().unwrap(),

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::{Call, Response, encode};
 use crate::peers::{Mesh, Purpose};
 
-/// A connection without a response for so long closes. With hundreds of cells, most are seldom needed.
+/// A connection closes after this long without a response. With hundreds of cells, most connections are seldom needed.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Link {

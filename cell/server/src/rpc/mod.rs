@@ -1,7 +1,7 @@
 //! Carries requests of the server API from any replica to the leader that is responsible for them.
 //!
-//! [`Router`] finds the leader and repeats a request through failovers and range moves. `link` keeps one multiplexed connection to
-//! each replica that it asks, and `serve` is the other end.
+//! [`Router`] finds the leader and retries a request through failovers and range moves. `link` keeps one multiplexed
+//! connection to each replica that it calls, and `serve` is the other end.
 
 mod link;
 mod router;
@@ -26,7 +26,7 @@ pub(crate) trait Host: Send + Sync + 'static {
 struct Call {
     /// Unique on its connection.
     id: u64,
-    /// By which the caller chose the cell.
+    /// The key by which the caller chose the cell.
     key: Option<PlacementKey>,
     request: Request,
 }
@@ -35,7 +35,7 @@ struct Call {
 struct Response {
     id: u64,
     outcome: Outcome,
-    /// After a request to the wrong place: the leader and the owner, as far as they are known there.
+    /// After a misrouted request: the leader and the owner, as far as the responding replica knows them.
     leader: Option<ReplicaName>,
     owners: Vec<Claim>,
 }

@@ -1,4 +1,4 @@
-//! Finds the leader for a request, and repeats the request until it has an answer or its time is over.
+//! Finds the leader for a request, and retries the request until it gets a response or times out.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
@@ -19,13 +19,13 @@ use crate::cell_view::CellView;
 use crate::gossip::Board;
 use crate::peers::Mesh;
 
-/// The API promises an answer within 15 s.
+/// The API guarantees a response within 15 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(14);
 
 /// Longer than any election and commit. A [`Host`] must not wait longer than this on purpose.
 const ATTEMPT_MAX: Duration = Duration::from_secs(5);
 
-/// A replica that has restarted learns its level from the log, once it has found its leader.
+/// A replica that has restarted learns its level from the log, once it has discovered its leader.
 const LEVEL_KNOWN_WITHIN: Duration = Duration::from_secs(3);
 
 /// Pauses between attempts double from the first to the last. A cutover takes tens of milliseconds, and an election hundreds.
@@ -33,7 +33,7 @@ const PAUSE_FIRST: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 pub(crate) struct Router {
-    /// None in a gateway without storage.
+    /// `None` in a gateway without storage.
     replica: Option<Replica>,
     view: Arc<dyn CellView>,
     pub(super) board: Arc<Board>,
@@ -56,7 +56,7 @@ impl Router {
         Arc::new(Self { replica, view, board, mesh, host: OnceLock::new(), links: Mutex::default() })
     }
 
-    /// A router that only asks others.
+    /// A router that only calls other processes.
     pub(crate) fn of_gateway(view: Arc<dyn CellView>, board: Arc<Board>, mesh: Arc<Mesh>) -> Arc<Self> {
         Arc::new(Self { replica: None, view, board, mesh, host: OnceLock::new(), links: Mutex::default() })
     }
@@ -66,7 +66,7 @@ impl Router {
         self.replica.as_ref()?.status().borrow().leader.clone()
     }
 
-    /// The host is made later, because it uses the router.
+    /// The host is created later, because it uses the router.
     pub(crate) fn attach(&self, host: Weak<dyn Host>) {
         assert!(self.host.set(host).is_ok(), "a router has one host");
     }
@@ -75,12 +75,12 @@ impl Router {
         self.board.owner(key)
     }
 
-    /// Asks the leader of the cell that owns the key.
+    /// Calls the leader of the cell that owns the key.
     pub(crate) async fn ask(&self, key: PlacementKey, request: Request) -> Outcome {
         self.repeat(Some(key), &request, || self.board.owner(key)).await
     }
 
-    /// Asks the home of an account.
+    /// Calls the home cell of an account.
     pub(crate) async fn ask_record<T: serde::de::DeserializeOwned>(
         &self,
         account: &UserId,
@@ -89,17 +89,17 @@ impl Router {
         self.ask(account.placement(), Request::User(account.clone(), UserOp::Record(op))).await?.parse()
     }
 
-    /// The same for an operation without an answer.
+    /// Like [`Self::call_record`], for an operation without a result.
     pub(crate) async fn tell_record(&self, account: &UserId, op: RecordOp) -> Result<(), Failure> {
         self.ask_record::<serde::de::IgnoredAny>(account, op).await.map(drop)
     }
 
-    /// Asks the leader of a cell.
+    /// Calls the leader of a cell.
     pub(crate) async fn ask_cell(&self, cell: &CellName, request: Request) -> Outcome {
         self.repeat(None, &request, || Some(cell.clone())).await
     }
 
-    /// Asks a replica of this cell once, whether it leads or not.
+    /// Calls a replica of this cell once, whether it leads or not.
     pub(crate) async fn ask_sibling(&self, replica: &ReplicaName, request: Request) -> Outcome {
         self.check_level(request.level())?;
         let to = (replica.clone(), self.mesh.belonging().incarnation);
@@ -176,7 +176,7 @@ impl Router {
         }
     }
 
-    /// The replica that most likely leads.
+    /// The replica that is most likely the leader.
     fn candidate(&self, cell: &CellName, search: &mut Search) -> Option<(ReplicaName, Incarnation)> {
         let own = self.mesh.belonging();
         let hint = search.hint.take().filter(|hint| hint.cell().as_ref() == Some(cell));

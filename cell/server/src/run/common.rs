@@ -1,4 +1,5 @@
-//! What a replica and a gateway without storage both have on a real machine: three ports, key files and certificates.
+//! The parts that a replica and a gateway without storage share on a real machine: three ports, key files and
+//! certificates.
 
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ use crate::token_key::TokenKey;
 use crate::transfer::Transfers;
 use crate::{traces, vital};
 
-/// Bound and loaded, but not served yet.
+/// Ports that are bound and keys that are loaded, but not served yet.
 pub(super) struct Common<'a> {
     options: &'a CommonOptions,
     client: TcpListener,
@@ -46,7 +47,7 @@ pub(super) struct Common<'a> {
     site: Arc<Website>,
 }
 
-/// What the ports lead to.
+/// The services behind the ports.
 pub(super) struct Running {
     pub(super) gateway: Arc<Gateway>,
     pub(super) health: Arc<dyn Health>,

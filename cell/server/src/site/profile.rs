@@ -1,7 +1,7 @@
-//! `POST /v1/profile`, with which the chat page edits a profile. It exists only beside the development sign-in: elsewhere, profiles
-//! belong to the application's backend.
+//! `POST /v1/profile`, with which the chat page edits a profile. It exists only beside the development sign-in:
+//! elsewhere, profiles belong to the application's backend.
 //!
-//! A site answers without waiting, so the response is 202, and the page reads the profile until it has changed.
+//! A site responds without waiting, so the status is 202, and the page polls the profile until it has changed.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -39,7 +39,7 @@ impl Default for ProfileEditor {
 }
 
 impl ProfileEditor {
-    /// The site is made before the replica, so it gets the backend afterwards.
+    /// The site is created before the replica, so it gets the backend afterwards.
     pub(crate) fn attach(&self, backend: &Arc<dyn Backend>) {
         self.backend.get_or_init(|| Arc::downgrade(backend));
     }

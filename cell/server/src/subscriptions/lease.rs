@@ -15,7 +15,8 @@ use tokio::time::Instant;
 
 use super::{Subscriptions, batch_limits, recorded, token};
 
-/// Of one subscription in one cell, at about 100 bytes each. Beyond it, pulls return nothing until leases end.
+/// The most leases of one subscription in one cell, at about 100 bytes each. Beyond that, pulls return nothing until
+/// leases end.
 const LEASES_MAX: usize = 16_384;
 
 #[derive(Default)]

@@ -50,7 +50,8 @@ impl Subscriptions {
             return Ok(());
         }
         let (current, removed) = self.home.read_confirmed(|state| read(state).map(Ok)).await?;
-        // The cell serves nothing until the list is complete, so only a backlog that is in the way comes first.
+        // The cell serves nothing until the list is complete, so only a backlog that blocks an addition is discarded
+        // first.
         let (readded, removed): (Vec<_>, Vec<_>) =
             removed.into_iter().partition(|key| own.iter().any(|it| SubscriptionKey::of(&it.name) == *key));
         for subscription in readded {
@@ -74,7 +75,7 @@ impl Subscriptions {
         Ok(())
     }
 
-    /// Includes this replica's. Fails unless every voter answers.
+    /// The subscriptions that the voters have configured, including this replica's. Fails unless every voter responds.
     async fn configuration_of_voters(&self) -> Result<Vec<Subscribed>, Failure> {
         let voters = self.replica.status().borrow().voters.clone();
         let asked = voters.iter().map(|voter| self.router.ask_sibling(voter, request(CellEventsOp::Configuration)));

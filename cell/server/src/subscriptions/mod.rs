@@ -1,12 +1,13 @@
 //! Delivers every conversation's events to the application's backend, by webhook or by pull.
 //!
-//! The replicated state holds all that matters: the cell's list of subscriptions, and each one's position in the conversations where
-//! it is behind. The leader scans those in pages, and advances a position only after the receiver has acknowledged it. Its retry
-//! timers and leases are bounded and may be lost.
+//! The replicated state holds all that matters: the cell's list of subscriptions, and each one's position in the
+//! conversations where it is behind. The leader scans those in pages, and advances a position only after the receiver
+//! has acknowledged it. Its retry timers and leases are bounded and may be lost.
 //!
 //! * `list` reconciles the replicated list with the replicas' configuration.
 //! * `webhook` posts batches, in the order that the pure `schedule` decides.
-//! * `pull` runs on any replica and asks each cell's leader, where `lease` answers. `token` encodes a pull's positions.
+//! * `pull` runs on any replica and calls each cell's leader, where `lease` responds. `token` encodes a pull's
+//!   positions.
 //! * `status` counts backlogs for the API and for `metrics`.
 //! * `cloud_event` renders events.
 
@@ -75,7 +76,7 @@ pub(crate) struct Subscriptions {
     leadership: Mutex<Leadership>,
 }
 
-/// What the leader remembers during one term.
+/// The leader's in-memory state for one term.
 #[derive(Default)]
 struct Leadership {
     term: u64,
@@ -86,7 +87,7 @@ struct Leadership {
 struct Tracked {
     leases: Leases,
     backlog: Option<Backlog>,
-    /// Of the last webhook request that failed, while any conversation waits for a retry.
+    /// The error of the last failed webhook request, while any conversation waits for a retry.
     error: Option<String>,
 }
 
@@ -169,7 +170,7 @@ impl Subscriptions {
     fn tracked<T>(&self, subscription: SubscriptionKey, action: impl FnOnce(&mut Tracked) -> T) -> T {
         let term = self.replica.status().borrow().term;
         let mut leadership = self.leadership.lock().expect("no panic happens under this lock");
-        // Another leader may have taken acknowledgements in between.
+        // Another leader may have accepted acknowledgements in between.
         if leadership.term < term {
             *leadership = Leadership { term, ..Leadership::default() };
         }

@@ -1,4 +1,5 @@
-//! Pulls and acknowledgements as any replica takes them: it collects events from all cells, and routes each position to its owner.
+//! Handles pulls and acknowledgements on any replica: collects events from all cells, and routes each position to its
+//! owner.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,17 +18,17 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::{Subscriptions, request, token};
 
-/// A waiting pull asks the cells this often.
+/// The interval at which a waiting pull polls the cells.
 const POLL_PERIOD: Duration = Duration::from_millis(200);
 
-/// Just below the 15 s of the API, and above the router's limit, whose error says more.
+/// Just below the 15 s of the API, and above the router's limit, whose error is more informative.
 const ANSWER_WITHIN: Duration = Duration::from_millis(14_500);
 
-/// How long a pull waits for the other cells, once one has answered that it has no events, or that it has some.
+/// How long a pull waits for the other cells, once one has responded that it has no events, or that it has some.
 const OTHERS_WITHIN: Duration = Duration::from_secs(1);
 const OTHERS_WITHIN_IF_FOUND: Duration = Duration::from_millis(50);
 
-/// For a cell that has just answered. Whatever it leases later comes again when the lease ends.
+/// The time limit for a cell that has just responded. Events that it leases later are redelivered when the lease ends.
 const LEASE_WITHIN: Duration = Duration::from_secs(5);
 
 /// The events of one pull so far.
@@ -73,7 +74,7 @@ impl Subscriptions {
         }
     }
 
-    /// Cells are asked in turn, because none may lease more events than the pull can still return.
+    /// Cells are called in turn, because none may lease more events than the pull can still return.
     async fn collect(&self, name: &SubscriptionName, limit: u32, lease_ms: u32) -> Result<Collected, Failure> {
         let deadline = Instant::now() + ANSWER_WITHIN;
         let (mut collected, mut left) = (Collected::default(), limit);
@@ -96,7 +97,7 @@ impl Subscriptions {
         Ok(collected)
     }
 
-    /// Begins with a random one, so that no cell starves. An unavailable cell is left out, unless all are.
+    /// The list begins with a random cell, so that no cell starves. An unavailable cell is left out, unless all are.
     async fn cells_with_events(&self, name: &SubscriptionName) -> Result<Vec<CellName>, Failure> {
         let peek = |cell: CellName| async move {
             let has_events: bool = self.ask_cell(&cell, CellEventsOp::Peek { name: name.clone() }).await?.parse()?;

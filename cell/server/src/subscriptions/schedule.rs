@@ -17,11 +17,12 @@ use super::BATCH_EVENTS_MAX;
 const REQUESTS_MAX: usize = 16;
 const RETRY_REQUESTS_MAX: usize = REQUESTS_MAX / 2;
 
-/// Conversations that wait for a retry. Beyond this, those that have failed most often are forgotten until the scan finds them again.
+/// The most conversations that wait for a retry. Beyond this, those that have failed most often are dropped until the
+/// scan reaches them again.
 const FAILING_MAX: usize = 4_096;
 
 const PARTS: usize = 10;
-/// Every receiver takes this much. A request has at least one event, whatever its size.
+/// Every receiver accepts this much. A request has at least one event, whatever its size.
 const BYTES_MIN: usize = 4 << 10;
 
 const BACKOFF_FIRST: Duration = Duration::from_secs(1);
@@ -53,7 +54,7 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Each failure halves a request, because a receiver need not say that it was too large.
+    /// Each failure halves a request, because a receiver need not report that it was too large.
     pub(super) fn bytes_max(&self, at_first: usize) -> usize {
         at_first.checked_shr(self.failures).unwrap_or(0).max(BYTES_MIN)
     }
@@ -138,13 +139,13 @@ impl Schedule {
         self.retry_requests -= usize::from(attempt.failures > 0);
         let (refund, unfinished) = match outcome {
             Outcome::Failed { retry_after, jitter } => return self.retry(attempt, retry_after, jitter, now),
-            // More than it cost, so that concurrency returns when the receiver does.
+            // Refunds more than the request cost, so that concurrency recovers when the receiver does.
             Outcome::Accepted { unfinished } => (2, unfinished),
             Outcome::Empty { unfinished } => (1, unfinished),
         };
         self.budget = BUDGET_MAX.min(self.budget + refund);
         self.release(attempt);
-        // The queue must keep room for the scan, or busy conversations would starve the others.
+        // The queue must keep space for the scan, or busy conversations would starve the others.
         let room = (PENDING_PAGE_LEN / 2).saturating_sub(self.queue.len());
         self.offer(unfinished.into_iter().take(room));
     }
@@ -176,7 +177,7 @@ impl Schedule {
         (!conversations.is_empty()).then_some(Attempt { conversations, failures: 0 })
     }
 
-    /// The one with the fewest failures, which is the most likely to succeed.
+    /// The due retry with the fewest failures, which is the most likely to succeed.
     fn due_retry(&mut self, now: Instant) -> Option<Attempt> {
         if self.retry_requests == RETRY_REQUESTS_MAX {
             return None;
@@ -218,7 +219,7 @@ mod tests {
         numbers.map(|number| ConversationId::group_without_owner(MessageId::from_u128(number))).collect()
     }
 
-    /// A scan over a backlog, and a receiver that answers at once.
+    /// A scan over a backlog, and a receiver that responds at once.
     struct Run {
         schedule: Schedule,
         backlog: BTreeSet<ConversationId>,

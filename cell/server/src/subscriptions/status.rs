@@ -31,7 +31,7 @@ pub(super) struct Backlog {
 }
 
 impl Subscriptions {
-    /// Fails if a cell is unavailable: a partial count would look like a backlog that is gone.
+    /// Fails if a cell is unavailable, because a partial count would look like a cleared backlog.
     pub(super) async fn list(&self) -> Outcome {
         let cells = self.cells()?;
         let answers = try_join_all(cells.iter().map(|cell| self.ask_cell(cell, CellEventsOp::Status))).await?;

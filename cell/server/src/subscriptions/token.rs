@@ -1,6 +1,7 @@
-//! The `ack` of a pull: the positions that it covers, so that any replica can take it at any time.
+//! The `ack` of a pull: the positions that it covers, so that any replica can accept it at any time.
 //!
-//! It is not signed. Only callers with the `events` scope can present one, and they may acknowledge any event by pulling it.
+//! It is not signed. Only callers with the `events` scope can present one, and they may acknowledge any event by
+//! pulling it.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -21,7 +21,8 @@ use super::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX, Subscriptions, recorded};
 use crate::application::{Endpoint, Post};
 use crate::log_limit::Seldom;
 
-/// Between the starts of two scans. Events gather meanwhile, so that a busy cell sends full batches and commits few acknowledgements.
+/// The interval between the starts of two scans. Events accumulate meanwhile, so that a busy cell sends full batches
+/// and commits few acknowledgements.
 const SCAN_PERIOD: Duration = Duration::from_millis(250);
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -35,7 +36,7 @@ struct Webhook {
     key: SubscriptionKey,
     endpoint: Arc<dyn Endpoint>,
     failures: Seldom,
-    /// Of a request. Status 413 lowers it until the process ends.
+    /// The size limit of a request. Status 413 lowers it until the process exits.
     bytes_max: AtomicUsize,
 }
 
@@ -93,7 +94,7 @@ impl Webhook {
         Ok(())
     }
 
-    /// One batch, and how many of the conversations it has looked at.
+    /// Reads one batch, and returns how many of the conversations it covers.
     fn read(&self, conversations: &[ConversationId], bytes_max: usize) -> Result<(Vec<EventRun>, usize), Failure> {
         self.service.query(|state| {
             let Some(subscribed) = recorded(state, &self.name) else { return Ok((Vec::new(), conversations.len())) };

@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 use super::{Transfers, pace};
 
-/// Bounds each chunk of an upload, and what waits for a client that downloads.
+/// Bounds each chunk of an upload, and the data that is buffered for a client that downloads.
 const BUFFER_LEN_MAX: usize = 128 << 10;
 
 /// Closing a socket with unread input resets it, and the client may lose the response that explains why.
@@ -42,7 +42,7 @@ impl transfers::Transfers for Transfers {
             // The gateway has read the whole head already.
             http.keep_alive(false).header_read_timeout(None).max_buf_size(BUFFER_LEN_MAX);
             let serving: BoxFuture<'_, _> = Box::pin(http.serve_connection(TokioIo::new(&mut stream), service));
-            // Only the end of a download, which waits in buffers, has no closer limit.
+            // Only the end of a download, which waits in buffers, has no tighter limit.
             let served = timeout(2 * pace::time_for(self.files.size_max), serving).await;
             if !matches!(served, Ok(Ok(()))) {
                 tracing::debug!(?served, "a transfer's connection closed with an error");
@@ -67,7 +67,7 @@ async fn respond(
         Admission::ForeignOrigin => {
             return Ok(Failure::of(ErrorCode::Denied, "this origin is not allowed").into_response());
         }
-        // Whatever the URL is: a page can read the error of its request, but not that of a preflight.
+        // This succeeds for any URL, because a page can read the error of its request, but not that of a preflight.
         _ if request.method() == Method::OPTIONS => preflight(&request),
         Admission::SlowDown { retry_ms } => {
             let failure = Failure::of(ErrorCode::SlowDown, "too many requests from this address");

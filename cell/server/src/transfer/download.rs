@@ -30,7 +30,7 @@ use super::{STORE_TIMEOUT, Transfers};
 /// For this long, a redirected client can still read a file that was deleted.
 const REDIRECT_LIFETIME: Duration = Duration::from_secs(60);
 
-/// A slow reader frees room in the socket's buffer only in large steps.
+/// A slow reader frees space in the socket's buffer only in large steps.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
 
 impl Transfers {
@@ -78,7 +78,7 @@ impl Transfers {
             if error.is_not_found() { missing() } else { self.store_failed(&error) }
         })?;
         let (sender, mut queued) = mpsc::channel(1);
-        // In a task of its own, because nothing polls the body of a client that does not read.
+        // This runs in a separate task, because nothing polls the body of a client that does not read.
         spawn(async move {
             self.send(chunks, sender).await;
             drop(slot);

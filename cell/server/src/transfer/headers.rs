@@ -1,4 +1,4 @@
-//! The headers that keep an uploaded file inert in a browser, and the `Range` header. Pure.
+//! The headers that keep an uploaded file inert in a browser, and the `Range` header.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ pub(super) const CACHING: &str = "private, no-store";
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
-/// What a request's `Range` header asks for.
+/// The part of a file that a request's `Range` header selects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Wanted {
     Whole,

@@ -1,11 +1,12 @@
 //! Uploads and downloads through signed URLs, on the client port and on the API port.
 //!
 //! ```text
-//! PUT  verify the URL -> ask the leader for the row -> stream to a new object -> record that object at the leader
-//! GET  verify the URL -> ask the leader for the row -> stream the recorded object, or redirect to it
+//! PUT  verify the URL -> fetch the row from the leader -> stream to a new object -> record that object at the leader
+//! GET  verify the URL -> fetch the row from the leader -> stream the recorded object, or redirect to it
 //! ```
 //!
-//! Every request asks the conversation's leader, so a deleted file is gone at once. The bytes pass only through this process.
+//! Every request queries the conversation's leader, so a deleted file is unavailable at once. The bytes pass only
+//! through this process.
 
 mod client_port;
 mod download;
@@ -41,15 +42,15 @@ use crate::log_limit::Seldom;
 use crate::rpc::Router;
 use crate::shares::{Share, Shares};
 
-/// Per process. Each holds up to about 1 MiB of buffers, and a file or a connection to the store.
+/// The most transfers per process. Each holds up to about 1 MiB of buffers, and a file or a connection to the store.
 const TRANSFERS_MAX: usize = 256;
 
 /// All members of a large group fetch a new image at once, and each takes milliseconds.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Between two attempts of a user who has a full share of the transfers.
+/// The interval between attempts of a user who has a full share of the transfers.
 const SHARE_PERIOD: Duration = Duration::from_millis(20);
-/// For the store to accept or produce more bytes, and to confirm an upload.
+/// The time limit for the store to accept or produce more bytes, and to confirm an upload.
 const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Parts {
@@ -122,7 +123,7 @@ impl Transfers {
         let method = if head.method == Method::HEAD { Method::GET } else { head.method.clone() };
         let key = self.files.urls.verify(&method, url, self.view.time());
         let (key, by) = key.map_err(|error| Failure::of(ErrorCode::Denied, error.to_string()))?;
-        // The API port evicts connections that have proved nothing.
+        // The API port evicts connections that have not authenticated.
         if let Some(peer) = head.extensions.get::<Peer>() {
             peer.authenticate();
         }

@@ -1,4 +1,4 @@
-//! How slow a client may be. A transfer occupies one of a limited number of slots.
+//! The minimum speed of a client, because a transfer occupies one of a limited number of slots.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ impl Pace {
     }
 }
 
-/// The longest time that so many bytes may take.
+/// The longest time that `bytes` may take.
 pub(super) fn time_for(bytes: u64) -> Duration {
     GRACE + Duration::from_secs(bytes / BYTES_PER_S_MIN)
 }

@@ -25,7 +25,8 @@ use super::{STORE_TIMEOUT, Transfers};
 /// Lets the client's connection and the store work at the same time.
 const QUEUED_CHUNKS_MAX: usize = 4;
 
-/// Of one file in one process. A client may start again before its broken connection has timed out.
+/// The most concurrent uploads of one file in one process. A client may start again before its broken connection has
+/// timed out.
 const ATTEMPTS_MAX: u64 = 2;
 
 impl Transfers {
@@ -101,7 +102,7 @@ impl Transfers {
             let (chunks, _received) = (chunks, received);
             while let Some(chunk) = receiver.next().await? {
                 self.metrics.count_bytes(Direction::Upload, chunk.len());
-                // Other uploads, also those of other processes, have been admitted to the same room.
+                // Other uploads, including those of other processes, have been admitted to the same free space.
                 if self.room_bytes() == 0 {
                     return Err(disk_full());
                 }
@@ -122,7 +123,7 @@ impl Transfers {
         futures_util::future::try_join(receiving, storing).await.map(|(content, ())| content)
     }
 
-    /// After a failure here, the object goes with its file.
+    /// If this fails, the object is deleted together with its file.
     async fn discard(&self, object: Object) {
         if let Err(error) = self.files.store.delete_upload(object).await {
             self.store_failed(&error);

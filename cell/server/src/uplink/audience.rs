@@ -1,7 +1,9 @@
-//! What the gateway at the other end of one session link is told about ranges and cells: only what concerns the keys that it uses.
+//! Decides which updates about ranges and cells the gateway of one session link receives: only those that concern the
+//! keys that it uses.
 //!
-//! **Invariant:** once a link has asked about a key, it learns every owner of that key that this process learns. A use is recorded
-//! before the directory is read, and the directory changes before the uses are read, so no move falls between the two.
+//! **Invariant:** once a link has used a key, it learns every owner of that key that this process learns. A use is
+//! recorded before the directory is read, and the directory changes before the uses are read, so no move falls between
+//! the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -13,22 +15,22 @@ use super::down::Down;
 use super::queue::Queue;
 use crate::gossip::{Board, Card, Version, batches};
 
-/// Of cards at one time: an eighth of what may wait on a link.
+/// The most batches of descriptors at one time: an eighth of what may be queued on a link.
 const BATCHES_MAX: usize = 16;
 
 /// The accepting side of one link.
 pub(super) struct Audience {
     queue: Arc<Queue<Down>>,
-    /// A replica of this cell. It hears everything, because it has it from nobody sooner.
+    /// The peer is a replica of this cell. It receives every update, because it has no faster source.
     pub(super) is_follower: bool,
     known: Mutex<Known>,
 }
 
 #[derive(Default)]
 struct Known {
-    /// Of the keys that it has asked about since the link opened. All 65,536 take about 200 KB.
+    /// The slices of the keys that the link has used since it opened. All 65,536 take about 200 KB.
     slices: BTreeSet<u16>,
-    /// The cards that it was sent along with a range.
+    /// The descriptors that were sent along with a range.
     introduced: BTreeMap<CellName, Version>,
 }
 
@@ -47,7 +49,7 @@ impl Audience {
         self.known().slices.range(range.start().slice()..=range.last().slice()).next().is_some()
     }
 
-    /// Sends those of these new owners that concern the link, and how to reach them.
+    /// Sends those of these new owners that concern the link, and their descriptors.
     pub(super) fn tell_moved(&self, claims: &[Claim], board: &Board) {
         let claims: Vec<_> =
             claims.iter().filter(|claim| self.is_follower || self.uses(claim.range)).cloned().collect();
@@ -59,7 +61,7 @@ impl Audience {
         self.introduce(owners.iter(), board);
     }
 
-    /// Has the gateway open its link to the target of a move, if it uses the range.
+    /// Makes the gateway open its link to the target of a move, if it uses the range.
     pub(super) fn tell_expected(&self, range: KeyRange, target: &CellName, board: &Board) {
         if self.uses(range) {
             self.introduce(std::iter::once(target), board);
@@ -67,7 +69,7 @@ impl Audience {
         }
     }
 
-    /// What is more than a link may hold is left to gossip.
+    /// Descriptors beyond the link's capacity are left to gossip.
     pub(super) fn tell_news(&self, news: &[Card]) {
         batches(news).take(BATCHES_MAX).for_each(|cards| self.queue.push(Down::News(cards.to_vec())));
     }

@@ -1,4 +1,4 @@
-//! What comes down a session link: more than what a home says to sessions.
+//! The messages that a gateway receives on a session link: a home's messages to sessions, and routing updates.
 
 use cell_gateway::home::FromHome;
 use cell_types::{CellName, Claim, ReplicaName};
@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use super::weight::Weigh;
 use crate::gossip::Card;
 
-/// From the process that was dialled.
+/// A message from the process that was dialed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum Down {
-    /// It leads its cell: sessions may come.
+    /// The replica leads its cell, and accepts sessions.
     Leading,
-    /// It does not, and this one may. The link ends.
+    /// The replica does not lead, and `leader` may. The link closes.
     Elsewhere {
         leader: Option<ReplicaName>,
     },
     Session(FromHome),
-    /// Ranges have another owner: heard here first, because it is the old one.
+    /// Ranges have a new owner. The sender is the former owner, so it knows first.
     Moved(Vec<Claim>),
     News(Vec<Card>),
-    /// A range is about to go to this cell: a link that is opened now keeps nobody waiting then.
+    /// A range is about to move to this cell. A link that is opened now saves a delay at the cutover.
     Expect(CellName),
 }
 

@@ -1,4 +1,4 @@
-//! Links to leaders in other processes: of the own cell, and of the others for as long as sessions have to do with them.
+//! Links to leaders in other processes: that of this cell, and those of other cells for as long as sessions use them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,24 +16,24 @@ use super::route::Uplink;
 use crate::gossip;
 use crate::peers::Purpose;
 
-/// Between looks whether a link is still needed.
+/// The interval between checks whether a link is still needed.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Between attempts to find a cell's leader; doubled up to the larger one. Its users wait for it, nobody else does.
+/// The bounds of the backoff between attempts to find a cell's leader. Only that cell's users wait for it.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// How a link ended.
 pub(super) enum Visit {
-    /// That replica does not lead its cell; another one may.
+    /// The replica does not lead its cell, and may have named one that does.
     Elsewhere(Option<ReplicaName>),
     Broken,
-    /// More waited to be sent than memory allows.
+    /// The send queue exceeded its memory limit.
     Overfull,
 }
 
 impl Uplink {
-    /// Keeps a link to another cell's leader, wherever it is, until no session needs it.
+    /// Keeps a link to another cell's leader until no session needs it.
     pub(super) async fn keep_far(&self, gateway: &Arc<Gateway>, cell: &CellName) {
         tokio::select! {
             () = self.follow_leader(gateway, cell) => self.set(cell, None),
@@ -41,12 +41,12 @@ impl Uplink {
         }
     }
 
-    /// Goes from leader to leader of a cell, by what is heard of it.
+    /// Follows a cell's leadership from replica to replica, according to its descriptor.
     pub(super) async fn follow_leader(&self, gateway: &Arc<Gateway>, cell: &CellName) {
         let (mut pause, mut attempt, mut hint) = (PAUSE_MIN, 0, None);
-        // Sessions ask again when the link opens; a watch has no other reason to.
+        // Sessions retry when the link opens. A watch has no other trigger to retry.
         self.board.hears_of(cell).await;
-        // Not for a cell that has ended, or that was never heard of: its ranges have another owner, soon if not now.
+        // There is no replica for a decommissioned or unknown cell. Its ranges have another owner, or will soon.
         let replica = |attempt| self.board.replica(cell, attempt).filter(|_| !self.board.has_ended(cell));
         while let Some((known, incarnation)) = replica(attempt) {
             let leader = hint.take().unwrap_or(known);
@@ -77,11 +77,12 @@ impl Uplink {
     async fn close_when_idle(&self, cell: &CellName) {
         loop {
             sleep(LOOK_INTERVAL).await;
-            // Under one lock: what another thread sent in between would go into a queue that nobody writes out.
+            // Checked and removed under one lock. Otherwise another thread could send into a queue that is never
+            // written.
             let mut links = self.links();
             let is_needless = match links.get(cell) {
                 Some(Link::Remote(remote)) => remote.is_idle(),
-                // It may have ended unheard.
+                // The cell may have been decommissioned without this process learning of it.
                 Some(Link::Opening) => self.board.ranges_of(cell).is_empty(),
                 Some(Link::Wanted | Link::Local { .. }) | None => false,
             };
@@ -92,7 +93,7 @@ impl Uplink {
         }
     }
 
-    /// Stays on a link to a leader until it breaks.
+    /// Runs a link to a leader until it breaks.
     pub(super) async fn visit(
         &self,
         gateway: &Arc<Gateway>,

@@ -1,4 +1,4 @@
-//! The two pumps of a session link: batches of messages as frames, and a sign of life when there is nothing to say.
+//! The two pumps of a session link, which carry batches of messages as frames, and keepalives while the link is idle.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,27 +13,27 @@ use tokio::time::timeout;
 use super::queue::Queue;
 use super::weight::Weigh;
 
-/// An empty frame goes out after this long without a message.
+/// An empty frame is sent after this long without a message.
 const ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A link that is silent for this long is dead: its process was paused, or the network between is gone.
+/// A link that is silent for this long is dead: its process was paused, or the network has failed.
 const SILENCE_MAX: Duration = Duration::from_secs(6);
 
 /// A frame is closed when it holds this much; one page of history is the largest message.
 const FRAME_LEN_SOFT_MAX: usize = 1 << 20;
 
-/// A frame of so many bytes waits until the connection has few others left to write.
+/// A frame of this size waits until the connection has few other frames left to write.
 const LARGE_FRAME_LEN: usize = 64 << 10;
 const AHEAD_OF_LARGE_MAX: usize = 8;
 
-/// Messages of one frame.
+/// The most messages in one frame.
 const MESSAGES_PER_FRAME_MAX: usize = 4_096;
 
 /// Messages handled before yielding, at some ten microseconds each. Raft heartbeats need the same threads, and a flood
 /// of resubscriptions after a failover would otherwise depose the new leader.
 const MESSAGES_PER_TURN: usize = 512;
 
-/// Writes what comes into the queue until the connection breaks, or too much waits.
+/// Writes the queue's messages until the connection breaks, or the queue overflows.
 pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>) {
     loop {
         let messages = match timeout(ALIVE_INTERVAL, queue.take()).await {
@@ -45,7 +45,8 @@ pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mp
             Err(_) => Vec::new(),
         };
         for frame in encode(&messages) {
-            // What waits in the connection does not count as crowding, and its hundreds of places are meant for small frames.
+            // Frames that wait in the connection do not count as congestion, and its hundreds of slots are meant for
+            // small frames.
             let free = frames.max_capacity().saturating_sub(AHEAD_OF_LARGE_MAX);
             if T::IS_PACED && frame.len() >= LARGE_FRAME_LEN && frames.reserve_many(free).await.is_err() {
                 return;
@@ -57,7 +58,7 @@ pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mp
     }
 }
 
-/// Says one thing, and nothing more.
+/// Sends a single message.
 pub(super) async fn say<T: Serialize>(frames: &mpsc::Sender<Bytes>, message: &T) {
     for frame in encode(std::slice::from_ref(message)) {
         if frames.send(frame).await.is_err() {
@@ -90,7 +91,7 @@ pub(super) async fn read<T: DeserializeOwned>(frames: &mut mpsc::Receiver<Bytes>
     }
 }
 
-/// Messages one after the other, in frames of a bounded size; no message makes one empty frame.
+/// Encodes messages consecutively, in frames of a bounded size. An empty list becomes one empty frame.
 fn encode<T: Serialize>(messages: &[T]) -> Vec<Bytes> {
     let mut frames = Vec::new();
     let mut frame = Vec::new();

@@ -1,4 +1,4 @@
-//! Who is typing, said while the link for it opens. Sessions say everything else again when it is there.
+//! Buffers typing indicators while their link opens. Sessions resend all other messages once it is open.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
@@ -8,18 +8,18 @@ use cell_gateway::home::ToHome;
 use cell_types::PlacementKey;
 use tokio::time::Instant;
 
-/// A link opens within milliseconds; later nobody may be typing any more.
+/// A link opens within milliseconds. After this time, the user may have stopped typing.
 const AGE_MAX: Duration = Duration::from_secs(2);
 
-/// The oldest make room.
+/// Beyond this, the oldest hints are dropped.
 const HINTS_MAX: usize = 256;
 
-/// The oldest first.
+/// The buffered hints, oldest first.
 #[derive(Default)]
 pub(super) struct Hints(Mutex<VecDeque<(Instant, PlacementKey, ToHome)>>);
 
 impl Hints {
-    /// Drops a message that is no hint.
+    /// Buffers a typing indicator, and drops any other message.
     pub(super) fn hold(&self, key: PlacementKey, message: ToHome) {
         if matches!(message, ToHome::Typing { .. } | ToHome::TellTyping { .. }) {
             let mut held = self.held();
@@ -30,7 +30,7 @@ impl Hints {
         }
     }
 
-    /// Those for the keys that there is a way to now.
+    /// Takes the hints for the keys whose link is open.
     pub(super) fn take(&self, is_open: impl Fn(PlacementKey) -> bool) -> Vec<(PlacementKey, ToHome)> {
         let mut held = self.held();
         let recent = held.drain(..).filter(|(at, ..)| at.elapsed() < AGE_MAX);

@@ -1,4 +1,4 @@
-//! A gateway's end of a session link: what goes up, and what arrives.
+//! A gateway's end of a session link: the messages that it sends and receives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
@@ -19,11 +19,11 @@ use crate::meters::Meters;
 /// A link to another cell that no session needs any more is kept this long.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// A link's needs are kept in parts by so many first bits of their keys. When a range moves, most go with their part: half a million
-/// one by one would hold up the hand-over.
+/// A link's registrations are partitioned by this many leading bits of their keys. When a range moves, most are dropped
+/// with their partition. Dropping half a million one by one would delay the cutover.
 const PART_BITS: u32 = 8;
 
-/// Takes note of what arrives for this process's sessions, and hands it over.
+/// Observes the messages that arrive for this process's sessions, and passes them to the gateway.
 pub struct Arrivals {
     meters: Arc<Meters>,
     clock: Arc<dyn Clock>,
@@ -47,11 +47,11 @@ impl Arrivals {
     }
 }
 
-/// The way to a cell's leader.
+/// The state of the link to a cell's leader.
 pub(super) enum Link {
-    /// Nobody is opening it yet.
+    /// No task is opening it yet.
     Wanted,
-    /// Sessions ask again when there is one.
+    /// Sessions retry once it is open.
     Opening,
     Local {
         link: LinkId,
@@ -63,7 +63,7 @@ pub(super) enum Link {
 /// A link to another process.
 pub(super) struct Remote {
     queue: Arc<Queue<ToHome>>,
-    /// What sessions have at the other end, by its key. A link that has none may end.
+    /// The sessions' registrations at the other end, by key. A link without any may close.
     needs: BTreeMap<u64, BTreeSet<(PlacementKey, SessionId, Need)>>,
     used: Instant,
 }
@@ -71,7 +71,7 @@ pub(super) struct Remote {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Need {
     Subscription,
-    /// Of somebody's presence.
+    /// A watch of a user's presence.
     Watch,
 }
 
@@ -93,12 +93,12 @@ impl Remote {
         self.queue.push(message);
     }
 
-    /// It is not idle now.
+    /// Resets the idle timer.
     pub(super) fn keep(&mut self) {
         self.used = Instant::now();
     }
 
-    /// The range has another owner, which is told when its sessions end.
+    /// Drops the registrations of a range that has a new owner, which is notified when its sessions end.
     pub(super) fn forget(&mut self, range: KeyRange) {
         let first = (range.start(), SessionId(0), Need::Subscription);
         let last = (range.last(), SessionId(u64::MAX), Need::Watch);
@@ -114,7 +114,7 @@ impl Remote {
     }
 }
 
-/// The need that begins (true) or ends with this message. Most have none.
+/// The registration that this message begins (true) or ends. Most messages have none.
 fn need_of(message: &ToHome) -> Option<(SessionId, Need, bool)> {
     match message {
         ToHome::Open(open) => Some((open.session, Need::Subscription, true)),
@@ -133,8 +133,8 @@ fn part_of(key: PlacementKey) -> u64 {
     key.get() >> (u64::BITS - PART_BITS)
 }
 
-/// Ends with its link: a gateway whose sessions were reset must not hear of a former link. The gateway owns the uplink
-/// that this hangs on.
+/// The reply sink of a local link. It is closed with its link, because a gateway whose sessions were reset must not
+/// receive messages of a former link. The gateway is held weakly, because it owns the uplink that owns this sink.
 pub(super) struct LocalOutlet {
     gateway: Weak<Gateway>,
     arrivals: Arc<Arrivals>,

@@ -1,4 +1,5 @@
-//! From a gateway to the homes of its sessions: one multiplexed stream to the leader of each cell that it has to do with.
+//! Connects a gateway to the homes of its sessions, with one multiplexed stream to the leader of each cell that it
+//! uses.
 
 mod audience;
 mod down;

@@ -1,5 +1,6 @@
-//! Decides which new cell descriptors a leader sends to gateways outside its cell. They get all others from their own leader or by
-//! gossip. If every leader relayed every descriptor, a move would cost a message on every link of the cluster. Pure.
+//! Decides which new cell descriptors a leader sends to gateways outside its cell. They get all others from their own
+//! leader or by gossip. If every leader relayed every descriptor, a move would cost a message on every link of the
+//! cluster. It performs no I/O.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +8,19 @@ use cell_types::{CellName, Claim, KeyRange};
 
 use crate::gossip::Card;
 
-/// Up to so many cells, every leader relays another cell's new leader, keys or end, which reaches gateways sooner than gossip.
+/// Up to this many cells, every leader relays another cell's new leader, keys or decommissioning, which then reaches
+/// gateways sooner than by gossip.
 const CELLS_FEW: usize = 100;
 
 /// The links that get a descriptor.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Reach {
     All,
-    /// Those that use one of these ranges.
+    /// The links that use one of these ranges.
     Users(Vec<KeyRange>),
 }
 
-/// The last descriptors of the own cell and, in a small cluster, of the others.
+/// The last descriptors of this cell and, in a small cluster, of the others.
 pub(super) struct Relay {
     own: CellName,
     last: BTreeMap<CellName, Card>,
@@ -29,7 +31,7 @@ impl Relay {
         Self { own, last: BTreeMap::new() }
     }
 
-    /// Who gets a new descriptor, among so many `cells`. `None`: only followers do.
+    /// The links that get a new descriptor in a cluster of `cells` cells. `None` means only followers.
     pub(super) fn reach(&mut self, card: &Card, cells: usize) -> Option<Reach> {
         let is_own = card.cell == self.own;
         if !is_own && cells > CELLS_FEW {
@@ -49,7 +51,8 @@ fn differs_only_in_claims(before: &Card, card: &Card) -> bool {
         == (card.incarnation, card.version.0, &card.leader, &card.replicas, &card.keys, card.is_retired)
 }
 
-/// The users of a range that has just arrived have not used it here yet, and hear of it here first. So all links are told.
+/// The users of a range that has just arrived have not used it here yet, and learn of it here first. So all links are
+/// notified.
 fn reach_of_claims(before: &Card, card: &Card) -> Reach {
     let earlier = |claim: &Claim| -> Vec<&Claim> {
         before.claims.iter().filter(|old| old.cell == claim.cell && old.range.overlaps(claim.range)).collect()

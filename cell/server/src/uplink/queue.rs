@@ -1,4 +1,4 @@
-//! What waits to be written to a link: taken whole, so that one write carries everything that came up meanwhile.
+//! The send queue of a link. It is drained as a whole, so that one write carries everything that was queued meanwhile.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -10,15 +10,16 @@ use tokio::time::{Instant, timeout_at};
 
 use super::weight::Weigh;
 
-/// Bytes that wait at most. A link that cannot keep up ends, and its sessions go on over the next one from where they
-/// are: better than memory for a window of every session.
+/// The most queued bytes. A link that cannot keep up is closed, and its sessions continue over the next one. That is
+/// better than holding a window for every session in memory.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
-/// From here on what can wait elsewhere does. One entry of a log can be for thousands of sessions, and all of a link come back together.
+/// Beyond this, data that can wait elsewhere is held back. One log entry can be for thousands of sessions, and all
+/// sessions of a link reconnect together.
 const CROWDED_BYTES: usize = WAITING_BYTES_MAX / 4;
 
-/// What nobody waits for goes alone after this time: acks would else be half of what wakes a busy home. It is short against the
-/// time in which a client uses up its window.
+/// A message that is not urgent is sent alone after this time. Without the delay, acks would cause half of a busy
+/// home's wake-ups. It is short compared with the time in which a client uses up its window.
 const COMPANY_WITHIN: Duration = Duration::from_millis(20);
 
 /// The queue of one link.
@@ -26,7 +27,7 @@ const COMPANY_WITHIN: Duration = Duration::from_millis(20);
 pub(super) struct Queue<T> {
     waiting: Mutex<Waiting<T>>,
     filled: Notify,
-    /// It was crowded, and has been taken.
+    /// Signals that the queue was congested and has been drained.
     cleared: Notify,
 }
 
@@ -35,7 +36,7 @@ struct Waiting<T> {
     items: Vec<T>,
     bytes: usize,
     is_overfull: bool,
-    /// When what is there must go.
+    /// When the queued items must be sent.
     due: Option<Instant>,
 }
 
@@ -53,7 +54,7 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T: Weigh> Queue<T> {
-    /// Never blocks; what comes after too much is dropped, because the link ends.
+    /// Never blocks. Items after an overflow are dropped, because the link is closing.
     pub(super) fn push(&self, item: T) {
         let wakes = {
             let mut waiting = self.waiting.lock().expect("no panic happens under this lock");
@@ -76,17 +77,17 @@ impl<T: Weigh> Queue<T> {
         }
     }
 
-    /// Whether what can wait should, until [`Self::cleared`].
+    /// Whether data that can wait should be held back, until [`Self::cleared`].
     pub(super) fn is_crowded(&self) -> bool {
         self.waiting.lock().expect("no panic happens under this lock").is_crowded()
     }
 
-    /// Ends once after each time that it was crowded.
+    /// Returns once after each congestion.
     pub(super) async fn cleared(&self) {
         self.cleared.notified().await;
     }
 
-    /// Waits until something is due and takes all that is there. `None` once too much has come up.
+    /// Waits until an item is due, and takes all items. Returns `None` after an overflow.
     pub(super) async fn take(&self) -> Option<Vec<T>> {
         loop {
             let due = {
@@ -104,11 +105,11 @@ impl<T: Weigh> Queue<T> {
                 waiting.due
             };
             match due {
-                // Something else may be due sooner.
+                // Another item may become due sooner.
                 Some(due) => drop(timeout_at(due, self.filled.notified()).await),
                 None => self.filled.notified().await,
             }
-            // Tasks that are ready may have more: the answers of an entry come a few wake-ups after its events.
+            // Tasks that are ready may have more items: the answers of an entry come a few wake-ups after its events.
             yield_now().await;
         }
     }
@@ -120,7 +121,7 @@ mod tests {
 
     use super::*;
 
-    /// Nobody waits for a zero.
+    /// A zero is not urgent.
     impl Weigh for usize {
         fn weight(&self) -> usize {
             *self

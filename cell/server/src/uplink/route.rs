@@ -26,7 +26,7 @@ use crate::home::Home;
 use crate::peers::Mesh;
 use crate::vital;
 
-/// Pause after a leader could not be reached: it may be restarting, or an election is on.
+/// The pause after a leader could not be reached. It may be restarting, or an election may be in progress.
 const REDIAL_PAUSE: Duration = Duration::from_millis(10);
 
 /// The replica in this process, with the services that it runs as a leader.
@@ -52,7 +52,7 @@ pub struct Uplink {
 
 impl Homes for Uplink {
     fn send(&self, key: PlacementKey, message: ToHome) {
-        // Nobody's yet: the session asks again when that changes.
+        // The key has no known owner yet. The session retries when that changes.
         let Some(mut cell) = self.board.owner(key) else { return };
         let has_had = |state: &State| state.transfers().claims().iter().any(|claim| claim.range.contains(key));
         if is_planted(Planted::GatewayKeepsOldOwner)
@@ -67,7 +67,7 @@ impl Homes for Uplink {
         match links.get_mut(&cell) {
             Some(Link::Remote(remote)) => remote.push(key, message),
             Some(Link::Local { link, outlet }) => {
-                // Not under the lock: a home may answer at once, on this very thread.
+                // Called outside the lock, because a home may answer at once, on this thread.
                 let (link, outlet) = (*link, outlet.clone());
                 drop(links);
                 self.own.as_ref().expect("only a replica has a local link").home.take(link, &outlet, message);
@@ -84,7 +84,7 @@ impl Homes for Uplink {
         let owner = self.board.owner(key);
         let is_down = match &owner {
             Some(cell) => self.arrivals.silences.is_down(cell),
-            // Its cell has been down since before this process began.
+            // The key's cell has been down since before this process started.
             None => self.started.elapsed() >= DOWN_AFTER,
         };
         is_down.then_some(Outage(owner))
@@ -98,7 +98,7 @@ impl Uplink {
         Arc::new(Self { own, board, mesh, arrivals, links, hints, wanted, started })
     }
 
-    /// Starts to keep links for this gateway's sessions.
+    /// Starts to maintain links for this gateway's sessions.
     pub fn start(self: &Arc<Self>, gateway: &Arc<Gateway>) {
         let resetting = Arc::downgrade(gateway);
         let forgetting = Arc::downgrade(self);
@@ -123,7 +123,7 @@ impl Uplink {
         &self.mesh.belonging().cell
     }
 
-    /// These ranges have another owner. Their sessions ask there next.
+    /// Drops the state of ranges that have a new owner. Their sessions contact that owner next.
     fn forget(&self, moved: &[KeyRange]) {
         self.arrivals.silences.excuse(moved);
         for link in self.links().values_mut() {
@@ -144,7 +144,8 @@ impl Uplink {
         }
     }
 
-    /// Has this gateway and the others open their links to where a range goes, before its users wait for that.
+    /// Makes this gateway and the others open their links to a move's target, before the range's users have to wait for
+    /// that.
     async fn prepare_for_moves(self: Arc<Self>, server: Arc<SessionServer>) {
         let mut expected = self.board.expected();
         while expected.changed().await.is_ok() {
@@ -154,7 +155,8 @@ impl Uplink {
         }
     }
 
-    /// A freeze that is called off changes no owner, so no session is reset: what they hold would wait for its timer.
+    /// An aborted freeze changes no owner, so no session is reset. Without this task, their pending commands would wait
+    /// for a timer.
     async fn go_on_after_freezes(self: Arc<Self>, gateway: Arc<Gateway>) {
         let mut stays = self.board.stays();
         while stays.changed().await.is_ok() {
@@ -173,8 +175,8 @@ impl Uplink {
         }
     }
 
-    /// A session has something for a cell that there is no link to, or will have soon. Never dropped: a watch goes again only
-    /// when its link opens.
+    /// Requests a link to a cell for which a session has a message, or soon will. The request is never dropped, because
+    /// a watch is resent only when its link opens.
     pub(super) fn want(&self, cell: CellName) {
         match self.links().entry(cell) {
             Entry::Vacant(place) => {
@@ -189,12 +191,12 @@ impl Uplink {
         }
     }
 
-    /// Sessions whose home is in this cell subscribe (again), and unanswered commands go there (again).
+    /// Makes the sessions homed in this cell subscribe again, and resends their unanswered commands.
     pub(super) fn reset(&self, gateway: &Gateway, cell: &CellName) {
         for (key, hint) in self.hints.take(|key| self.board.owns(cell, key)) {
             self.send(key, hint);
         }
-        // For what it gets later there is a reset of its own.
+        // Ranges that the cell gains later cause a separate reset.
         gateway.reset_ranges(self.board.ranges_of(cell));
     }
 
@@ -219,8 +221,9 @@ impl Uplink {
         }
     }
 
-    /// Another replica leads. Without a name this one is no member: it has left its cell or waits to be rebuilt, and may have clients
-    /// still, whose leader is then found like that of any other cell.
+    /// Runs the link while another replica leads. Without a known leader, this replica is not a member: it has left its
+    /// cell or waits to be rebuilt. It may still have clients, whose leader is then discovered like that of any other
+    /// cell.
     async fn visit_own(&self, gateway: &Arc<Gateway>, leader: Option<&ReplicaName>) {
         let cell = self.own_cell();
         let Some(leader) = leader else {
@@ -229,12 +232,12 @@ impl Uplink {
         };
         let visited = self.visit(gateway, cell, (leader, self.mesh.belonging().incarnation)).await;
         if !matches!(visited, Visit::Overfull) {
-            // Closed at once when that replica does not lead (yet, or any more).
+            // The link closes at once if that replica is not currently the leader.
             sleep(REDIAL_PAUSE).await;
         }
     }
 
-    /// This replica leads: its home is a call away.
+    /// Runs the local link while this replica leads.
     async fn stay_home(&self, own: &OwnCell, gateway: &Arc<Gateway>, term: u64) {
         let cell = self.own_cell();
         let link = own.server.next_link();

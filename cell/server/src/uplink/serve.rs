@@ -1,4 +1,4 @@
-//! The accepting side of session links: gateways of this and other cells at this replica's home.
+//! The accepting side of session links, which connects gateways of this and other cells to this replica's home.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -68,7 +68,7 @@ impl SessionServer {
         server
     }
 
-    /// The next link's id; the local gateway takes one as well.
+    /// The next link's ID. The local gateway takes one too.
     pub(super) fn next_link(&self) -> LinkId {
         LinkId(self.last_link.fetch_add(1, Ordering::Relaxed))
     }
@@ -92,7 +92,7 @@ impl SessionServer {
             let queue = Arc::new(Queue::default());
             queue.push(Down::Leading);
             let audience = Arc::new(Audience::new(queue.clone(), from.cell().as_ref() == Some(&server.cell)));
-            // First: what comes in between is told twice, not left out.
+            // Registered first, so that an update in between is sent twice and not lost.
             server.links().insert(link, audience.clone());
             if audience.is_follower {
                 audience.tell_news(&server.board.newer_than(&[]));
@@ -119,7 +119,7 @@ impl SessionServer {
         });
     }
 
-    /// Never ends.
+    /// Catches up the link's sessions after each congestion. Never returns.
     async fn refill(&self, link: LinkId, queue: &Queue<Down>) {
         loop {
             queue.cleared().await;
@@ -127,17 +127,17 @@ impl SessionServer {
         }
     }
 
-    /// A link has begun to use a slice of keys: it hears what it would have heard as an earlier user.
+    /// Sends a link that has begun to use a slice of keys the updates that earlier users of that slice received.
     fn tell_newcomer(&self, audience: &Audience, slice: KeyRange) {
         let elsewhere = self.board.claims(&[slice]).into_iter().filter(|claim| claim.cell != self.cell);
-        // Whole ranges, or the gateway would move its sessions slice by slice.
+        // Sends whole ranges, or the gateway would move its sessions slice by slice.
         audience.tell_moved(&self.board.claims_of(elsewhere.map(|claim| claim.range.start())), &self.board);
         for (range, target) in self.outgoing().into_iter().filter(|(range, _)| range.overlaps(slice)) {
             audience.tell_expected(range, &target, &self.board);
         }
     }
 
-    /// Tells the gateways that use a range which is about to go to this cell.
+    /// Notifies the gateways that use a range that is about to move to `cell`.
     pub(super) fn tell_expected(&self, cell: &CellName) {
         for (range, target) in self.outgoing().into_iter().filter(|(_, target)| target == cell) {
             self.links().values().for_each(|audience| audience.tell_expected(range, &target, &self.board));
@@ -158,7 +158,7 @@ impl SessionServer {
         }
     }
 
-    /// Passes on what is news here: the gateways of this cell's followers have it from nobody sooner.
+    /// Relays new descriptors. The gateways of this cell's followers have no faster source.
     async fn tell_news(self: Arc<Self>) {
         let (mut changes, mut seen, mut relay) = (self.board.changes(), 0, Relay::new(self.cell.clone()));
         while changes.changed().await.is_ok() {
@@ -189,7 +189,7 @@ impl SessionServer {
         self.links.lock().expect("no panic happens under this lock")
     }
 
-    /// Ends when this replica is not the leader.
+    /// Returns when this replica is not the leader.
     async fn deposed(&self) {
         let mut not_leading = self.not_leading.clone();
         while self.replica.status().borrow().role == Role::Leader {
@@ -200,8 +200,8 @@ impl SessionServer {
     }
 }
 
-/// Repeats the changes of status that a replica has while it does not lead. A leader's status changes with every log entry, which must
-/// not wake all its links.
+/// Forwards a replica's status changes while it does not lead. A leader's status changes with every log entry, which
+/// must not wake all its links.
 async fn signal_unless_leading(mut status: watch::Receiver<Status>, not_leading: watch::Sender<()>) {
     while status.changed().await.is_ok() {
         if status.borrow_and_update().role != Role::Leader {

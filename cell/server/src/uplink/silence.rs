@@ -1,4 +1,5 @@
-//! Which cells are down, going by their answers. Links do not tell: a leader without a majority keeps them, and so does one that hangs.
+//! Detects which cells are down from their answers. Links do not show it: a leader without a quorum keeps them open,
+//! and so does one that hangs.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -8,26 +9,27 @@ use cell_gateway::home::FromHome;
 use cell_types::{CellName, KeyRange, PlacementKey};
 use tokio::time::Instant;
 
-/// A cell counts as down when it has answered no command for so long since one came. A failover takes a second, on a busy machine two.
+/// A cell counts as down when it has answered no command for this long after one was sent. A failover takes a second,
+/// or two on a busy machine.
 pub(super) const DOWN_AFTER: Duration = Duration::from_secs(3);
 
-/// Nothing is known of a cell that was not asked for so long. Longer than clients wait before they ask again.
+/// The state of a cell that got no command for this long is unknown. It is longer than clients wait before they retry.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
-/// Of the cells that owe this gateway an answer.
+/// Tracks the cells that owe this gateway an answer.
 #[derive(Default)]
 pub(super) struct Silences(Mutex<BTreeMap<CellName, Asked>>);
 
-/// When commands came since the last answer.
+/// When commands were sent since the cell's last answer.
 struct Asked {
     first: Instant,
     last: Instant,
-    /// Of the last one.
+    /// The key of the last command.
     key: PlacementKey,
 }
 
 impl Silences {
-    /// A command is for this cell, whether or not there is a link to it.
+    /// Records a command for this cell, whether or not there is a link to it.
     pub(super) fn ask(&self, cell: &CellName, key: PlacementKey) {
         let (now, mut cells) = (Instant::now(), self.cells());
         match cells.get_mut(cell) {
@@ -47,7 +49,7 @@ impl Silences {
         }
     }
 
-    /// What was asked of these ranges is answered by their new owners.
+    /// Clears the commands for ranges that have moved, because their new owners answer them.
     pub(super) fn excuse(&self, moved: &[KeyRange]) {
         self.cells().retain(|_, asked| !moved.iter().any(|range| range.contains(asked.key)));
     }

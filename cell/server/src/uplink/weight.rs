@@ -1,24 +1,24 @@
-//! About how many bytes of memory a message between a gateway and a home holds, and whether it is in a hurry.
+//! Estimates the memory that a message between a gateway and a home holds, and whether it is urgent.
 
 use cell_gateway::home::{FromHome, HomeCommand, Opened, ToHome};
 use cell_protocol::{Answer, ConversationView, Event, EventKind, MessageView};
 use cell_types::UserId;
 
-/// Ids, numbers and names of a message without its body.
+/// The size of a message's IDs, numbers and names, without its body.
 const ENVELOPE_LEN: usize = 256;
 
-/// What a short text takes beside its bytes.
+/// The overhead of a short string.
 const TEXT_LEN: usize = 32;
 
-/// What a queue has to know of an item.
+/// The properties of an item that a queue needs.
 pub(super) trait Weigh {
-    /// Whoever makes these makes fewer while their queue is crowded.
+    /// Whether the producer of these items slows down while their queue is congested.
     const IS_PACED: bool = false;
 
-    /// In bytes, about.
+    /// The approximate size in bytes.
     fn weight(&self) -> usize;
 
-    /// Nobody waits for it: it may go along with the next item that somebody waits for.
+    /// Whether the item is not urgent, and may be sent together with the next urgent one.
     fn may_wait(&self) -> bool {
         false
     }

@@ -11,10 +11,10 @@ use crate::backup::error::Error;
 use crate::backup::leader::Leader;
 use crate::backup::session::{Session, read};
 
-/// Log objects are mostly small, so latency counts.
+/// Most log objects are small, so latency dominates.
 const READS_AT_ONCE: usize = 8;
 
-/// The rest waits for the next listing. A week of one object per second is merged in seven hours.
+/// Further runs wait for the next listing. A week of one object per second is merged in seven hours.
 const RUNS_MAX: usize = 150;
 
 /// The store `cells` keeps no old log. `expired` are the objects of `catalog` that retention does not keep.
@@ -32,7 +32,7 @@ pub(super) async fn merge(
         runs.filter(|run| !run.iter().any(|log| expired.contains(&log.to_string()))).take(RUNS_MAX).collect();
     for run in runs {
         match merge_run(session, run).await {
-            // It is a verification's task to report that.
+            // Reporting damage is left to verification.
             Err(error) if error.is_damage() => tracing::warn!(%error, "failed to merge old log objects"),
             merged => merged?,
         }

@@ -17,7 +17,7 @@ use crate::backup::session::Session;
 /// The replicas of a new cell start within this time of each other, and one base should use them all.
 const BETTER_CODE_DELAY: Duration = Duration::from_secs(3);
 
-/// Remembers the conditions that matter only if they last.
+/// Tracks the conditions that matter only if they persist.
 #[derive(Default)]
 pub(super) struct PieceWatch {
     /// When missing pieces cause a new base.
@@ -89,8 +89,8 @@ impl PieceWatch {
     }
 }
 
-/// The replicas whose volumes the backup may need. Without a current check, these are those of all other cells. If no cell
-/// could take their pieces, they are not asked to stay.
+/// The replicas whose volumes the backup may need. Without a current check, these are the replicas of all other cells.
+/// The set is empty if no cell could take over their pieces.
 pub(in crate::backup) fn needed_holders(leader: &Leader) -> BTreeSet<ReplicaName> {
     let (board, own) = (&leader.parts.board, &leader.parts.cell);
     let is_alone = || board.cells().iter().all(|cell| cell == own) && board.unheard_owners().is_empty();

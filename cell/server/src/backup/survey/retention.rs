@@ -43,8 +43,8 @@ pub(super) async fn expire_shared(leader: &Leader, session: &Session) -> Result<
     delete(session, &catalog.expired_shared(&living, retention(leader, session))).await
 }
 
-/// After a restart, gossip knows neither a lost cell nor a decommissioned one. Only the lost one still owned ranges that no
-/// other cell has taken since.
+/// After a restart, gossip has no descriptor for a lost cell or for a decommissioned one. Only a lost cell still owned
+/// ranges that no other cell has taken over since.
 async fn may_own_ranges(leader: &Leader, session: &Session, catalog: &Catalog, cell: &CellName) -> bool {
     let Some(tip) = catalog.highest_era(cell).and_then(|era| catalog.tip(cell, era)) else { return false };
     match read_tip(&session.source, tip).await {
@@ -75,8 +75,8 @@ fn position(name: &str) -> Option<(u64, u64)> {
     }
 }
 
-/// A `done` is deleted before anything that follows it, so that a partly deleted base never looks complete. It stops at an object
-/// that Object Lock still keeps, because the later ones are younger.
+/// A `done` is deleted before anything that follows it, so that a partly deleted base never appears complete. Deletion
+/// stops at an object that Object Lock still protects, because the later objects are newer.
 pub(super) async fn delete(session: &Session, names: &[String]) -> Result<(), Error> {
     for group in names.split_inclusive(|name| matches!(Name::parse(name), Some(Name::Done(_)))) {
         for names in group.chunks(DELETES_AT_ONCE) {

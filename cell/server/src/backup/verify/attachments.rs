@@ -17,10 +17,10 @@ use crate::restore::{Source, Uploads};
 
 const CHECKS_AT_ONCE: usize = 16;
 
-/// Each attachment costs a request, so the daily verification covers all of them in so many days.
+/// Each attachment costs a request, so the daily verification covers all of them over this many days.
 const ROTATION_DAYS: u64 = 28;
 
-/// Where a restore takes the bytes from.
+/// Where a restore reads the attachments from.
 pub(super) enum Kept {
     Copies(Copies),
     Bucket(Arc<dyn FileStore>),

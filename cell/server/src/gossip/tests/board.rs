@@ -1,4 +1,4 @@
-//! What the board makes of descriptors and claims.
+//! Tests how the descriptor set merges descriptors and claims.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -23,7 +23,7 @@ pub(super) struct Network {
     draws: AtomicU64,
 }
 
-/// It stops when it is dropped.
+/// A process, which stops when it is dropped.
 pub(super) struct Process {
     pub(super) board: Arc<Board>,
     pub(super) mesh: Arc<Mesh>,
@@ -58,7 +58,7 @@ impl Network {
         (mesh, accepted)
     }
 
-    /// A process that knows nothing and only answers.
+    /// A process that knows no cells and only responds.
     pub(super) fn process(self: &Arc<Self>, replica: ReplicaName, level: Level) -> Process {
         let (mesh, mut accepted) = self.mesh(replica);
         let (board, mut tasks) = (Arc::new(Board::default()), JoinSet::new());
@@ -72,7 +72,7 @@ impl Network {
         Process { board, mesh, network: self.clone(), tasks }
     }
 
-    /// What was sent since the last call.
+    /// The frames that were sent since the last call.
     pub(super) fn take_frames(&self) -> Vec<Bytes> {
         std::mem::take(&mut self.frames.lock().unwrap())
     }

@@ -1,4 +1,4 @@
-//! Tests of the board, and of gossip between many processes on a network in memory.
+//! Tests of the descriptor set, and of gossip between many processes on a network in memory.
 
 mod board;
 mod cluster;

@@ -20,14 +20,14 @@ fn changed(number: usize) -> Card {
     Card { version: Version(1, 2), ..card(number) }
 }
 
-/// As the leader of the process's cell, which has found nothing wrong with the known mark.
+/// Publishes a mark as the leader of the process's cell, after the known mark has passed its check.
 fn publish(process: &Process, index: u64) -> bool {
     let cell = &process.mesh.belonging().cell;
     process.board.publish_mark(cell, process.board.mark(cell), mark(index));
     process.board.mark(cell) == Some(mark(index))
 }
 
-/// The processes of `c0` and `c1`, which know the descriptors and marks of so many cells, and gossip only when they are told to.
+/// The processes of `c0` and `c1`, which know the descriptors and marks of `cells` cells, and gossip only on request.
 fn pair(network: &Arc<Network>, cells: usize, level: Level) -> [Process; 2] {
     [0, 1].map(|number| {
         let process = network.process(card(number).leader, level);

@@ -60,7 +60,7 @@ impl Home {
         }
     }
 
-    /// Commits any command but a send, and words its reply.
+    /// Commits any command except a send, and renders its reply.
     async fn perform(&self, command: impl Into<Command>) -> Outcome {
         Ok(match self.commit(command.into()).await? {
             Reply::Made { conversation } => Json::of(&model::Created { conv: conversation }),
@@ -110,7 +110,7 @@ impl Home {
     }
 }
 
-/// Whether a cell with a full disk refuses it. Reading, deleting, leaving and moderating stay possible.
+/// Whether a cell with a full disk refuses the operation. Reading, deleting, leaving and moderating stay possible.
 fn adds_data(op: &ConversationOp) -> bool {
     use cell_types::MemberChange::{Add, Role};
     matches!(

@@ -60,7 +60,7 @@ impl Home {
         }
     }
 
-    /// Asks the homes of all senders, and of those who have reacted.
+    /// Queries the home cells of all users who sent a message or a reaction.
     async fn erased_before(&self, messages: &[op::ImportedMessage]) -> Result<BTreeMap<UserId, Timestamp>, Failure> {
         if self.read_confirmed(|state| Ok(Ok(state.level()))).await? < Level::SEVENTH {
             return Ok(BTreeMap::new());
@@ -75,7 +75,8 @@ impl Home {
     }
 }
 
-/// Removes what was erased, so that it does not even enter the log. Returns the indexes of the messages that have lost their body.
+/// Removes erased content, so that it never enters the log. Returns the indexes of the messages that have lost their
+/// body.
 fn leave_out(
     erased_before: &BTreeMap<UserId, Timestamp>,
     messages: &mut [ImportedMessage],

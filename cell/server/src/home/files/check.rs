@@ -1,7 +1,8 @@
 //! Compares the store with the cells' records, which differ after a restore. Any replica can check a page.
 //!
-//! The first pages look up each object in its cell, and the later ones each uploaded file in the store. A file is recorded before its
-//! object is written, and is gone before its object is deleted. Both findings are therefore exact while the cluster serves.
+//! The first pages look up each object in its cell, and the later ones each uploaded file in the store. A file is
+//! recorded before its object is written, and its record is removed before its object is deleted. Both findings are
+//! therefore exact while the cluster serves.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ use crate::home::backend::failure;
 use crate::home::service::Home;
 use crate::rpc::Router;
 
-/// Objects of one page. Each takes up to one request to a cell and one to the store, all concurrent.
+/// Objects per page. Each takes up to one request to a cell and one to the store, all concurrent.
 const OBJECTS_MAX: usize = 100;
 
 /// Concurrent requests that ask the store whether an object exists.

@@ -1,4 +1,4 @@
-//! The leader deletes the bytes of discarded files from the store, and then has the cell forget those files.
+//! The leader deletes the bytes of discarded files from the store, and then removes their records from the cell.
 //!
 //! The rows are the only state, so the next leader, or the range's next owner, continues after any interruption.
 
@@ -16,10 +16,10 @@ use super::check;
 use crate::application::Files;
 use crate::home::service::Home;
 
-/// Between passes. A pass without discarded files reads only memory.
+/// The interval between passes. A pass without discarded files reads only memory.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// After a pass in which the store failed.
+/// The delay after a pass in which the store failed.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// Concurrent deletions, and files per log entry. At 100 ms for each, a cell deletes over a million files per hour.
@@ -36,7 +36,7 @@ enum Error {
 }
 
 impl Home {
-    /// Runs until the process ends. Without a store, discarded files wait until one is configured again.
+    /// Runs until the process exits. Without a store, discarded files wait until one is configured again.
     pub(in crate::home) async fn delete_files(self: Arc<Self>, files: Files) {
         loop {
             sleep(PERIOD).await;

@@ -1,4 +1,5 @@
-//! Whether this cluster owns its attachment store. Only the owner deletes: another cluster's files look like orphans.
+//! Whether this cluster owns its attachment store. Only the owner deletes, because another cluster's files look like
+//! orphans.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,22 +16,23 @@ use crate::home::Home;
 
 const TICK: Duration = Duration::from_millis(500);
 
-/// Between two checks for the status. A deletion makes its own.
+/// The interval between checks for the status. A deletion makes its own check.
 const CHECK_PERIOD: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 const TRASH_PERIOD: Duration = Duration::from_secs(3_600);
 
-/// The objects by which a store without an owner is judged. Their names are random.
+/// The number of objects sampled to decide who owns an unclaimed store. Their names are random.
 const SAMPLE_LEN: usize = 100;
 
 impl Home {
-    /// For the status of a leader.
+    /// Why this cluster may not delete from the store, for a leader's status.
     pub fn why_files_are_foreign(&self) -> Option<String> {
         let custody = &self.application.files.as_ref().filter(|_| self.leads())?.custody;
         custody.foreign.lock().expect("no panic under this lock").clone()
     }
 
-    /// As the leader, claims the store and deletes what has been in its trash for long enough. Runs until the process ends.
+    /// As the leader, claims the store and deletes files that have been in its trash for long enough. Runs until the
+    /// process exits.
     pub(in crate::home) async fn tend_file_store(self: Arc<Self>, files: Files) {
         let mut trash_due_at = Instant::now();
         loop {
@@ -62,7 +64,7 @@ impl Home {
         }
     }
 
-    /// Succeeds if the store is this cluster's now.
+    /// Succeeds if this cluster currently owns the store.
     pub(super) async fn require_owner(&self, files: &Files) -> Result<(), Error> {
         let foreign = match self.role(files).await? {
             Role::Owner | Role::Undecided => None,

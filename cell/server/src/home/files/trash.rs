@@ -1,4 +1,4 @@
-//! Deletes the attachments that have been in a trash for longer than a backup reaches back.
+//! Deletes the attachments that have been in a trash for longer than backups are retained.
 
 use std::time::Duration;
 
@@ -17,17 +17,17 @@ use crate::rpc::Router;
 /// Concurrent deletions.
 const BATCH_LEN: usize = 32;
 
-/// Another cell's queue is left to that cell for so long. It may have been decommissioned.
+/// Another cell's queue is left to that cell for this long. That cell may have been decommissioned.
 const GRACE: Duration = Duration::from_secs(12 * 3_600);
 
-/// Whether this cell does what only one cell of the cluster needs to do.
+/// Whether this cell performs the tasks that only one cell of the cluster needs to perform.
 pub(crate) fn is_first_cell(replica: &Replica) -> bool {
     replica.read(|state| state.ranges().iter().any(|(range, _)| range.contains(PlacementKey::new(0)))) == Some(true)
 }
 
-/// For a leader whose cluster owns the store.
+/// Purges expired entries. Only a leader whose cluster owns the store may call it.
 pub(crate) async fn empty(replica: &Replica, router: &Router, trash: Trash<'_>, delay: Duration) -> Result<(), Error> {
-    // A new order may still bring other files back.
+    // A restore is in progress, and a new restore request may still bring other files back.
     if replica.read(State::restore_stage).flatten().is_some_and(|(_, stage)| stage != RestoreStage::Done) {
         return Ok(());
     }
@@ -41,7 +41,7 @@ pub(crate) async fn empty(replica: &Replica, router: &Router, trash: Trash<'_>, 
     Ok(())
 }
 
-/// Whether the file's cell knows it.
+/// Whether the file's cell has a record of it.
 pub(crate) async fn exists(router: &Router, FileKey { conversation, file }: FileKey) -> Result<bool, Error> {
     Ok(records_of(router, conversation, vec![file]).await?.iter().any(Option::is_some))
 }

@@ -8,19 +8,20 @@ use tokio::sync::oneshot;
 
 type Key = (ConversationId, UserKey);
 
-/// A lane is a chain in which each place waits for the one before it. Only its last link is kept here, and only while it is in use.
+/// A lane is a chain in which each ticket waits for the previous one. Only its last link is kept here, and only while
+/// it is in use.
 #[derive(Clone, Default)]
 pub(super) struct Lanes(Arc<Mutex<BTreeMap<Key, Link>>>);
 
 /// Each receiver completes when its sender is dropped.
 struct Link {
-    /// Places in the lane.
+    /// The number of tickets in the lane.
     len: usize,
     passed: oneshot::Receiver<()>,
     answered: oneshot::Receiver<()>,
 }
 
-/// A command's place. Drop it once the command is answered and [`Self::earlier_answered`] has returned.
+/// A command's position in its lane. Drop it once the command is answered and [`Self::earlier_answered`] has returned.
 pub(super) struct Place {
     lanes: Lanes,
     key: Key,

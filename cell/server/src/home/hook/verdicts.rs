@@ -16,7 +16,7 @@ use super::{WAIT_MAX, WAITING_MAX};
 pub(super) struct Verdicts(Mutex<BTreeMap<Id, (Verdict, Instant)>>);
 
 impl Verdicts {
-    /// Does nothing if the cache is full. The hook is then asked again.
+    /// Does nothing if the cache is full. The hook is then called again.
     pub(super) fn keep(&self, call: Id, verdict: Verdict) {
         let (mut verdicts, now) = (self.lock(), Instant::now());
         verdicts.retain(|_, (_, until)| now < *until);

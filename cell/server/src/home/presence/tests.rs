@@ -1,4 +1,4 @@
-//! What watchers hear, and when.
+//! Tests which notifications watchers receive, and when.
 
 use std::sync::Mutex;
 
@@ -6,7 +6,7 @@ use cell_gateway::home::SessionId;
 
 use super::*;
 
-/// What watchers were told, as `bob on`.
+/// The notifications that watchers received, such as `bob on`.
 #[derive(Default)]
 struct Heard(Mutex<Vec<String>>);
 
@@ -36,7 +36,7 @@ impl World {
         Self { presence: Presence::default(), heard: Arc::default(), now }
     }
 
-    /// At a home that has just begun.
+    /// Watches at a home that has just taken over.
     fn watch(&mut self, session: u64, is_connected: bool) -> Vec<String> {
         self.watch_one_who_was(session, if is_connected { Connected::Now } else { Connected::Until(self.now.instant) })
     }
@@ -61,7 +61,7 @@ impl World {
         parts
     }
 
-    /// So many users, each watched over this link.
+    /// Watches `users` users over this link.
     fn watch_many(&mut self, users: usize, link: u64) {
         for number in 0..users {
             let watcher = ((LinkId(link), SessionId(1)), self.heard.clone() as Arc<dyn Outlet>);

@@ -1,7 +1,7 @@
-//! The cursors of searches: a position and a checksum, in base64url. Pure.
+//! The cursors of searches: a position and a checksum, in base64url.
 //!
-//! The checksum covers the conversation or user, so a damaged cursor or one from another list is refused. It is no signature, because a
-//! forged position gains nothing: every scan checks what its reader may see.
+//! The checksum covers the conversation or user, so a damaged cursor or one from another list is refused. It is not a
+//! signature, because a forged position gains nothing: every scan checks what its reader may see.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,14 +15,14 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 /// Where a search across conversations continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
-    /// The conversation's place in the user's list when the search reached it.
+    /// The conversation's position in the user's list when the search reached it.
     pub(super) place: Useq,
     pub(super) conversation: ConversationId,
-    /// The next message to look at.
+    /// The next message to examine.
     pub(super) newest: Cseq,
 }
 
-/// What is searched.
+/// The scope of a search.
 #[derive(Serialize)]
 enum Scope<'a> {
     Conversation(ConversationId),

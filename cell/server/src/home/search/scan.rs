@@ -1,4 +1,5 @@
-//! One scan of a conversation at its leader: outside the state's lock and off the reactor, and charged to whoever asked for it.
+//! One scan of a conversation at its leader. It runs outside the state's lock and off the reactor, and is charged to
+//! its requester.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use crate::home::execute::STOPPED;
 use crate::home::refusal::unavailable;
 use crate::home::service::Home;
 
-/// Of one request, in short messages: some tens of milliseconds.
+/// The work limit of one request, in short messages: some tens of milliseconds.
 pub(super) const WORK_MAX: u32 = 32_768;
 
 /// Where a scan begins without a cursor.
@@ -39,7 +40,8 @@ impl Home {
                 let (room, work) = (Room { count, bytes }, work.min(WORK_MAX));
                 Ok(Json::pack(&self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?))
             }
-            // It takes no turn: each cell asks about a message once, so this work is proportional to that of the sends.
+            // This step is not scheduled: each cell queries a message once, so the work is proportional to that of the
+            // sends.
             SearchStep::Mentions { after, since } => {
                 let span = Span { newest: NEWEST, after, work: WORK_MAX };
                 Ok(Json::pack(&self.scan(None, id, span, move |scan| scan.mentions(since)).await?))
@@ -74,7 +76,7 @@ impl Home {
         let (stopped, work) = (|| Failure::elsewhere(STOPPED), Arc::new(work));
         let scan = self.replica.query(|state| state.scan(reader, id, span)).ok_or_else(stopped)?.map_err(refusal)?;
         let shared = work.clone();
-        // The thread keeps the permit, because it continues if the caller has left.
+        // The thread keeps the permit, because it continues if the caller is cancelled.
         let (outcome, _permit) = run_blocking(move || (shared(scan), permit)).await;
         outcome.or_else(|error| {
             // The file may have been replaced meanwhile. If it is damaged, the same error under the lock stops the replica.

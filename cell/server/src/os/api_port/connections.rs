@@ -1,7 +1,7 @@
 //! Serves HTTP/1.1 on a bounded number of connections.
 //!
-//! When all are in use, the oldest one that has never presented a valid key makes room. Peers without a key can therefore neither
-//! use up the replica's descriptors nor lock out the backend.
+//! When all are in use, the oldest one that has never presented a valid key is evicted. Peers without a key can
+//! therefore neither use up the replica's file descriptors nor lock out the backend.
 
 use std::collections::VecDeque;
 use std::io;
@@ -32,14 +32,14 @@ use crate::os::tls::Acceptor;
 /// Bytes of a request line and its headers. More are answered with 431.
 const HEAD_LEN_MAX: usize = 16 << 10;
 
-/// For the TLS handshake and the head of the first request.
+/// The time limit for the TLS handshake and the head of the first request.
 const FIRST_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// From a response to the complete head of the next request. Common pools close idle connections after 90 s or less, and the side
-/// that sends requests should be the one that closes.
+/// The time limit from a response to the complete head of the next request. Common pools close idle connections after
+/// 90 s or less, and the side that sends requests should be the one that closes.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A peer that accepts no data for this long is gone, and must not keep an export running.
+/// A peer that accepts no data for this long is presumed dead, and must not keep an export running.
 const WRITE_TIMEOUT_MS: u32 = 60_000;
 
 /// Closing a socket with unread input resets it, and the peer may lose the response that explains why, such as 413.

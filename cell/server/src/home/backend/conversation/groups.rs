@@ -1,4 +1,5 @@
-//! The server API's operations on groups and their members. Nobody is added to a group whose owner they block.
+//! The server API's operations on groups and their members. A user who blocks a group's owner is not added to the
+//! group.
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ impl Home {
         Ok(Json::of(&model::Members { members, next: page.next.map(|next| next.to_string()) }))
     }
 
-    /// Commits the change part by part. A repeat continues where an interrupted one stopped.
+    /// Commits the change in parts. A retry continues where an interrupted request stopped.
     pub(super) async fn change_members_for_backend(
         self: &Arc<Self>,
         id: ConversationId,
@@ -89,7 +90,7 @@ fn check_change(change: MemberChange, users: &[UserId], role: Option<MemberRole>
             Err(invalid("`users` must name exactly one user if `op` is `role` or `leave`"))
         }
         (MemberChange::Role, None) => Err(invalid("`role` is required if `op` is `role`")),
-        // It would be wrong to give them another role than the request names.
+        // It would be wrong to give the users a different role from the one in the request.
         (MemberChange::Add, Some(MemberRole::Admin | MemberRole::Owner)) => {
             Err(invalid("`role` cannot be given by `add`; add the users, then send `op` `role` for each"))
         }
