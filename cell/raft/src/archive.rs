@@ -24,7 +24,7 @@ pub(crate) const NO_OP: Command = Command::CompareDigest(CompareDigest { index: 
 /// A leader whose peers have stopped commits nothing more.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The cell after one applied entry.
+/// A summary of the cell's state after one applied entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mark {
     pub index: u64,
@@ -46,7 +46,7 @@ pub struct Entries {
 pub struct Snapshot {
     pub reader: SnapshotReader,
     pub mark: Mark,
-    /// Of all keys and values.
+    /// The total size of all keys and values.
     pub bytes: u64,
 }
 
@@ -80,18 +80,18 @@ impl Mark {
 }
 
 impl Replica {
-    /// The cell after the last applied entry.
+    /// Summarizes the cell's state after the last applied entry.
     pub fn mark(&self) -> Result<Mark, Error> {
         self.read(Mark::of).ok_or(Error::Stopped)
     }
 
-    /// Whether these entries have more bytes. A single entry never has.
+    /// Whether these entries are larger than `bytes`. Always false for a single entry.
     pub fn entries_exceed(&self, indexes: RangeInclusive<u64>, bytes: u64) -> bool {
         let range = *indexes.start()..indexes.end() + 1;
         self.inner.running().is_some_and(|running| running.log.is_longer_than(range, bytes))
     }
 
-    /// Reads entries that are applied. `None` if the log no longer has all of them.
+    /// Reads applied entries. Returns `None` if some of them have been purged.
     pub async fn entries(&self, indexes: RangeInclusive<u64>) -> Result<Option<Entries>, Error> {
         let mut log = self.inner.running().ok_or(Error::Stopped)?.log.clone();
         if *indexes.start() <= log.size().1 {
@@ -127,7 +127,8 @@ impl Replica {
         self.propose(NO_OP).await.map(drop)
     }
 
-    /// Before the last log object of a process: refuses further commands, and waits until those that it has taken are applied.
+    /// Refuses further commands and waits until the accepted ones are applied. A process calls this before it writes
+    /// its last log object.
     pub async fn close_log(&self) {
         let Some(running) = self.inner.running() else { return };
         running.is_closed.store(true, Ordering::Relaxed);

@@ -9,7 +9,7 @@ use openraft::EntryPayload;
 use crate::codec::{corrupt, decode_entry};
 use crate::volume::core_error;
 
-/// How far a base has been read.
+/// The progress of checking a base.
 pub struct BaseCheck {
     header: SnapshotHeader,
     after: Option<Vec<u8>>,
@@ -18,7 +18,7 @@ pub struct BaseCheck {
 }
 
 impl BaseCheck {
-    /// Takes what [`crate::load::encode_header`] wrote.
+    /// Parses a header written by [`crate::load::encode_header`].
     pub fn begin(header: &[u8]) -> io::Result<Self> {
         let header = postcard::from_bytes(header).map_err(|_| corrupt("it is not a snapshot header"))?;
         Ok(Self { header, after: None, rows: 0, is_complete: false })
@@ -33,7 +33,7 @@ impl BaseCheck {
         Ok(())
     }
 
-    /// Fails unless every row was there, and the snapshot is of this entry and has this digest.
+    /// Fails unless the snapshot is complete, was taken at `index` and has this digest.
     pub fn finish(self, index: u64, digest: u128) -> io::Result<()> {
         if !self.is_complete || self.rows != self.header.rows {
             return Err(corrupt("the snapshot is incomplete"));
@@ -44,7 +44,7 @@ impl BaseCheck {
     }
 }
 
-/// Fails unless every entry decodes, and they are numbered from `first` on.
+/// Fails unless every entry decodes and their indexes are consecutive from `first`.
 pub fn check_entries(first: u64, entries: &[Bytes]) -> io::Result<()> {
     for (index, entry) in (first..).zip(entries) {
         let entry = decode_entry(entry)?;

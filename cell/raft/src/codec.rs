@@ -1,6 +1,6 @@
-//! Bytes of a log entry, on disk and between replicas: a fixed head, the payload as it is, a checksum.
+//! The encoding of a log entry, on disk and between replicas: a fixed header, the unchanged payload and a checksum.
 //!
-//! The checksum travels with the entry: it is computed once by the leader and checked wherever the bytes are read.
+//! The leader computes the checksum once. It travels with the entry and is verified on every read.
 
 use std::io;
 
@@ -29,7 +29,7 @@ pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
     }
 }
 
-/// Encodes an entry, which keeps these bytes in place of its own: every follower gets the same.
+/// Encodes an entry and caches the result in it, so that all followers share one buffer.
 pub(crate) fn seal(entry: &mut Entry) -> Bytes {
     let stored = encode_entry(entry);
     if let EntryPayload::Normal(record) = &mut entry.payload {
@@ -100,17 +100,19 @@ pub(crate) fn corrupt(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.into())
 }
 
-/// Bytes whose checksum is right, and that this program cannot read. They are not damage, so nothing is quarantined.
+/// The error for data with a valid checksum that this version cannot decode. It is not corruption, so nothing is
+/// quarantined.
 fn too_new(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, cell_core::Error::Unknown(what.to_owned()))
 }
 
-/// The file is not as it was written, whatever its disk does. One that is cut short, or has a damaged pointer, ends too early.
+/// Whether the error means corrupt data, as opposed to a failing disk. A truncated file or a damaged pointer causes an
+/// unexpected EOF.
 pub(crate) fn is_damage(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }
 
-/// A small row of the volume: its value, checked.
+/// Encodes a small metadata row of the volume, with a checksum.
 pub(crate) fn encode_row<T: serde::Serialize>(value: &T) -> Vec<u8> {
     let mut row = postcard::to_stdvec(value).expect("rows are plain data");
     let checksum = xxh3_64(&row);

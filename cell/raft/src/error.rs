@@ -1,8 +1,8 @@
-//! What a replica answers when it cannot do what is asked.
+//! The errors that a replica returns.
 
 use cell_types::{Level, ReplicaName};
 
-/// Why a replica did not start, or refused an order.
+/// Why a replica failed to start or refused a request.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to open the volume: {0}")]
@@ -19,16 +19,16 @@ pub enum Error {
     Stopped(String),
 }
 
-/// Why a command or a read has no answer.
+/// Why a command or a read has no result.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
-    /// Nothing happened: ask the leader.
+    /// The request had no effect. Send it to the leader.
     #[error("not the leader")]
     NotLeader { leader: Option<ReplicaName> },
-    /// Nothing happened: too many commands wait already, or this one has waited for too long.
+    /// The request had no effect: the queue is full, or the command waited in it for too long.
     #[error("too many commands are queued")]
     Overloaded,
-    /// It may or may not be applied: leadership was lost or the time is up.
+    /// The command may or may not be applied: leadership was lost or the request timed out.
     #[error("the outcome is unknown")]
     Unknown,
 }

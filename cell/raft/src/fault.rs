@@ -1,4 +1,4 @@
-//! What ends a replica's run: the first fault counts, whoever meets it, and the lifecycle acts on it.
+//! Faults that stop a replica's run. Any task can raise one, and the lifecycle acts on the first.
 
 use std::sync::Arc;
 
@@ -8,27 +8,27 @@ use tokio::task::JoinHandle;
 use crate::codec::is_damage;
 use crate::runtime::spawn_watched;
 
-/// Why a run of this replica has to end.
+/// Why a run of this replica must stop.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// A write or fsync failed, or the disk is full: what is on disk is unknown, so the process must exit.
     Storage(String),
-    /// A stored row or page is not what was written: the volume is set aside.
+    /// A stored row or page is corrupt, so the volume is quarantined.
     Corrupt(String),
     /// This replica's state differs from the cell's.
     Diverged(String),
     /// openraft stopped by itself.
     Raft(String),
-    /// A bug: nobody may look at the state any more.
+    /// A task panicked. The state may be inconsistent and must not be read.
     Panicked,
-    /// The cell has replaced this node id for ever.
+    /// The cell has permanently replaced this node ID.
     Removed,
-    /// A peer knows a later start of this volume than the one that runs, of which no other had heard when this one began.
+    /// A peer knows of a later start of this volume, which the peers that confirmed the current start had not seen.
     RolledBack,
 }
 
 impl Fault {
-    /// Sorts an I/O error: unreadable data is corruption, everything else is the disk's.
+    /// Classifies an I/O error as corruption (unreadable data) or a storage failure (everything else).
     pub(crate) fn of_io(what: &str, error: &std::io::Error) -> Self {
         let sentence = format!("{what}: {error}");
         match error.kind() {
@@ -48,7 +48,7 @@ impl Faults {
         Self(Arc::new(watch::Sender::new(None)))
     }
 
-    /// The first fault is the cause; what follows from it is dropped.
+    /// Records the first fault. Later ones are its consequences and are dropped.
     pub(crate) fn raise(&self, fault: Fault) {
         self.0.send_if_modified(|first| {
             let is_first = first.is_none();
@@ -64,7 +64,7 @@ impl Faults {
         });
     }
 
-    /// Starts a task that the run cannot do without.
+    /// Spawns an essential task, whose panic raises a fault.
     pub(crate) fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
         let faults = self.clone();
         spawn_watched(task, move || faults.raise(Fault::Panicked))
@@ -80,7 +80,7 @@ impl Faults {
         fault.expect("waited for")
     }
 
-    /// The fault that an I/O error is.
+    /// Classifies an I/O error and raises the resulting fault.
     pub(crate) fn raise_io(&self, what: &str, error: &std::io::Error) {
         self.raise(Fault::of_io(what, error));
     }

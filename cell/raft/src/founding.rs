@@ -1,24 +1,25 @@
-//! Who founds a cell, and with what.
+//! The bootstrap record: a cell's initial members and ranges.
 
 use cell_types::{CellName, ClusterId, Epoch, Incarnation, KeyRange, NodeId, ReplicaName, VolumeId};
 use serde::{Deserialize, Serialize};
 
-/// The founding of a cell, made once by compare-and-swap by whoever plans it.
+/// The parameters of a cell's bootstrap. The planner writes them once, by compare-and-swap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundingRecord {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
-    /// Slots and volumes in the order of the slots' names; the node ids are 1, 2 … in this order.
+    /// Slots and volumes, sorted by slot name. Node IDs are assigned in this order, from 1.
     pub founders: Vec<(ReplicaName, VolumeId)>,
-    /// How many voters the cell is to have.
+    /// The desired number of voters.
     pub voters: u32,
-    /// What the cell owns from the start: the first cell everything at epoch 1, every later one nothing.
+    /// The cell's initial ranges. The first cell owns the whole key space at epoch 1, and later cells start with
+    /// nothing.
     pub ranges: Vec<(KeyRange, Epoch)>,
 }
 
 impl FoundingRecord {
-    /// The volume that a founder began with; nothing for nodes that joined later.
+    /// The volume of an initial member, or `None` for a node that joined later.
     pub(crate) fn volume_of(&self, node: NodeId) -> Option<VolumeId> {
         let place = usize::try_from(node.get()).ok()?.checked_sub(1)?;
         self.founders.get(place).map(|(_, volume)| *volume)

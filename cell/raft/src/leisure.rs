@@ -14,13 +14,13 @@ use tokio::time::Instant;
 
 use crate::runtime::rest;
 
-/// Of work between two rests: what others may have to wait for.
+/// The working time between two sleeps, which bounds how long other work is delayed.
 const SLICE: Duration = Duration::from_millis(1);
 
-/// A rest, as a multiple of the slice before it; that is longer on a busy machine.
+/// The length of a sleep, as a multiple of the preceding slice. Slices take longer on a busy machine.
 const REST_PER_WORK: u32 = 4;
 
-/// Whoever comes to wait for the work is noticed after this time at the latest.
+/// Bounds the time until the work notices that a task is waiting for it.
 const REST_MAX: Duration = Duration::from_millis(10);
 
 struct Leisure {
@@ -29,11 +29,11 @@ struct Leisure {
 }
 
 thread_local! {
-    /// Not an argument, because redb stands between the work and the file, where half of it is done.
+    /// This cannot be an argument: half of the work is file I/O, which is called through redb.
     static LEISURE: RefCell<Option<Leisure>> = const { RefCell::new(None) };
 }
 
-/// Does work that must not panic, which rests at [`give_way`] whenever `lasts` says that there is time.
+/// Runs `work`, which must not panic. It sleeps at each [`pause_point`] while `may_pause` returns true.
 pub(crate) fn at_leisure<T>(lasts: impl Fn() -> bool + 'static, work: impl FnOnce() -> T) -> T {
     LEISURE.set(Some(Leisure { lasts: Box::new(lasts), works_since: Instant::now() }));
     let done = work();
@@ -41,7 +41,7 @@ pub(crate) fn at_leisure<T>(lasts: impl Fn() -> bool + 'static, work: impl FnOnc
     done
 }
 
-/// A good place for a rest of up to 10 ms. Does nothing unless this thread works at leisure.
+/// Marks a safe place to sleep for up to 10 ms. Does nothing outside of [`throttled`].
 pub fn give_way() {
     LEISURE.with_borrow_mut(|leisure| {
         let Some(Leisure { lasts, works_since }) = leisure else { return };
@@ -59,7 +59,7 @@ pub fn give_way() {
 mod tests {
     use super::*;
 
-    /// The shortest of many: a busy machine makes any of them longer.
+    /// Returns the shortest of many measurements, because a busy machine can prolong any of them.
     fn rest_after_a_slice() -> Duration {
         let once = |_| {
             rest(SLICE);

@@ -1,6 +1,6 @@
-//! One replica of a cell: openraft over a volume, with founding, joining, replacement, snapshots and group commit.
+//! One replica of a cell: openraft over a volume, with bootstrap, joining, replacement, snapshots and group commit.
 //!
-//! Everything outside comes through the four seams in [`seams`]: messages, storage, runtime, randomness (and the clock).
+//! All external dependencies go through the [`seams`]: network, storage, runtime, randomness and the clock.
 
 pub mod archive;
 pub mod check;

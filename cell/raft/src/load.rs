@@ -51,7 +51,7 @@ enum Content {
 }
 
 impl Loader {
-    /// For a verification without a replica.
+    /// Creates a loader for a verification without a replica.
     pub fn scratch(volume: Arc<dyn Volume>) -> Self {
         Self {
             volume,
@@ -63,7 +63,7 @@ impl Loader {
         }
     }
 
-    /// Takes what [`encode_header`] wrote.
+    /// Parses a header written by [`encode_header`].
     pub fn begin_base(&mut self, header: &[u8]) -> io::Result<()> {
         let header = postcard::from_bytes(header).map_err(|_| corrupt("it is not a snapshot header"))?;
         let writer = guarded(|| SnapshotWriter::create(self.create()?, header).map_err(core_error))?;
@@ -124,7 +124,7 @@ impl Loader {
         guarded(|| query(state).map_err(core_error))
     }
 
-    /// For a state that begins another cluster.
+    /// Removes the signing keys from a state that seeds another cluster.
     pub fn forget_signing_keys(&mut self) -> io::Result<()> {
         let state = self.state()?;
         guarded(|| state.forget_signing_keys().map_err(core_error))
@@ -156,7 +156,7 @@ impl Loader {
         remove_if_there(&*self.volume, &self.file())
     }
 
-    /// A replica on the same disk must not come to refuse messages. Only a restore may use a part of the reserve.
+    /// Loading must not make a replica on the same disk reject messages. Only a restore may use part of the reserve.
     fn check_room(&self) -> io::Result<()> {
         let lacks_room = if self.staging.is_some() { Space::is_full } else { Space::is_nearly_full };
         if self.volume.space().is_some_and(lacks_room) {
@@ -189,7 +189,7 @@ impl Loader {
 }
 
 impl Replica {
-    /// For the state that volume `id` continues from in an era.
+    /// Creates a loader for the state that volume `id` continues from in an era.
     pub fn loader(&self, era: Era, id: VolumeId) -> Loader {
         let options = &self.inner.options;
         Loader {
@@ -201,7 +201,7 @@ impl Replica {
         }
     }
 
-    /// What this replica holds after its whole log, committed or not. It changes nothing and needs no quorum.
+    /// Describes this replica's state after its whole log, committed or not. It changes nothing and needs no quorum.
     pub async fn try_own_log(&self) -> io::Result<Loaded> {
         let (Some(base), Some(machine)) = (self.inner.base(), self.inner.machine()) else {
             return Err(io::Error::new(io::ErrorKind::WouldBlock, "the volume is not open"));

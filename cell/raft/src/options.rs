@@ -1,16 +1,16 @@
-//! What a replica is told at its start, and the timing it gives to openraft.
+//! A replica's configuration, including the timing that it passes to openraft.
 
 use std::time::Duration;
 
 use cell_types::{CellName, Claim, ClusterId, Incarnation, Level, ReplicaName, VolumeId};
 
-/// Entries of one append message; its bytes are limited by the log reader.
+/// The most entries in one append message. The log reader limits its size in bytes.
 const APPEND_ENTRIES_MAX: u64 = 512;
 
-/// A learner this close behind is as good as a voter: at full load these are some tens of milliseconds.
+/// A learner within this many entries counts as caught up. At full load they take some tens of milliseconds.
 pub(crate) const CAUGHT_UP_ENTRIES_MAX: u64 = 128;
 
-/// Between attempts to reach a peer that is gone: soon enough to meet it back within an election.
+/// The backoff for an unreachable peer. It is short enough to reach a returning peer within an election timeout.
 const BACKOFF: &str = "50ms 100ms 200ms ...200ms";
 
 /// The defaults of the fields of [`Options`] with these names.
@@ -18,18 +18,18 @@ pub(crate) const STATE_CACHE_BYTES: usize = 64 << 20;
 pub(crate) const CHECKPOINT_BYTES: u64 = 32 << 20;
 pub(crate) const CHECKPOINT_MEMORY_BYTES: u64 = 176 << 20;
 
-/// Who a replica is, and its limits.
+/// A replica's identity and limits.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
     pub replica: ReplicaName,
-    /// All slots of the cell, this replica's included. One slot: nobody could rebuild this volume, so a corrupt store
-    /// stops the process instead of being set aside.
+    /// All slots of the cell, including this replica's. With a single slot no peer could rebuild this volume, so a
+    /// corrupt store stops the process instead of being quarantined.
     pub peers: Vec<ReplicaName>,
-    /// The cell is restored, and this volume begins the incarnation with what was staged on it ([`crate::load`]). It has no effect
-    /// on any other volume, or once it is done.
+    /// During a restore, the volume that begins the new incarnation from what was staged on it ([`crate::load`]). It
+    /// has no effect on any other volume, or once the recovery is complete.
     pub recover: Option<VolumeId>,
     /// The claims of this cell are the ranges with which it begins.
     pub recover_claims: Vec<Claim>,
@@ -38,17 +38,17 @@ pub struct Options {
     /// Stays the same while a pod's containers restart, which they do on the same PVC.
     pub pod: Option<String>,
     pub heartbeat: Duration,
-    /// A follower that hears nothing for a random time in between asks for votes.
+    /// The election timeout is chosen at random between these bounds.
     pub election: (Duration, Duration),
     /// redb's page cache for the state file, in bytes.
     pub state_cache_bytes: usize,
-    /// A state file of up to so many bytes is verified page by page when it is opened.
+    /// A state file of up to this size is verified page by page when it is opened.
     pub checked_bytes_max: u64,
-    /// Log entries kept in memory, in bytes: what followers and apply read without touching the file. A second or two of
-    /// a cell at full load; a follower that is further behind is served from the file.
+    /// The size of the in-memory log cache, which serves replication and apply. It holds a second or two at full load.
+    /// A follower that is further behind is served from the file.
     pub log_cache_bytes: usize,
-    /// A checkpoint is due after this many bytes of commands: replay after a crash reads about as much log. A follower takes one
-    /// append a second while so much waits to be applied.
+    /// A checkpoint is due after this many bytes of commands, so replay after a crash reads about as much log. A
+    /// follower accepts only one append per second while its unapplied backlog is larger.
     pub checkpoint_bytes: u64,
     /// A checkpoint is also due when changed rows use about this much memory. The rows of the previous checkpoint stay
     /// cached, so a replica needs twice as much. The default suits a process limited to 1 GiB.
@@ -57,7 +57,7 @@ pub struct Options {
     /// and took 21 s without the bound, 602 MiB and 77 s with the default, and 1,459 MiB and 48 s with four times the
     /// default.
     pub checkpoint_memory_bytes: u64,
-    /// Log kept behind the last checkpoint, in bytes: a follower that was away for a moment needs no snapshot.
+    /// The bytes of log that are kept before the last checkpoint, so that a briefly absent follower needs no snapshot.
     pub log_tail_bytes: u64,
     /// The highest feature level that this replica reports and applies. Tests lower it to stand in for an older release.
     pub level_supported: Level,
@@ -92,13 +92,13 @@ impl Options {
         }
     }
 
-    /// What the file of the log's entries grows by: usually 512 KiB, which take a millisecond to write. A small log has as many extents
-    /// as a large one.
+    /// The increment by which the log file grows: usually 512 KiB, which take a millisecond to write. It scales with
+    /// the log, so a small log has as many extents as a large one.
     pub(crate) fn log_growth_bytes(&self) -> u64 {
         (self.checkpoint_bytes / 64).next_power_of_two().clamp(4 << 10, 512 << 10)
     }
 
-    /// Nobody else holds this cell's data.
+    /// Whether this is the cell's only replica.
     pub(crate) fn is_alone(&self) -> bool {
         self.peers.iter().all(|peer| *peer == self.replica)
     }
@@ -120,7 +120,7 @@ impl Options {
             broadcast_submitted_on_append: Some(true),
             max_payload_entries: APPEND_ENTRIES_MAX,
             replication_lag_threshold: CAUGHT_UP_ENTRIES_MAX,
-            // Checkpoints are ours; the log is purged only behind a durable one, explicitly.
+            // The state machine schedules checkpoints itself, and purges the log explicitly, only up to a durable one.
             snapshot_policy: openraft::SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             backoff: Some(BACKOFF.to_owned()),

@@ -1,8 +1,9 @@
-//! How long the proposer lets commands gather: not at all, unless entries wait for cores or disks that are busy.
+//! Decides how long the proposer batches commands. It does not wait at all unless entries are queueing for busy cores
+//! or disks.
 //!
-//! Without it a cell makes as many entries as its machine can do, whatever the load, and cells that share a machine leave
-//! each other nothing. The signal is that of delay-based congestion control (RFC 6817): what an entry takes beyond the least that
-//! one took lately. So a far follower or a slow disk, which delay all entries alike, are no reason to wait.
+//! Without pacing, a cell creates as many entries as its machine can handle, whatever the load, and cells that share a
+//! machine starve each other. The signal is that of delay-based congestion control (RFC 6817): an entry's latency above
+//! the recent minimum. So a distant follower or a slow disk, which delay all entries alike, cause no waiting.
 
 use std::time::Duration;
 
@@ -12,28 +13,30 @@ use std::time::Duration;
 /// may wait this much longer although cores are free.
 const INTERVAL_MAX: Duration = Duration::from_millis(20);
 
-/// After an entry of at least `CROWD` commands, the interval may grow to `CROWD_INTERVAL_MAX`. Smaller entries may come
-/// from clients that each wait for their response, so a longer interval would not batch more. In two clusters run side
-/// by side on saturated cores, 35 ms instead of 20 saved about 13% of the CPU per message and added about 9 ms to the
-/// median send. By calculation, 16 to 63 senders that each wait for their response get 29 per second instead of 50.
+/// After an entry of at least `LARGE_BATCH` commands, the interval may grow to `LARGE_BATCH_INTERVAL_MAX`. Smaller
+/// entries may come from clients that each wait for their response, so a longer interval would not batch more. In two
+/// clusters run side by side on saturated cores, 35 ms instead of 20 saved about 13% of the CPU per message and added
+/// about 9 ms to the median send. By calculation, 16 to 63 senders that each wait for their response get 29 per second
+/// instead of 50.
 const CROWD: usize = 16;
 const CROWD_INTERVAL_MAX: Duration = Duration::from_millis(35);
 
-/// Entries differ by so much on a quiet machine.
+/// The normal variation of latency on an idle machine.
 const HARMLESS: Duration = Duration::from_micros(1_500);
 
-/// The interval, as a multiple of the queueing delay beyond that.
+/// The interval, as a multiple of the queueing delay above that variation.
 const GAIN: u32 = 8;
 
-/// The queueing delay is a mean over about so many entries.
+/// The queueing delay is averaged over about this many entries.
 const SMOOTHING: u32 = 16;
 
-/// The least time is that of the last one or two windows of so many entries: ways and disks change.
+/// The minimum latency is taken over the last one or two windows of this many entries, because networks and disks
+/// change.
 const WINDOW_ENTRIES: u32 = 512;
 
-/// What entries took lately.
+/// Estimates the queueing delay from the latency of recent entries.
 pub(crate) struct Pace {
-    /// The least in the last window, and in this one.
+    /// The minimum latency in the previous window and in the current one.
     least: [Duration; 2],
     in_window: u32,
     queueing: Duration,
@@ -44,12 +47,12 @@ impl Pace {
         Self { least: [Duration::MAX; 2], in_window: 0, queueing: Duration::ZERO }
     }
 
-    /// An entry took so long from being proposed to being applied.
+    /// Records the latency of an entry, from proposal to apply.
     pub(crate) fn note(&mut self, took: Duration) {
         self.in_window = (self.in_window + 1) % WINDOW_ENTRIES;
         let [last, this] = self.least;
         self.least = if self.in_window == 0 { [this, took] } else { [last, this.min(took)] };
-        // One stall, however long, says nothing of the next entry.
+        // The sample is capped, because one long stall does not predict the next entry.
         let queueing = (took - self.least[0].min(self.least[1])).min(INTERVAL_MAX);
         self.queueing = (self.queueing * (SMOOTHING - 1) + queueing) / SMOOTHING;
     }
@@ -63,7 +66,7 @@ impl Pace {
         self.queueing = self.queueing.min(before);
     }
 
-    /// From the beginning of an entry with so many commands to that of the next.
+    /// The time from proposing an entry with this many commands to proposing the next.
     pub(crate) fn interval(&self, commands: usize) -> Duration {
         let max = if commands >= CROWD { CROWD_INTERVAL_MAX } else { INTERVAL_MAX };
         (self.queueing.saturating_sub(HARMLESS) * GAIN).min(max)
@@ -74,7 +77,7 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// After runs of so many entries of so many milliseconds.
+    /// Builds a pacer from runs of `(entries, latency in milliseconds)`.
     fn pace(runs: &[(u32, u64)]) -> Pace {
         let mut pace = Pace::new();
         for (count, ms) in runs {

@@ -1,28 +1,30 @@
-//! The commands that the next entries are made of, and their order. Pure.
+//! The queue of commands for the next entries, and their order. Pure.
 
 use std::collections::VecDeque;
 
 use cell_core::Command;
 
-/// [`Command::effort`] of one entry, and so its commands. Nothing else happens in a process while it applies one, not even a heartbeat.
+/// The limit on the [`Command::effort`] of one entry, and thus on its commands. A process does nothing else while it
+/// applies an entry, not even send a heartbeat.
 pub(crate) const ENTRY_EFFORT_MAX: usize = 1_024;
 
-/// Bytes of one entry: several fit into one append message.
+/// The size limit of one entry. Several fit into one append message.
 pub(crate) const ENTRY_BYTES_MAX: u64 = 256 << 10;
 
-/// Commands that are worth an entry of their own while another one is in flight: an entry costs every replica about as
-/// much as so many commands.
+/// This many commands justify another entry while one is in flight, because an entry's overhead on every replica is
+/// about the cost of that many commands.
 const WORTH_AN_ENTRY: usize = 64;
 
-/// After so many bytes have overtaken them, the others get an entry. To deliver a short message takes about three times its bytes.
+/// After this many bytes have overtaken them, the other commands get an entry. Delivering a short message takes about
+/// three times its size.
 const OVERTAKING_BYTES_MAX: u64 = 3 * ENTRY_BYTES_MAX;
 
-/// Commands, each with a `T` that waits for it.
+/// Queued commands, each with its waiter `T`.
 pub(crate) struct Pending<T> {
     commands: VecDeque<(Command, T)>,
-    /// So many at the front have overtaken the rest.
+    /// The number of commands at the front that have overtaken the rest.
     ahead: usize,
-    /// Since an entry was all the others'.
+    /// The bytes that have overtaken since the last entry that held only other commands.
     overtaking_bytes: u64,
 }
 
@@ -35,7 +37,7 @@ impl<T> Pending<T> {
         self.commands.is_empty()
     }
 
-    /// Whether to [`Self::extend`] it.
+    /// Whether [`Self::extend`] may be called.
     pub(crate) fn has_room(&self) -> bool {
         self.commands.len() - self.ahead < ENTRY_EFFORT_MAX
     }
@@ -44,12 +46,12 @@ impl<T> Pending<T> {
         self.commands.extend(arrived);
     }
 
-    /// Whether to call [`Self::overtake`].
+    /// Whether [`Self::overtake`] may be called.
     pub(crate) fn may_be_overtaken(&self) -> bool {
         self.overtaking_bytes < OVERTAKING_BYTES_MAX || self.is_empty()
     }
 
-    /// It goes before all that came by [`Self::extend`].
+    /// Inserts a command ahead of all that were added by [`Self::extend`].
     pub(crate) fn overtake(&mut self, arrived: (Command, T)) {
         self.overtaking_bytes += arrived.0.weight();
         self.commands.insert(self.ahead, arrived);
@@ -61,7 +63,7 @@ impl<T> Pending<T> {
         self.commands.len() >= WORTH_AN_ENTRY || effort() >= ENTRY_EFFORT_MAX
     }
 
-    /// Takes what fits into one entry of so much [`Command::effort`], and one command at least.
+    /// Takes the commands that fit into one entry of this [`Command::effort`], and at least one.
     pub(crate) fn pack(&mut self, effort_max: usize) -> (Vec<Command>, Vec<T>) {
         let (mut bytes, mut effort) = (0, 0);
         let fits = |(command, _): &&(Command, T)| {
@@ -73,14 +75,14 @@ impl<T> Pending<T> {
         if self.ahead == 0 || self.commands.is_empty() {
             self.overtaking_bytes = 0;
         } else if self.ahead == count {
-            // Else small ones could keep out a large one for thousands of entries.
+            // Counts the entry as full, or small overtaking commands could block a large one for thousands of entries.
             self.overtaking_bytes += ENTRY_BYTES_MAX.saturating_sub(commands.iter().map(Command::weight).sum());
         }
         self.ahead = self.ahead.saturating_sub(count);
         (commands, waiting)
     }
 
-    /// Takes the first of those that have not overtaken, for as long as they are stale.
+    /// Removes stale commands from the front of those that have not overtaken.
     pub(crate) fn take_stale(&mut self, is_stale: impl Fn(&T) -> bool) -> impl Iterator<Item = T> {
         let count = self.commands.range(self.ahead..).take_while(|(_, waits)| is_stale(waits)).count();
         self.commands.drain(self.ahead..self.ahead + count).map(|(_, waits)| waits)
@@ -121,7 +123,8 @@ mod tests {
         assert_eq!(both.map(packed), [1_024, 64]);
     }
 
-    /// What each of so many entries has, while there is no end of commands that overtake (`o`), each a quarter of an entry.
+    /// The contents of `count` entries under an endless supply of overtaking commands (`o`), each a quarter of an
+    /// entry.
     fn entries(waiting: usize, count: usize) -> Vec<String> {
         let quarter = send(ConversationId::direct(&alice(), &alice()), ENTRY_BYTES_MAX as usize / 4 - 69);
         assert_eq!(quarter.weight() * 4, ENTRY_BYTES_MAX);

@@ -1,7 +1,7 @@
-//! The proposer: packs waiting commands into log entries and hands out their replies.
+//! The proposer: packs queued commands into log entries and delivers their replies.
 //!
-//! A lone command goes at once; while an entry is in flight, what arrives waits and shares the next, which does not wait
-//! for the first one's end if it carries enough, or what cannot wait. On a busy machine small entries keep a [`Pace`].
+//! A lone command is proposed immediately. Commands that arrive while an entry is in flight share the next one, which
+//! is proposed concurrently if it is large enough or urgent. On a busy machine a [`Pacer`] spaces out small entries.
 //!
 //! Commands are applied in submission order, except that cross-cell deliveries and the steps of a move bypass a long
 //! queue. A delivery is queued twice (in the target, then in the source to settle it) and a send only once, so an
@@ -37,23 +37,25 @@ use crate::types::{Record, TypeConfig};
 /// Entries in flight: enough to keep disk and network busy at once, few enough that load makes larger entries.
 const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 
-/// Commands that wait: one to three seconds at full load. More are refused at once.
+/// The most queued commands: one to three seconds at full load. More are refused immediately.
 const WAITING_MAX: usize = 32_768;
 
-/// Bytes of commands that wait or are in flight.
+/// The most bytes of commands that are queued or in flight.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
-/// A command that has waited so long is refused. Else a long queue would keep the cell busy with answers that come after their askers
-/// have given up: [`crate::Replica::propose`] does after 5 s, a gateway after 10 (ADR 0041).
+/// A command that has been queued for this long is refused. Otherwise a long queue would keep the cell busy with
+/// replies whose callers have timed out: [`crate::Replica::propose`] does after 5 s, and a gateway after 10 s (ADR
+/// 0041).
 const WAIT_MAX: Duration = Duration::from_secs(4);
 
-/// Bytes of deliveries that overtake: what the couriers of five cells bring at most. More wait like all others.
+/// The most bytes of overtaking deliveries, which is the most that five cells send at once. Further ones use the normal
+/// queue.
 const OVERTAKING_ROOM: usize = 16 << 20;
 
-/// And of the steps of moves, on each of their ways: four of the largest frames between processes.
+/// The most bytes of move steps in each of their two lanes: four of the largest frames between processes.
 const STEPS_ROOM: usize = 32 << 20;
 
-/// The [`Command::effort`] limit of an entry after [`crate::Replica::make_way`], and how long it applies.
+/// The [`Command::effort`] limit of an entry after [`crate::Replica::shrink_entries`], and how long it applies.
 ///
 /// A saturated process spends about 100 ms on each full entry, and a move advances one step per entry. It then copied
 /// about 6,000 rows per second, no faster than they changed, and never converged. As in QEMU's auto-converge, writers
@@ -62,7 +64,7 @@ const STEPS_ROOM: usize = 32 << 20;
 const GIVING_WAY_EFFORT: usize = 256;
 const GIVING_WAY: Duration = Duration::from_secs(3);
 
-/// So many bytes are a crowd, however few commands they are.
+/// A queue of this many bytes is congested, however few commands it holds.
 const CROWD_BYTES: usize = 8 * ENTRY_BYTES_MAX as usize;
 
 /// A leader whose lease has just expired usually has it back after the next heartbeats.
@@ -72,7 +74,8 @@ const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(20);
 type Answer = Result<Reply, Unavailable>;
 type Written = ClientWriteResult<TypeConfig>;
 
-/// Whoever waits for an answer; is told exactly once, also when the proposer ends before it knows.
+/// The callback for a command's outcome. It is called exactly once, even if the proposer stops before the outcome is
+/// known.
 struct Asker(Option<Box<dyn FnOnce(Answer) + Send>>);
 
 impl Asker {
@@ -89,7 +92,7 @@ impl Drop for Asker {
     }
 }
 
-/// Who waits for a command since when, and the room that it takes until then.
+/// A queued command's callback, submission time and byte permit.
 struct Ticket {
     asker: Asker,
     since: Instant,
@@ -116,12 +119,12 @@ impl Lane {
         (Self { queue, room: Arc::new(Semaphore::new(bytes_max)), bytes_max }, waiting)
     }
 
-    /// Into the same queue, with room of its own.
+    /// Creates a lane that shares this queue but has its own byte limit.
     fn beside(&self, bytes_max: usize) -> Self {
         Self { queue: self.queue.clone(), room: Arc::new(Semaphore::new(bytes_max)), bytes_max }
     }
 
-    /// Of its commands that wait or are in flight; each has one at least.
+    /// The bytes of this lane's commands that are queued or in flight. Each command counts at least one.
     fn bytes(&self) -> usize {
         self.bytes_max - self.room.available_permits()
     }
@@ -139,19 +142,19 @@ impl Lane {
     }
 }
 
-/// Where commands are put in.
+/// The sending side of the proposer's queues.
 #[derive(Clone)]
 pub(crate) struct Proposals {
     usual: Lane,
-    /// Deliveries, while the usual one is crowded.
+    /// The lane for deliveries while the normal one is congested.
     overtaking: Lane,
-    /// The same two for the steps of moves.
+    /// The same two lanes for the steps of moves.
     usual_steps: Lane,
     overtaking_steps: Lane,
     way: Way,
 }
 
-/// Until when entries are small.
+/// The time until which entries are kept small.
 #[derive(Clone)]
 struct Way(Arc<Mutex<Instant>>);
 
@@ -175,14 +178,14 @@ impl Proposals {
         (Self { usual, overtaking, usual_steps, overtaking_steps, way }, waiting)
     }
 
-    /// Puts a command into the queue, or refuses it at once; `tell` is called once, in either case.
+    /// Queues a command, or refuses it immediately. `reply` is called once in either case.
     pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Answer) + Send + 'static) {
         self.lane_of(&command).submit(command, Asker(Some(Box::new(tell))));
     }
 
     fn lane_of(&self, command: &Command) -> &Lane {
         if command.is_step_of_move() {
-            // Each takes the way of those before it, or it could pass them.
+            // A step uses the same lane as the pending steps before it, so that it cannot pass them.
             let overtakes = self.overtaking_steps.bytes() > 0 || (self.usual_steps.bytes() == 0 && self.is_crowded());
             return if overtakes { &self.overtaking_steps } else { &self.usual_steps };
         }
@@ -190,34 +193,35 @@ impl Proposals {
         if command.is_delivery() && self.is_crowded() && fits() { &self.overtaking } else { &self.usual }
     }
 
-    /// As [`crate::Replica::make_way`].
+    /// As [`crate::Replica::shrink_entries`].
     pub(crate) fn make_way(&self) {
         *self.way.until() = Instant::now() + GIVING_WAY;
     }
 
-    /// More commands wait than the next entries have room for.
+    /// Whether more commands are queued than fit into the next entries.
     fn is_crowded(&self) -> bool {
         WAITING_MAX - self.usual.queue.capacity() > ENTRY_EFFORT_MAX || self.usual.bytes() > CROWD_BYTES
     }
 }
 
-/// Where they come out.
+/// The receiving side of the proposer's queues.
 pub(crate) struct Waiting {
     usual: mpsc::Receiver<(Command, Ticket)>,
     overtaking: mpsc::Receiver<(Command, Ticket)>,
     way: Way,
 }
 
-/// An entry that was handed to openraft, or is about to be again.
+/// An entry that was submitted to openraft, or awaits a retry.
 struct Entry {
     record: Record,
     askers: Vec<Ticket>,
     first_try: Instant,
-    /// Some command [`Command::is_bulk`].
+    /// Whether any of its commands [`Command::is_bulk`].
     is_bulk: bool,
 }
 
-/// Runs until it is dropped; `stamp` is the log time stamp for an entry made now. While there is none, commands are refused.
+/// Runs until it is dropped. `stamp` returns the log time for a new entry. While it returns `None`, commands are
+/// refused.
 pub(crate) async fn run(
     waiting: Waiting,
     raft: openraft::Raft<TypeConfig, Machine>,
@@ -231,10 +235,11 @@ pub(crate) async fn run(
     let (mut pace, mut next_at) = (Pace::new(), Instant::now());
     let mut bulk_ended = Instant::now();
     let mut in_flight = FuturesOrdered::new();
-    // Entries that openraft refused for want of a lease, in order; they go before everything else.
+    // Entries that openraft refused because the lease had expired, in order. They are retried before anything else.
     let mut refused: VecDeque<Entry> = VecDeque::new();
     loop {
-        // Refused ones wait for those behind them: if one of these was taken, order forbids to try again.
+        // Refused entries wait for the later ones in flight: if one of those was accepted, a retry would break the
+        // order.
         if !refused.is_empty() && in_flight.is_empty() {
             tokio::time::sleep(LEASE_RETRY_PAUSE).await;
             for entry in refused.drain(..) {
@@ -293,7 +298,7 @@ pub(crate) async fn run(
     }
 }
 
-/// Whether the next entry may go with what waits.
+/// Whether the pending commands may be proposed now.
 fn may_go(in_flight: usize, pending: &Pending<Ticket>, next_at: Instant) -> bool {
     (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && pending.is_worth_an_entry())
 }
@@ -310,13 +315,13 @@ fn pack(pending: &mut Pending<Ticket>, effort_max: usize, stamp: Timestamp) -> E
     Entry { record: Record::proposed(Batch { stamp, commands }), askers, first_try: Instant::now(), is_bulk }
 }
 
-/// Hands the entry to openraft now, in order; the future is its outcome.
+/// Submits the entry to openraft immediately, to keep the order. The returned future yields its outcome.
 async fn write(
     raft: &openraft::Raft<TypeConfig, Machine>,
     entry: Entry,
 ) -> impl Future<Output = (Entry, Option<Written>)> + use<> {
     let (responder, outcome) = ProgressResponder::complete_only();
-    // If openraft has stopped, the responder is dropped, and the outcome says so.
+    // If openraft has stopped, the responder is dropped, and the outcome is `None`.
     let handed = raft.client_write_ff(entry.record.clone(), Some(responder)).await;
     async move {
         match handed {
@@ -326,7 +331,7 @@ async fn write(
     }
 }
 
-/// Answers everybody in the entry, or puts it aside for another try; whether openraft took it.
+/// Replies to every command of the entry, or queues the entry for a retry. Returns whether openraft accepted it.
 fn settle(entry: Entry, written: Option<Written>, refused: &mut VecDeque<Entry>) -> bool {
     match written {
         Some(Ok(response)) => {
@@ -367,7 +372,7 @@ mod tests {
 
     use super::*;
 
-    /// It has no rows, and so no weight.
+    /// A move step without rows, and therefore without weight.
     fn step() -> Command {
         let (source, progress) = ("c0".parse().unwrap(), CopyProgress::default());
         Command::StageRows(StageRows { source, attempt: Attempt::new(1), term: 1, rows: Vec::new(), progress })

@@ -12,16 +12,17 @@ use crate::error::Unavailable;
 use crate::machine::Machine;
 use crate::types::TypeConfig;
 
-/// A read index that is not applied by then may not be for long: a leader that was deposed before its first entry was committed waits
-/// for one of its successor's, and there may be none. Those who ask after them must not wait for it.
+/// The limit on confirming and applying a read index, which can otherwise take indefinitely: a leader that was deposed
+/// before its first entry was committed waits for an entry of its successor, and there may be none. Later readers must
+/// not be blocked by that.
 const CONFIRM_MAX: Duration = Duration::from_secs(1);
 
-/// Readers that wait; more are refused at once.
+/// The most queued readers. More are refused immediately.
 const WAITING_MAX: usize = 16_384;
 
 type Answer = Result<(), Unavailable>;
 
-/// Where readers queue.
+/// The queue of readers.
 #[derive(Clone)]
 pub(crate) struct Reads(mpsc::Sender<oneshot::Sender<Answer>>);
 
@@ -48,11 +49,11 @@ pub(crate) async fn run(
     lease: Duration,
 ) {
     let mut readers = Vec::new();
-    // Followers keep to the whole lease, by clocks that may run faster.
+    // Followers honor the whole lease, but their clocks may run faster.
     let age_max = lease * 2 / 3;
     while waiting.recv_many(&mut readers, WAITING_MAX).await > 0 {
-        // By the lease while it is fresh, else by a heartbeat round; waits until the read index is applied, which
-        // includes the first entry of the leader's own term.
+        // Leadership is confirmed by the lease while it is fresh, and otherwise by a heartbeat round. The call then
+        // waits until the read index is applied, which includes the first entry of the leader's own term.
         if is_planted(Planted::DeposedLeaderReads) {
             readers.drain(..).for_each(|reader| drop(reader.send(Ok(()))));
             continue;
@@ -67,7 +68,7 @@ pub(crate) async fn run(
             Ok(Err(_)) | Err(_) => Err(Unavailable::NotLeader { leader: None }),
         };
         for reader in readers.drain(..) {
-            // Whoever asked may have given up.
+            // The reader may have timed out.
             drop(reader.send(answer.clone()));
         }
     }

@@ -1,4 +1,4 @@
-//! A running replica's handle: start, found, serve, propose, read, hand over, shut down.
+//! The handle of a replica: start, bootstrap, serve peers, propose, read, transfer leadership and shut down.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::runtime::spawn;
 use crate::seams::{Channel, Connection, Seams};
 use crate::status::{Holdings, Lifecycle, Status};
 
-/// A leader that cannot confirm itself by then has lost its quorum.
+/// A leader that cannot confirm its leadership within this time has lost its quorum.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Orders that wait while the lifecycle is between two runs.
+/// The most bootstrap requests that are queued while the lifecycle is between two runs.
 const ORDERS_MAX: usize = 16;
 
 /// A cheap handle to this process' replica.
@@ -34,8 +34,8 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Opens the volume and starts; an empty volume waits to be founded or joins by itself. Later failures are told
-    /// by [`Status::fatal`].
+    /// Opens the volume and starts. An empty volume waits for bootstrap or joins by itself. Later failures are reported
+    /// in [`Status::fatal`].
     pub async fn start(options: Options, seams: Seams, sink: Arc<dyn EffectSink>) -> Result<Self, Error> {
         let replica = Self::launch(options, seams, sink)?;
         let mut status = replica.status();
@@ -61,7 +61,7 @@ impl Replica {
         self.inner.status.subscribe()
     }
 
-    /// Takes the UID of the PVC that this process has mounted, which only the operator knows.
+    /// Records the UID of the PVC that this process has mounted, which only the operator knows.
     pub fn report_pvc(&self, uid: String) {
         self.inner.pvc.send_if_modified(|known| known.replace(uid.clone()) != Some(uid));
     }
@@ -71,8 +71,8 @@ impl Replica {
         self.inner.lost_commit.subscribe()
     }
 
-    /// Founds the cell with this replica among its founders. Idempotent; obeyed only if this volume is listed. The cell starts at
-    /// `level`, which every founder must support.
+    /// Bootstraps the cell with this replica as an initial member. It is idempotent, and succeeds only if the record
+    /// lists this volume. The cell starts at `level`, which every initial member must support.
     pub async fn found(&self, record: FoundingRecord, level: Level) -> Result<(), Error> {
         let (done, outcome) = oneshot::channel();
         let stopped = || Error::Stopped("it no longer accepts requests".to_owned());
@@ -93,14 +93,16 @@ impl Replica {
         });
     }
 
-    /// Commits and applies a command; answers what every replica reached. Waits at most 5 s.
+    /// Commits and applies a command, and returns the reply that every replica computes. Waits at most 5 s.
     pub async fn propose(&self, command: Command) -> Result<Reply, Unavailable> {
         self.inner.propose(command).await
     }
 
-    /// As [`Self::propose`], but hands the command over at once, without a task and in the order of the calls, unless it
-    /// [`Command::is_delivery`] or [`Command::is_step_of_move`]; such steps keep their order among themselves. `tell` is called once,
-    /// from the caller or the proposer's task, and must not block; there is no time-out.
+    /// As [`Self::propose`], but queues the command immediately, without a task. Commands keep the order of the calls,
+    /// unless one [`Command::is_delivery`] or [`Command::is_step_of_move`]; such steps keep their order among
+    /// themselves.
+    ///
+    /// `reply` is called once, from the caller or the proposer's task, and must not block. There is no timeout.
     pub fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         match self.inner.running() {
             Some(running) => running.submit(command, tell),
@@ -108,7 +110,7 @@ impl Replica {
         }
     }
 
-    /// As [`Self::propose`], in the order of [`Self::submit`], with one answer each; all in flight at once.
+    /// As [`Self::propose`] for several commands, which are all in flight at once, in the order of [`Self::submit`].
     pub async fn propose_many(&self, commands: Vec<Command>) -> Vec<Result<Reply, Unavailable>> {
         self.inner.propose_many(commands).await
     }
@@ -137,8 +139,8 @@ impl Replica {
         self.inner.is_full()
     }
 
-    /// Requests a compaction of the state file, or joins the one that is under way. [`Self::compaction`] has the outcome once more
-    /// have ended than in this answer. `None` while the replica is not running.
+    /// Requests a compaction of the state file, or joins the one in progress. [`Self::compaction`] shows the outcome
+    /// once its count of finished compactions exceeds the one returned here. `None` while the replica is not running.
     pub fn compact(&self) -> Option<Compaction> {
         self.inner.request_compaction()
     }
@@ -163,7 +165,7 @@ impl Replica {
         let waiting = running.reads.submit()?;
         match timeout(READ_TIMEOUT, waiting).await {
             Ok(Ok(answer)) => answer,
-            // A read changes nothing: without an answer it may be asked again anywhere.
+            // A read changes nothing, so it can be retried on any replica.
             Ok(Err(_)) | Err(_) => Err(Unavailable::NotLeader { leader: None }),
         }
     }
@@ -173,8 +175,9 @@ impl Replica {
         self.inner.running().map(|running| running.machine.read(read))
     }
 
-    /// What the cell holds, in one read; `None` before the founding. While this start is not confirmed, which it never is when the
-    /// peers' volumes are lost: by the checkpoint that it began with.
+    /// The cell's ranges, moves and desired voters in one read, or `None` before bootstrap. Until this start is
+    /// confirmed, they come from the checkpoint that it began with. It is never confirmed if the peers' volumes are
+    /// lost.
     pub fn holdings(&self) -> Option<Holdings> {
         self.read(Holdings::of).unwrap_or_else(|| {
             let mut holdings = self.inner.base()?.holdings.clone()?;
@@ -184,14 +187,14 @@ impl Replica {
         })
     }
 
-    /// As [`Self::read`], of what may turn out to be damaged: then the replica stops by itself and says so, and there
-    /// is no answer here.
+    /// As [`Self::read`], for data that may be damaged. On damage the replica stops and reports why, and the result is
+    /// `None`.
     pub fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Option<T> {
         self.inner.running().and_then(|running| running.machine.query(query))
     }
 
-    /// What time it is for the cell: the median of its voters' clocks a moment ago, carried on by a clock that never
-    /// jumps. So no single machine's clock decides anything.
+    /// The cell's time: the recent median of its voters' clocks, advanced by a monotonic clock. So no single machine's
+    /// clock decides anything.
     pub fn time(&self) -> Timestamp {
         self.inner.time()
     }
@@ -202,7 +205,8 @@ impl Replica {
         own.since(time).max(time.since(own))
     }
 
-    /// Writes everything applied so far to the state file now. False if this replica is not running or cannot.
+    /// Writes everything applied so far to the state file. Returns false if this replica is not running or the write
+    /// fails.
     pub async fn checkpoint(&self) -> bool {
         match self.inner.running() {
             Some(running) => running.machine.checkpoint().await.is_ok(),
@@ -210,13 +214,13 @@ impl Replica {
         }
     }
 
-    /// Hands leadership to a slot, or to the most caught-up voter, and waits until another leader is seen. Answers at
-    /// once where this replica does not lead or nobody else can.
+    /// Transfers leadership to a slot, or to the most caught-up voter, and waits until another leader is observed.
+    /// Returns immediately if this replica is not the leader or there is no other candidate.
     pub async fn hand_over(&self, to: Option<ReplicaName>) -> Result<(), Unavailable> {
         self.inner.hand_over(to.as_ref()).await
     }
 
-    /// Writes a checkpoint, stops and closes the files. Hand over first.
+    /// Writes a checkpoint, stops and closes the files. The caller should transfer leadership first.
     pub async fn shutdown(&self) {
         self.stop.send_replace(true);
         let mut status = self.status();
@@ -231,7 +235,7 @@ impl Replica {
         self.inner.base()?.store.scrub_place().unwrap()
     }
 
-    /// Changes the applied state behind the log's back, as a bug would.
+    /// Changes the applied state without a log entry, as a bug would.
     #[cfg(test)]
     pub(crate) fn tamper<T>(&self, tamper: impl FnOnce(&mut State) -> T) -> Option<T> {
         self.inner.running().map(|running| running.machine.tamper(tamper))

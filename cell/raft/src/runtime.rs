@@ -1,5 +1,5 @@
-//! The runtime seam: how tasks of ours and of openraft are spawned, how blocking work runs, where openraft's random
-//! numbers come from. Production is plain tokio; a simulated machine installs one hook on its thread.
+//! The runtime seam: how this project's and openraft's tasks are spawned, how blocking work runs, and where openraft's
+//! random numbers come from. Production uses plain tokio. A simulated machine installs a hook on its thread.
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -13,7 +13,7 @@ use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, Tokio
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-/// What a simulated machine puts in the place of tokio's thread pool and the OS' random source.
+/// A simulated machine's replacement for tokio's thread pool and the OS random source.
 pub trait Hook {
     /// Wraps a task before it is spawned, so that it can be stopped, paused and counted with its simulated process.
     fn scope(&self, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()>;
@@ -21,7 +21,7 @@ pub trait Hook {
     /// A seed for openraft's random numbers.
     fn seed(&self) -> u64;
 
-    /// What the disk takes for a piece of blocking work, before it happens.
+    /// The simulated disk latency before a piece of blocking work runs.
     fn disk_delay(&self) -> Duration;
 }
 
@@ -29,7 +29,7 @@ thread_local! {
     static HOOK: RefCell<Option<Rc<dyn Hook>>> = const { RefCell::new(None) };
 }
 
-/// Installs the hook on this thread (or takes it away); everything that runs on it afterwards is simulated.
+/// Installs or removes the hook on this thread. Everything that runs on the thread with a hook is simulated.
 pub fn install(hook: Option<Rc<dyn Hook>>) {
     HOOK.with(|slot| *slot.borrow_mut() = hook);
 }
@@ -38,7 +38,7 @@ fn hook() -> Option<Rc<dyn Hook>> {
     HOOK.with(|slot| slot.borrow().clone())
 }
 
-/// Spawns a task of this process. Every task of ours starts here, so that a simulation sees it.
+/// Spawns a task of this process. All tasks must be spawned here, so that a simulation can control them.
 pub fn spawn<F>(future: F) -> tokio::task::JoinHandle<F::Output>
 where
     F: Future + Send + 'static,
@@ -50,20 +50,20 @@ where
     // The scope works on futures without an output; the result comes back through a channel.
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let scoped = hook.scope(Box::pin(async move {
-        // Nobody may be waiting for the result.
+        // The handle may have been dropped.
         drop(sender.send(future.await));
     }));
     tokio::spawn(async move {
         scoped.await;
         match receiver.await {
             Ok(output) => output,
-            // The simulated process was ended: whoever awaits this handle belonged to it.
+            // The simulated process was terminated, and so was any task that awaits this handle.
             Err(_) => std::future::pending().await,
         }
     })
 }
 
-/// As [`spawn`], for a task whose loss nobody else would notice. `panicked` is called while its panic unwinds.
+/// As [`spawn`], for a task whose panic would otherwise go unnoticed. `panicked` is called while the panic unwinds.
 pub fn spawn_watched<F>(future: F, panicked: impl Fn() + Send + 'static) -> tokio::task::JoinHandle<F::Output>
 where
     F: Future + Send + 'static,
@@ -85,8 +85,8 @@ where
     })
 }
 
-/// Runs work that blocks (file access) off the reactor. It happens even if nobody waits for it any more. In a simulation
-/// it is one step, on the only thread, after the time that the disk takes.
+/// Runs blocking work, such as file access, off the reactor. The work completes even if the future is dropped. In a
+/// simulation it runs as one step on the only thread, after the simulated disk latency.
 pub async fn run_blocking<T, F>(work: F) -> T
 where
     F: FnOnce() -> T + Send + 'static,
@@ -107,13 +107,13 @@ where
         Ok(output) => output,
         Err(failed) => match failed.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
-            // Cancelled: the runtime is shutting down, and so is whoever awaits this.
+            // The work was cancelled because the runtime is shutting down, which also drops the awaiting task.
             Err(_) => std::future::pending().await,
         },
     }
 }
 
-/// Lets blocking work do nothing for a while.
+/// Sleeps on a thread that runs blocking work.
 pub(crate) fn rest(time: Duration) {
     #[expect(clippy::disallowed_methods, reason = "on a thread of blocking work, which runs no tasks")]
     std::thread::sleep(time);

@@ -1,7 +1,8 @@
-//! The seams between a cell and its machine: messages, storage, clock, randomness. (The runtime is `runtime.rs`.)
+//! The seams between a cell and its machine: network, storage, clock and randomness. The runtime seam is in
+//! `runtime.rs`.
 //!
-//! Production and simulation differ only in what stands behind these traits. Nothing else in a cell's process touches
-//! a socket, a file, a clock or a random source.
+//! Production and simulation differ only in the implementations of these traits. Nothing else in a cell's process
+//! touches a socket, a file, a clock or a random source.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -15,13 +16,13 @@ use tokio::sync::mpsc;
 /// Largest frame of a connection between processes, in bytes: a batch of log entries or a snapshot chunk.
 pub const PEER_FRAME_LEN_MAX: usize = 8 << 20;
 
-/// Frames that wait in one direction of a connection before its sender waits.
+/// The most frames that are queued in one direction of a connection before the sender blocks.
 pub const PEER_FRAMES_QUEUED_MAX: usize = 256;
 
 /// The unit in which the log is transferred to and from its disk.
 pub const LOG_BLOCK_LEN: usize = 4 << 10;
 
-/// Everything a replica has of its machine.
+/// A replica's only access to its machine.
 #[derive(Clone)]
 pub struct Seams {
     pub volume: Arc<dyn Volume>,
@@ -30,15 +31,15 @@ pub struct Seams {
     pub entropy: Arc<dyn Entropy>,
 }
 
-/// An ordered, reliable-or-broken stream of frames in both directions. Dropping either half closes it; a closed
-/// channel means that the connection broke, and says nothing of what the other side got.
+/// A bidirectional stream of frames, which are delivered in order until it breaks. Dropping either half closes it. A
+/// closed channel means that the connection broke, and it is unknown what the other side received.
 #[derive(Debug)]
 pub struct Connection {
     pub outgoing: mpsc::Sender<Bytes>,
     pub incoming: mpsc::Receiver<Bytes>,
 }
 
-/// Messages between processes.
+/// The network between processes.
 pub trait Wire: Send + Sync + 'static {
     /// Dials the process in a slot. No handshake has been made.
     fn dial(&self, to: &ReplicaName) -> BoxFuture<'_, io::Result<Connection>>;
@@ -46,12 +47,12 @@ pub trait Wire: Send + Sync + 'static {
     /// The next connection that another process dialled.
     fn accept(&self) -> BoxFuture<'_, io::Result<Connection>>;
 
-    /// Where a process is, for others to learn; nothing where names are enough.
+    /// The address of a process, to be shared with peers. `None` where names are enough.
     fn address(&self, _of: &ReplicaName) -> Option<String> {
         None
     }
 
-    /// Others say where a process is.
+    /// Records the address of a process, as reported by a peer.
     fn learn(&self, _of: &ReplicaName, _address: &str) {}
 }
 
@@ -76,7 +77,7 @@ pub trait Volume: Send + Sync + 'static {
 
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// How full it is, where that is known.
+    /// How full the volume is, if that is known.
     fn space(&self) -> Option<Space> {
         None
     }
@@ -92,7 +93,7 @@ pub trait Volume: Send + Sync + 'static {
     }
 }
 
-/// Two texts that are only compared with earlier ones.
+/// Two opaque strings, which are only compared with earlier values.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct FileIdentity {
     /// Changes when a file is replaced by another.
@@ -106,7 +107,7 @@ pub trait Clock: Send + Sync + 'static {
     fn now(&self) -> Timestamp;
 }
 
-/// The machine's random source; good enough for keys.
+/// The machine's random source, which is suitable for keys.
 pub trait Entropy: Send + Sync + 'static {
     fn fill(&self, bytes: &mut [u8]);
 

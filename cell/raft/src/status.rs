@@ -1,22 +1,22 @@
-//! What a replica says of itself to the shell: a snapshot that changes as it goes.
+//! The status that a replica publishes to the shell.
 
 use std::time::Duration;
 
 use cell_types::{BootCount, NodeId, ReplicaName, VolumeId};
 
-/// Where a replica is in its life.
+/// The phase of a replica's lifecycle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Lifecycle {
     /// The volume is being opened.
     #[default]
     Starting,
-    /// The volume is empty: waits to be founded, and asks the peers to join meanwhile.
+    /// The volume is empty. The replica waits for bootstrap, and meanwhile asks its peers to join.
     Empty,
-    /// Has a node id and asks its peers whether they know a later start of this volume.
+    /// The replica has a node ID, and asks its peers whether they know a later start of this volume.
     Confirming,
     /// Takes part in the cell.
     Running,
-    /// Stopped by an error; [`Status::fatal`] says which. The process must exit.
+    /// Stopped by the error in [`Status::fatal`]. The process must exit.
     Failed,
     /// Shut down on request.
     Stopped,
@@ -30,39 +30,42 @@ pub enum Provenance {
     /// The pod is new, and the operator has not reported its PVC yet.
     Unverified,
     Copy,
-    /// Of another cluster with the same name.
+    /// The volume belongs to another cluster with the same name.
     Foreign,
 }
 
-/// What a running replica is at the moment.
+/// A replica's current role in Raft.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Role {
     #[default]
     Down,
-    /// A copy without a vote: joining, or leaving.
+    /// A member without a vote, which is joining or leaving.
     Learner,
     Follower,
     Candidate,
     Leader,
 }
 
-/// A snapshot of a replica's state. Its numbers are some milliseconds old at most, and change without waking those who wait for
-/// news: they change with every entry of the log.
+/// A snapshot of a replica's state. Its counters are at most some milliseconds old. They change with every log entry,
+/// so their changes do not wake watchers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Status {
     pub lifecycle: Lifecycle,
     pub role: Role,
     pub provenance: Provenance,
-    /// A voter of the last committed membership that this replica knows; not while it is still taking another one's place.
+    /// The replica is a voter in the last committed membership that it knows. False while it is still replacing another
+    /// voter.
     pub voter: bool,
-    /// The founding of the cell is applied.
+    /// The cell's bootstrap entry is applied.
     pub founded: bool,
-    /// Since this process started, it has led and applied its log, or a leader has brought its log up to date and nearly all of that is applied. Follows from numbers, and is no news.
+    /// Since this process started, it has either led and applied its log, or caught up with a leader and applied nearly
+    /// everything. This is derived from counters, so it does not wake watchers.
     pub has_caught_up: bool,
-    /// A voter that knows no leader, or for some seconds has not heard that one or a majority. It cannot tell whether the others
-    /// are dead or go on without it.
+    /// The replica is a voter that knows no leader, or has had no contact with the leader or a majority for some
+    /// seconds. It cannot know whether the others are down or continue without it.
     pub is_cut_off: bool,
-    /// The scrub has found damage, and the cell cannot spare this replica: it serves until somebody needs that row.
+    /// The scrub has detected damage, but the cell cannot spare this replica. It serves until a request needs a damaged
+    /// row.
     pub is_damaged: bool,
     pub term: u64,
     pub leader: Option<ReplicaName>,
@@ -81,29 +84,29 @@ pub struct Status {
     pub purged: u64,
     /// Bytes of log entries that are kept.
     pub log_bytes: u64,
-    /// Bytes that were sent of a snapshot behind which the log is kept; else 0.
+    /// The bytes sent of the pinned snapshot, for which the log is kept. 0 if there is none.
     pub snapshot_bytes_sent: u64,
     pub voters: Vec<ReplicaName>,
     /// On the leader: every other member.
     pub members: Vec<MemberStatus>,
-    /// Sentences for people: why it is not ready, what was set aside.
+    /// Human-readable messages, such as why the replica is not ready or what was quarantined.
     pub messages: Vec<String>,
     /// Why the replica stopped; the process must exit.
     pub fatal: Option<String>,
 }
 
-/// What a replica knows of its founded cell.
+/// A bootstrapped cell's ranges, moves and desired size, as a replica knows them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holdings {
     pub ranges: Vec<cell_core::stored::OwnedRange>,
-    /// Ranges on their way in and out.
+    /// The incoming and outgoing moves.
     pub transfers: cell_core::transfer::Transfers,
-    /// How many voters the cell is to have.
+    /// The desired number of voters.
     pub voters: u32,
 }
 
 impl Holdings {
-    /// `None` before the founding.
+    /// Returns `None` before bootstrap.
     pub(crate) fn of(state: &cell_core::State) -> Option<Self> {
         state.identity().map(|_| Self {
             ranges: state.ranges().to_vec(),
@@ -119,19 +122,20 @@ pub struct MemberStatus {
     pub replica: ReplicaName,
     pub node: NodeId,
     pub voter: bool,
-    /// Entries it has not confirmed yet; unknown before its first answer.
+    /// The number of entries that it has not acknowledged, or `None` before its first response.
     pub lag: Option<u64>,
-    /// How long ago it was last heard.
+    /// The time since its last tick.
     pub heard: Option<Duration>,
 }
 
 impl Status {
-    /// The term in which this replica leads, if it does. One that is cut off says so until it hears of another leader.
+    /// The term in which this replica leads, if it does. A leader that is cut off reports it until it learns of another
+    /// leader.
     pub fn term_led(&self) -> Option<u64> {
         (self.role == Role::Leader).then_some(self.term)
     }
 
-    /// More has changed than numbers.
+    /// Whether anything but counters has changed.
     pub(crate) fn is_news_after(&self, known: &Self) -> bool {
         let with_own_numbers = Self {
             has_caught_up: self.has_caught_up,
@@ -149,7 +153,8 @@ impl Status {
         *self != with_own_numbers
     }
 
-    /// Joined a founded cell as a voter, and not stopped; not "has a leader", which changes with every election.
+    /// Whether the replica is running as a voter of a bootstrapped cell. It does not require a leader, which would
+    /// change with every election.
     pub fn is_ready(&self) -> bool {
         self.lifecycle == Lifecycle::Running && self.voter && self.founded
     }

@@ -1,5 +1,5 @@
-//! The types that openraft works with: entries that carry encoded batches, node ids, members, and their conversions to
-//! the core's words.
+//! The types that openraft works with (entries with encoded batches, node IDs and members), and their conversions to
+//! the core's types.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -31,7 +31,7 @@ pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
 pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 
-/// A member of the Raft group: the slot under which its process is found.
+/// A member of the Raft group, addressed by its slot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Member {
     pub(crate) replica: ReplicaName,
@@ -44,8 +44,8 @@ impl Default for Member {
     }
 }
 
-/// A log entry's commands: a [`Batch`] in its encoded form, which is shared by the log, the cache and the wire. On the
-/// replica that proposed it the decoded form waits next to it until it is applied.
+/// The payload of a log entry: an encoded [`Batch`], shared by the log, the cache and the network. The proposing
+/// replica also keeps the decoded batch until it is applied.
 #[derive(Clone)]
 pub(crate) struct Record {
     pub(crate) bytes: Bytes,
@@ -104,7 +104,7 @@ impl<'de> Deserialize<'de> for Record {
     }
 }
 
-/// What an applied entry answered, one reply per command. Never leaves the process.
+/// The replies of an applied entry, one per command. They never leave the process.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Replies(pub(crate) Vec<Reply>);
 

@@ -1,4 +1,4 @@
-//! What this replica answers to its peers' questions, in whatever state it is.
+//! Handles requests from peers, in every lifecycle state.
 
 use std::cmp::Ordering;
 
@@ -41,8 +41,8 @@ impl Handler for Inner {
             let metrics = metrics.borrow_watched();
             (metrics.last_applied, metrics.vote)
         };
-        // Unless the leader is deposed, it has this entry, so nothing up to it is of a later term, and nothing from it on of an
-        // earlier one.
+        // A current leader has this entry. So its log has no later term up to this index, and no earlier term from it
+        // on.
         let is_current = |applied: &_| append.vote >= vote || append.leader_commit >= Some(*applied);
         let Some(applied) = applied.filter(is_current) else { return false };
         let mut ids = append.prev_log_id.iter().chain(append.entries.iter().map(|entry| &entry.log_id));
@@ -83,7 +83,7 @@ fn failed(error: impl std::fmt::Display) -> Refusal {
     Refusal::Failed(error.to_string())
 }
 
-/// The leader tries again and again; only here is it known why in vain.
+/// The leader keeps retrying, but only this replica knows the cause, so it is logged here.
 fn not_received(error: std::io::Error) -> Refusal {
     if error.kind() == std::io::ErrorKind::StorageFull {
         tracing::error!(%error, "not enough disk space to receive a snapshot: free up space, or empty this replica's volume");
@@ -91,7 +91,7 @@ fn not_received(error: std::io::Error) -> Refusal {
     failed(error)
 }
 
-/// Questions to Raft: only the node that is meant answers.
+/// Forwards a request to Raft, if this replica is the addressed node.
 async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, Refusal> {
     let raft = inner.raft(to)?;
     let running = inner.running().ok_or(Refusal::NotRunning)?;
@@ -99,7 +99,8 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
         Request::Vote(request) => raft.vote(request).await.map(Response::Vote).map_err(failed),
         Request::PreVote(request) => {
             let mut response = raft.pre_vote(request).await.map_err(failed)?;
-            // Else voters on slow disks depose every winner before they have heard it. To refuse a pre-vote is always safe.
+            // Otherwise voters on slow disks depose every winner before its first heartbeat arrives. Refusing a
+            // pre-vote is always safe.
             response.vote_granted &= !running.log.is_election_under_way();
             Ok(Response::Vote(response))
         }
@@ -129,26 +130,27 @@ async fn install(running: &Running, vote: Vote, snapshot: u64) -> Result<Respons
 }
 
 async fn commit(inner: &Inner) -> Result<Response, Refusal> {
-    // Each question would add an entry that cannot be committed.
+    // Each request would add an entry that cannot be committed.
     if inner.status.borrow().is_cut_off {
         return Err(failed("this replica has no quorum"));
     }
     inner.propose(NO_OP).await.map(|_| Response::Committed).map_err(failed)
 }
 
-/// Only an original volume with a node id has a memory that counts.
+/// Checks a peer's boot counter. Only an original volume with a node ID has records that can be trusted.
 async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64) -> Result<Response, Refusal> {
     let base = inner.base().ok_or(Refusal::NotRunning)?;
     if !has_node(&base).map_err(failed)? || inner.status.borrow().provenance != Provenance::Original {
         return Err(Refusal::NotRunning);
     }
-    // What the cell has committed counts, too: a replica that joined later than that start was never told of it. A
-    // start is reported only after it was confirmed, so a reported one never asks again.
+    // The committed boot counter counts too, because a replica that joined after that start has no record of its own. A
+    // start is reported only after it was confirmed, so it never asks again.
     let reported = inner.running().and_then(|running| {
         running.machine.read(|state| state.registry().iter().find(|known| known.node == node).map(|known| known.boot))
     });
     let committed = volume_of(inner, &base, node).map_err(failed)?;
-    // A damaged header makes the store go back to the commit before: then the log ends before what was acknowledged.
+    // A damaged header rolls the store back to the previous commit, so the log can be shorter than what was
+    // acknowledged.
     let is_shorter =
         inner.running().is_some_and(|running| running.acknowledged(node).is_some_and(|upto| last_log < upto));
     if is_shorter && committed == Some(said.volume) {
@@ -157,7 +159,8 @@ async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64)
     if reported.is_some_and(|reported| reported >= said.boot) && committed == Some(said.volume) {
         return Ok(Response::Boot(BootAnswer::RolledBack));
     }
-    // A start counts on only once it is confirmed, and then asks no more: this is a copy from while it waited.
+    // The counter advances only after the start is confirmed, and a confirmed start does not ask again. So this is a
+    // copy that was taken before the confirmation.
     let known = base.store.known_boot(node).map_err(failed)?;
     if known.is_some_and(|known| known.volume == said.volume && known.start == said.start && known.boot > said.boot) {
         return Ok(Response::Boot(BootAnswer::RolledBack));
@@ -165,19 +168,19 @@ async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64)
     compare(inner, &base, node, said).await.map(Response::Boot).map_err(failed)
 }
 
-/// Compares a peer's start with what this volume remembers of it, and notes it.
+/// Compares a peer's start with this volume's record of it, and updates the record.
 pub(super) async fn compare(inner: &Inner, base: &Base, node: NodeId, said: KnownBoot) -> std::io::Result<BootAnswer> {
     let committed = volume_of(inner, base, node)?;
     let compared = boot::check(base.store.clone(), node, committed, said).await;
     if let (Err(error), Some(running)) = (&compared, inner.running()) {
-        // The store takes nothing more after that, and the peer would wait for its answer for ever.
+        // The store rejects all further writes, so the peer would wait for its answer indefinitely.
         running.faults.raise_io("failed to record a peer's boot counter", error);
     }
     compared
 }
 
 /// The volume that the cell has committed for a node, as far as this replica knows. It never changes, so an old
-/// checkpoint and the founding are as good as the newest state.
+/// checkpoint and the bootstrap record are as reliable as the newest state.
 pub(super) fn volume_of(inner: &Inner, base: &Base, node: NodeId) -> std::io::Result<Option<VolumeId>> {
     let find = |registry: &[Registered]| registry.iter().find(|known| known.node == node).map(|known| known.volume);
     let applied = inner.running().and_then(|running| running.machine.read(|state| find(state.registry())));
@@ -191,7 +194,7 @@ fn has_node(base: &Base) -> std::io::Result<bool> {
     base.store.node().map(|node| node.is_some())
 }
 
-/// Gives an empty volume its node id, or names who can.
+/// Assigns a node ID to an empty volume, or redirects it to the leader.
 async fn join(inner: &Inner, from: &ReplicaName, replica: ReplicaName, volume: VolumeId) -> JoinAnswer {
     let Some(running) = inner.running() else {
         return JoinAnswer::NotLeader(None);

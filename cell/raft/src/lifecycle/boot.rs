@@ -1,7 +1,7 @@
-//! Rollback detection: before Raft starts, a quorum must know of no later start of this volume.
+//! Rollback detection: before Raft starts, a quorum must confirm that it knows of no later start of this volume.
 //!
-//! A volume that was put back from an earlier copy would have forgotten votes and entries that it promised to keep. One
-//! of another cell of the same name never made them; its node id is that of another volume here.
+//! A volume that was restored from an earlier copy has lost votes and entries that it had acknowledged. A volume from
+//! another cell of the same name never had them, and its node ID belongs to another volume here.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::options::Options;
 use crate::runtime::run_blocking;
 use crate::volume::{KnownBoot, Store};
 
-/// Between two rounds of questions: peers that start at the same time meet soon.
+/// The pause between two rounds of requests. It is short, so that peers that start together reach each other quickly.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,13 +25,18 @@ pub(super) enum Confirmation {
     Confirmed,
     RolledBack,
     Stranger,
-    /// Its own voters are content, as the only one always is, but most of the cell's replicas know another volume.
+    /// The voters that this volume knows have confirmed it, as a sole voter always does, but most of the cell's
+    /// replicas know another volume.
     Disowned,
 }
 
-/// Asks until a majority of `voters`, this replica included, has confirmed this start, or one knows better, or a majority
-/// knows another volume: one alone may be the stranger itself. Every peer is asked once at least: this volume may be from before
-/// the others had a vote.
+/// Queries the peers until one of these holds:
+///
+/// * A majority of `voters`, including this replica, has confirmed this start.
+/// * One peer knows of a later start.
+/// * A majority knows another volume. One peer is not enough, because its own volume may be the foreign one.
+///
+/// Every peer is queried at least once, because this volume may date from before the others became voters.
 pub(super) async fn confirm(
     links: &Links,
     base: &Base,
@@ -58,7 +63,8 @@ pub(super) async fn confirm(
                 Ok(Response::Boot(BootAnswer::RolledBack)) => return Confirmation::RolledBack,
                 Ok(Response::Boot(BootAnswer::Stranger)) => drop(estranged.insert(peer.clone())),
                 _ if !voters.contains(peer) => {}
-                // The whole round is heard out: one that knows better outweighs any number that do not.
+                // The whole round is awaited: one peer that knows of a later start outweighs any number of
+                // confirmations.
                 Ok(Response::Boot(BootAnswer::Confirmed)) => heard.push(peer.clone()),
                 Ok(_) | Err(_) => {}
             }
@@ -75,8 +81,8 @@ pub(super) async fn confirm(
     }
 }
 
-/// The answering side: a start that is not behind what is known is remembered, durably, before it is confirmed. What the
-/// cell has committed (`committed`: the node's volume) outweighs what a stranger may have said.
+/// Handles a peer's boot check. A start that is not stale is recorded durably before it is confirmed. `committed` is
+/// the volume that the cell has committed for the node, and overrides any record left by a foreign volume.
 pub(crate) async fn check(
     store: Arc<Store>,
     node: NodeId,
@@ -104,10 +110,10 @@ pub(crate) async fn check(
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Newer,
-    /// The same start asks again.
+    /// The same start repeats its request.
     Known,
     Behind,
-    /// Another volume. A node id is never used twice.
+    /// The node ID belongs to another volume, and IDs are never reused.
     Another,
 }
 

@@ -1,4 +1,4 @@
-//! Log time: the stamp of an entry made now, bounded by what the voters' clocks say.
+//! Log time: the timestamp of a new entry, bounded by the voters' clocks.
 
 use std::time::Duration;
 
@@ -7,23 +7,23 @@ use cell_types::Timestamp;
 /// How far log time may run ahead of the median of the voters' clocks.
 pub(crate) const AHEAD_MAX: Duration = Duration::from_secs(5);
 
-/// The leader's own clock: not behind the median of it and the other voters', and at most [`AHEAD_MAX`] ahead.
+/// Clamps the leader's clock to between the median of all voters' clocks and [`AHEAD_MAX`] after it.
 pub(crate) fn stamp(own: Timestamp, others: &[Timestamp]) -> Timestamp {
     let median = median(own, others);
     own.clamp(median, median.plus(AHEAD_MAX))
 }
 
-/// A leader that is this far ahead hands over.
+/// A leader whose clock is this far ahead transfers leadership.
 pub(crate) fn is_too_far_ahead(own: Timestamp, others: &[Timestamp]) -> bool {
     own > median(own, others).plus(AHEAD_MAX)
 }
 
-/// This clock is far ahead of most. Of two, nobody can say which is wrong.
+/// Whether this clock is far ahead of the majority. With only two clocks, the wrong one cannot be identified.
 pub(crate) fn is_outvoted(clock: Timestamp, others: &[Timestamp]) -> bool {
     others.len() >= 2 && is_too_far_ahead(clock, others)
 }
 
-/// Of an even number the lower middle: then no half of the voters is ahead of it by mistake.
+/// For an even count this is the lower median, so that half of the clocks being ahead does not move it.
 pub(crate) fn median(own: Timestamp, others: &[Timestamp]) -> Timestamp {
     let mut all: Vec<_> = others.iter().copied().chain([own]).collect();
     all.sort_unstable();

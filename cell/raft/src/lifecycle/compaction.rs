@@ -26,19 +26,20 @@ use crate::status::Status;
 use crate::volume::Store;
 use crate::volume::{COMPACTING_FILE, STATE_FILE, remove_if_there};
 
-/// Between two checks of whether a compaction is due.
+/// The interval between checks of whether a compaction is due.
 const PERIOD: Duration = Duration::from_secs(30);
 
-/// Less is not worth a rewrite.
+/// Reclaiming less is not worth a rewrite.
 const RECLAIMABLE_BYTES_MIN: u64 = if cfg!(test) { 256 << 10 } else { 64 << 20 };
 
-/// One byte must be reclaimable for so many that stay, which bounds the bytes that are copied for each byte that was deleted.
+/// The highest ratio of kept to reclaimable bytes. It bounds the bytes that are copied for each deleted byte.
 const KEPT_PER_RECLAIMABLE_MAX: u64 = 4;
 
-/// After a copy has failed, before the next automatic one: each attempt costs as many writes as it got to.
+/// The delay of the next automatic compaction after a failure, because each attempt wastes the writes that it made.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(900);
 
-/// Between two questions to the other voters. Each replica adds its own share, so that two claims do not keep meeting.
+/// The interval between queries to the other voters. Each replica adds its own offset, so that two claims do not keep
+/// colliding.
 const ASK_PERIOD: Duration = Duration::from_secs(1);
 const ASK_PERIOD_PER_ORDINAL: Duration = Duration::from_millis(130);
 
@@ -48,13 +49,13 @@ const DEGRADED_MAX: Duration = Duration::from_secs(5);
 /// A follower at full load is a few times further behind than one that has just caught up.
 const LAG_ENTRIES_MAX: u64 = 8 * CAUGHT_UP_ENTRIES_MAX;
 
-/// Between two steps of the copy.
+/// The pause between two steps of the copy.
 const STEP_PAUSE: Duration = Duration::from_millis(20);
 
 /// The compactions of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Compactor {
-    /// Without the sizes.
+    /// The size fields are filled in only when the progress is read.
     progress: Mutex<Compaction>,
     requested: Notify,
     has_claim: AtomicBool,
@@ -96,7 +97,7 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
     };
     let (compactor, mut before, mut paused_until) = (&running.compactor, Sizes::default(), Instant::now());
     loop {
-        // The phase says whether there is a request.
+        // The result is not needed: the phase shows whether there is a request.
         drop(timeout(PERIOD, compactor.requested.notified()).await);
         let sizes = running.machine.read(Sizes::of);
         let is_stale = inner.time().since(wiped_at) >= wipe::period(sizes.stored)
@@ -141,7 +142,7 @@ impl Sizes {
         Self { stored: state.stored_bytes(), reclaimable: state.reusable_bytes(), is_changing }
     }
 
-    /// Not while a large deletion is still freeing space: the rest of it would need another compaction.
+    /// A compaction waits while a large deletion is still freeing space, because the remainder would need another one.
     fn is_due(self, before: Self) -> bool {
         let is_worthwhile = self.reclaimable >= RECLAIMABLE_BYTES_MIN.max(self.stored / KEPT_PER_RECLAIMABLE_MAX);
         let has_settled = !self.is_changing && self.reclaimable <= before.reclaimable + before.reclaimable / 64;
@@ -149,9 +150,9 @@ impl Sizes {
     }
 }
 
-/// Returns with the claim. Waits for as long as another replica compacts.
+/// Acquires the claim, and waits for as long as another replica compacts.
 async fn take_turn(inner: &Inner, running: &Running) -> Result<(), Error> {
-    // Older programs know neither the question nor the file.
+    // Older versions know neither the readiness request nor the temporary file.
     if running.machine.read(State::level) < Level::SIXTH {
         return Err(Error::Level);
     }

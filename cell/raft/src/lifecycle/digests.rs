@@ -1,5 +1,5 @@
-//! Finding a replica that went another way. Whoever differs from the digest in a `CompareDigest` stops, so the leader first asks
-//! whether it is itself the one that differs (ADR 0052).
+//! Detects a replica whose state has diverged. A replica stops if its digest differs from the one in a `CompareDigest`,
+//! so the leader first checks that its own state is not the divergent one (ADR 0052).
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -15,14 +15,14 @@ use super::{Inner, Running};
 use crate::fault::Fault;
 use crate::network::{ASK_TIMEOUT, Request, Response};
 
-/// A replica that went another way is found within this time, if there is traffic.
+/// A divergent replica is detected within this time, if there is traffic.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// Where no side has a majority, those who were silent are asked so often again, at this distance.
+/// The number of retries, and their interval, while neither digest has a majority.
 const ASKED_AGAIN_MAX: usize = 5;
 const ASKED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// What another voter has decided, and the leader's digest after the same entry.
+/// Another voter's digest, and the leader's digest after the same entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Opinion {
     index: u64,
@@ -34,9 +34,9 @@ struct Opinion {
 enum Verdict {
     /// A majority has the leader's digest after this entry.
     Confirmed(CompareDigest),
-    /// A majority differs from the leader; this is one of it.
+    /// A majority differs from the leader. This is one of its members.
     Outvoted(Opinion),
-    /// Too many are silent.
+    /// Too few voters have responded.
     Open,
 }
 
@@ -45,7 +45,7 @@ pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     let mut compared_at = 0;
     loop {
         sleep(PERIOD).await;
-        // The comparison is itself an entry: alone it is no traffic.
+        // The comparison is itself an entry, and does not count as traffic.
         if running.is_leader() && own(&running).is_some_and(|own| own.index > compared_at + 1) {
             compare(&inner, &running).await;
             compared_at = own(&running).map_or(compared_at, |own| own.index);
@@ -53,7 +53,7 @@ pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     }
 }
 
-/// After the last entry applied.
+/// This replica's digest after the last applied entry.
 pub(super) fn own(running: &Running) -> Option<CompareDigest> {
     running.machine.read(|state| Some(CompareDigest { index: state.applied().0?.index, digest: state.digest() }))
 }
@@ -72,7 +72,7 @@ async fn compare(inner: &Inner, running: &Running) {
             let error = cell_core::Error::Diverged { index, own, cells: theirs };
             return running.faults.raise(Fault::Diverged(error.to_string()));
         }
-        // Replicas that differ must not go on together, even if nobody can say which is right.
+        // Replicas that differ must not continue together, even if it is unknown which is right.
         Verdict::Open => own(running),
     };
     if let Some(compare) = compare
@@ -98,7 +98,8 @@ async fn opinion(inner: &Inner, running: &Running, of: &ReplicaName) -> Option<O
     Some(Opinion { index, theirs: digest, own: running.machine.read(|state| state.digest_after(index))? })
 }
 
-/// `voters` counts the leader. Who agrees after an entry does so after all earlier ones, and who differs, after all later ones.
+/// `voters` includes the leader. A voter that agrees after an entry also agrees after all earlier ones, and one that
+/// differs also differs after all later ones.
 fn judge(opinions: Vec<Opinion>, voters: usize) -> Verdict {
     let (mut agreeing, differing): (Vec<_>, Vec<_>) = opinions.into_iter().partition(|it| it.theirs == it.own);
     agreeing.sort_by_key(|opinion| Reverse(opinion.index));

@@ -1,5 +1,5 @@
-//! What a leader does besides replicating: founding, membership, and handing over when its clock
-//! is wrong. One loop, one thing at a time.
+//! The leader's background tasks: bootstrap, membership changes, and leadership transfer when its clock is wrong. They
+//! run sequentially in one loop.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,20 +21,21 @@ use crate::types::{Member, Metrics};
 
 const PERIOD: Duration = Duration::from_millis(200);
 
-/// A step that is not committed by then is looked at anew.
+/// A step that is not committed within this time is planned again.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A clock that is this long too far ahead is no hiccup.
+/// A clock that stays too far ahead for this long is not a transient error.
 const CLOCK_GRACE: Duration = Duration::from_secs(3);
 
-/// A leader whose snapshot is damaged hands over so often at most: another one's may be, too, and each time writes wait.
+/// The minimum interval between leadership transfers because of a damaged snapshot. The next leader's may be damaged
+/// too, and each transfer delays writes.
 const GIVE_WAY_PERIOD: Duration = Duration::from_secs(60);
 
 struct Duties {
     inner: Arc<Inner>,
     base: Arc<Base>,
     running: Arc<Running>,
-    /// When this leader saw each registered node first: before that nobody can have been silent.
+    /// When this leader first saw each registered node. Silence is measured from then at the earliest.
     known_since: BTreeMap<NodeId, Instant>,
     ahead_since: Option<Instant>,
     gave_way: Option<Instant>,
@@ -113,7 +114,8 @@ impl Duties {
     }
 
     async fn step(&mut self) {
-        // What this leader proposed earlier may still wait for a quorum: a step that contradicts it must not follow it.
+        // This leader's earlier proposals may still await a quorum, and must not be followed by a step that contradicts
+        // them.
         let proposed = self.running.metrics().last_log_index;
         let wait = self.running.raft.wait(Some(STEP_TIMEOUT));
         if wait.applied_index_at_least(proposed, "everything proposed is applied").await.is_err() {
@@ -133,7 +135,7 @@ impl Duties {
                 let member = Member { replica: seen.replica.clone() };
                 (ChangeMembers::AddNodes([(node.get(), member)].into()), true)
             }
-            // A joint change is left by any further change of voters; this one changes nothing else.
+            // Any further change of voters leaves the joint configuration. This one has no other effect.
             Step::LeaveJoint => (ChangeMembers::AddVoterIds(Default::default()), true),
             Step::ChangeVoters(voters) => {
                 (ChangeMembers::ReplaceAllVoters(voters.iter().map(|node| node.get()).collect()), true)
@@ -175,7 +177,7 @@ impl Duties {
         }
     }
 
-    /// Ticks and Raft's own answers both count as being heard.
+    /// How long a node has been silent. Both ticks and Raft responses count as contact.
     fn silent(&self, metrics: &Metrics, node: NodeId) -> Duration {
         let by_ticks = self.running.heard.silent(node, self.known_since[&node]);
         let acked = metrics.heartbeat.as_ref().and_then(|acked| acked.get(&node.get()).copied().flatten());

@@ -1,4 +1,4 @@
-//! What outlives a replica's runs: its handle and its tasks find the current one here.
+//! The state that outlives a replica's individual runs. The handle and the tasks reach the current run through it.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -18,14 +18,14 @@ use crate::seams::Seams;
 use crate::status::Status;
 use crate::types::Metrics;
 
-/// A command without an answer by then has an unknown outcome; longer than any election.
+/// A command without a reply by then has an unknown outcome. This is longer than any election.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One election.
+/// The duration of one election.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 const HAND_OVER_ATTEMPTS: usize = 2;
 
-/// What a replica's parts share.
+/// The state shared by a replica's components.
 pub(crate) struct Inner {
     pub(crate) options: Options,
     pub(crate) seams: Seams,
@@ -39,13 +39,13 @@ pub(crate) struct Inner {
     pub(crate) pvc: watch::Sender<Option<String>>,
     /// Set while the volume is open.
     base: Mutex<Option<Arc<Base>>>,
-    /// Likewise, also while the start is not confirmed.
+    /// Set while the volume is open, even before the start is confirmed.
     machine: Mutex<Option<Machine>>,
     /// Set while the replica takes part in Raft.
     running: Mutex<Option<Arc<Running>>>,
     /// The cell's time as of the last tick.
     time: Mutex<Option<(Instant, Timestamp)>>,
-    /// Sentences that people should read until the replica is whole again.
+    /// Status messages that are shown until the replica has recovered.
     notes: Mutex<Vec<String>>,
 }
 
@@ -54,7 +54,7 @@ pub(super) struct LentMachine<'a>(&'a Inner);
 impl Drop for LentMachine<'_> {
     fn drop(&mut self) {
         let machine = self.0.machine.lock().expect("no panic under this lock").take();
-        // Outside the lock.
+        // Drops the machine outside the lock.
         drop(machine);
     }
 }
@@ -90,7 +90,8 @@ impl Inner {
         self.machine.lock().expect("no panic under this lock").clone()
     }
 
-    /// Until the guard is dropped. The state file then closes with the run, where a panic of redb is caught.
+    /// Shares the machine until the guard is dropped. The state file then closes with the run, where a panic of redb is
+    /// caught.
     pub(super) fn lend_machine(&self, machine: &Machine) -> LentMachine<'_> {
         *self.machine.lock().expect("no panic under this lock") = Some(machine.clone());
         LentMachine(self)
@@ -132,7 +133,7 @@ impl Inner {
     fn ask(&self, command: Command) -> Result<oneshot::Receiver<Result<Reply, Unavailable>>, Unavailable> {
         let running = self.running().ok_or(Unavailable::NotLeader { leader: None })?;
         let (tell, answer) = oneshot::channel();
-        // The asker may have timed out.
+        // The caller may have timed out.
         running.submit(command, move |outcome| drop(tell.send(outcome)));
         Ok(answer)
     }
@@ -164,7 +165,7 @@ impl Inner {
             if running.raft.trigger().transfer_leader(next).await.is_err() {
                 return Err(Unavailable::Unknown);
             }
-            // If nobody takes it up, this replica may be elected again.
+            // If the target does not take over, this replica may be elected again.
             let is_over = |now: &Metrics| now.current_leader.is_some_and(|id| id != own || now.current_term > term);
             let over = running.raft.wait(Some(HAND_OVER_TIMEOUT)).metrics(is_over, "a leader is elected").await;
             if over.is_ok_and(|now| now.current_leader != Some(own)) {
@@ -175,8 +176,8 @@ impl Inner {
     }
 }
 
-/// The voter to lead next: the one that was named, or else another than was `tried`, the most caught-up one. In a quiet cell a dead
-/// one has everything, too: so of these the one that answered last.
+/// Chooses the next leader: the voter `to` if given, otherwise the most caught-up voter, preferably not `tried`. In an
+/// idle cell a dead voter is caught up too, so the most recent response breaks ties.
 fn heir(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Option<u64> {
     let metrics = running.metrics();
     let replication = metrics.replication.as_ref().filter(|_| running.is_leader())?;

@@ -1,4 +1,4 @@
-//! How an empty volume gets a node id: by being founded, or by joining the peers' cell.
+//! How an empty volume gets a node ID: by bootstrap, or by joining its peers' cell.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,11 @@ use crate::options::Options;
 use crate::runtime::run_blocking;
 use crate::seams::Entropy;
 
-/// Between two rounds of asking the peers; up to half as much again at random, so that slots do not ask in step.
+/// The pause between two rounds of join requests. Up to 50 % of jitter is added, so that slots do not retry in
+/// lockstep.
 const ROUND_PAUSE: Duration = Duration::from_secs(1);
 
-/// An order to found, and where to say how it went.
+/// A bootstrap request, with the channel for its result.
 pub(crate) struct FoundOrder {
     pub(crate) record: FoundingRecord,
     pub(crate) level: Level,
@@ -32,7 +33,8 @@ fn founder(record: &FoundingRecord, options: &Options, base: &Base) -> Result<No
     if !is_ours {
         return Err(Error::FoundedOtherwise);
     }
-    // Node ids follow this order: two records that list the founders differently would give one id to two volumes.
+    // Node IDs follow this order, so two records that list the initial members differently would give one ID to two
+    // volumes.
     if !record.founders.is_sorted_by(|one, next| one.0 < next.0) {
         return Err(Error::NotInOrder);
     }
@@ -41,10 +43,11 @@ fn founder(record: &FoundingRecord, options: &Options, base: &Base) -> Result<No
     Ok(NodeId::new(place as u64 + 1))
 }
 
-/// Obeys an order to found: writes it down, durably. Repeated, it changes nothing. `None` if the order is refused.
+/// Stores a bootstrap request durably. This is idempotent. Returns `None` if the request is refused.
 ///
 /// # Errors
-/// If the volume fails: what is on the disk is not known any more, and this process must end.
+///
+/// Fails if the volume fails. The state on disk is then unknown, and this process must exit.
 pub(super) async fn obey(order: FoundOrder, options: &Options, base: &Arc<Base>) -> std::io::Result<Option<NodeId>> {
     let FoundOrder { record, level, done } = order;
     let (answer, outcome) = match write_down(record, level, options, base).await {
@@ -52,7 +55,7 @@ pub(super) async fn obey(order: FoundOrder, options: &Options, base: &Arc<Base>)
         Ok(Err(refusal)) => (Err(refusal), Ok(None)),
         Err(error) => (Err(Error::Stopped(error.to_string())), Err(error)),
     };
-    // Whoever ordered it may be gone; the order is obeyed all the same.
+    // The request takes effect even if the caller has stopped waiting.
     drop(done.send(answer));
     outcome
 }
@@ -70,7 +73,7 @@ async fn write_down(
     let (base, level) = (base.clone(), level.min(options.level_supported));
     let written = run_blocking(move || match base.store.founding()? {
         Some(known) => std::io::Result::Ok(known == record),
-        // It has joined.
+        // The volume has already joined the cell.
         None if base.store.node()?.is_some_and(|own| own != node) => Ok(false),
         None => {
             base.store.set_founding(&record, level, node)?;
@@ -80,14 +83,14 @@ async fn write_down(
     Ok(if written.await? { Ok(node) } else { Err(Error::FoundedOtherwise) })
 }
 
-/// What an empty volume gets.
+/// How the wait for a node ID ended.
 pub(super) enum Given {
     Node(NodeId),
-    /// It registered before, was away for too long, and must come back as a new volume.
+    /// The volume registered earlier but was absent for too long, and must rejoin as a new volume.
     Retired,
 }
 
-/// Waits to be founded and asks the peers meanwhile; `say` tells people why it takes long.
+/// Waits for a bootstrap request, and meanwhile asks the peers to join. `report` publishes the reason for a delay.
 pub(super) async fn wait_for_node(
     options: &Options,
     entropy: &dyn Entropy,
@@ -115,7 +118,7 @@ pub(super) async fn wait_for_node(
                 Some(JoinAnswer::Retired) => return Ok(Given::Retired),
                 Some(JoinAnswer::NotLeader(hint)) => {
                     say("waiting for the cell's leader".to_owned());
-                    // At once if somebody knows whom to ask, and it is news.
+                    // Retries immediately if a peer has named a new leader.
                     let is_news = hint.is_some() && hint != leader;
                     leader = hint;
                     if !is_news {
@@ -140,7 +143,7 @@ async fn pause(entropy: &dyn Entropy) {
     tokio::time::sleep(ROUND_PAUSE + Duration::from_millis(entropy.u64() % half)).await;
 }
 
-/// The first useful answer of one round; peers that are empty themselves have none.
+/// Returns the first useful response of one round. Peers that are empty themselves have none.
 async fn ask_round(options: &Options, links: &Links, base: &Base, peers: &[ReplicaName]) -> Option<JoinAnswer> {
     let request = Request::Join { replica: options.replica.clone(), volume: base.store.identity.volume };
     let mut hint = None;

@@ -1,5 +1,5 @@
-//! A leader whose heartbeats are answered only after the lease that they give is over takes no write; and its followers, who hear it,
-//! elect nobody else. So it hands over (ADR 0044).
+//! Transfers leadership when heartbeats are acknowledged only after their lease has expired (ADR 0044). Such a leader
+//! accepts no writes, but its followers still receive its heartbeats and elect no other leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ const PERIOD: Duration = Duration::from_millis(200);
 /// Longer than a stall of the machine, or a lost packet.
 const LATE_MAX: Duration = Duration::from_secs(2);
 
-/// Runs until it is dropped. Apart from the leader's other duties, which wait for writes.
+/// Runs until it is dropped. It is separate from the leader's other background tasks, which wait for writes.
 pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     let lease = inner.options.election.1;
-    // Since when there has been no lease at any look, and what was acknowledged then.
+    // Since when every poll has shown an expired lease, and the last acknowledgement at that time.
     let mut late = None;
     loop {
         sleep(PERIOD).await;
@@ -26,7 +26,7 @@ pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
             continue;
         };
         let (since, first) = *late.get_or_insert((Instant::now(), acked));
-        // Where nothing is answered at all, the others elect by themselves.
+        // If there are no responses at all, the other voters start an election by themselves.
         if since.elapsed() >= LATE_MAX && acked != first {
             late = None;
             tracing::warn!(

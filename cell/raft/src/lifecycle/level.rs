@@ -1,5 +1,5 @@
-//! The leader's two duties for feature levels: it keeps commands above the cell's level out of the log, and raises the level
-//! only when every member supports it.
+//! The leader's two responsibilities for feature levels: it keeps commands above the cell's level out of the log, and
+//! raises the level only when every member supports it.
 
 use std::sync::atomic::Ordering;
 
@@ -21,7 +21,7 @@ impl Running {
         } else if self.is_leader() {
             tell(Ok(Reply::Rejected(Rejection::NeedsLevel(needed))));
         } else {
-            // A follower may only be behind.
+            // A follower's level may just be stale.
             tell(Err(Unavailable::NotLeader { leader: self.leader() }));
         }
     }

@@ -1,17 +1,20 @@
-//! What the leader does next about its members: a pure function of what it sees.
+//! Plans the leader's next membership change, as a pure function of the observed state.
 //!
-//! Invariants: a voter that is heard is never replaced; a slot changes hands in one change; a node that left is
-//! retired before it is forgotten, and a retired one never comes back.
+//! Invariants:
+//!
+//! * A responsive voter is never replaced.
+//! * A slot's voter is replaced in a single change.
+//! * A node that left is retired before it is forgotten, and a retired node never returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_types::{NodeId, ReplicaName};
 
-/// A voter unheard for this long is given up when a new volume waits in its slot.
+/// A voter that is silent for this long is replaced if a new volume is waiting in its slot.
 pub(crate) const DEAD_AFTER: Duration = Duration::from_secs(10);
 
-/// A volume that registered and went away is retired after this time, so that the registry stays small.
+/// A volume that registered and then disappeared is retired after this time, so that the registry stays small.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
 /// A registered node, as the leader sees it.
@@ -19,17 +22,17 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 pub(crate) struct Seen {
     pub(crate) replica: ReplicaName,
     pub(crate) retired: bool,
-    /// For how long nothing was heard of it; at least since this leader leads.
+    /// The time since the last contact, counted from this leader's election at the earliest.
     pub(crate) silent: Duration,
-    /// As a member: it has nearly the whole log.
+    /// The node is a member and has nearly the whole log.
     pub(crate) is_caught_up: bool,
 }
 
-/// Everything that matters.
+/// The input of [`next_step`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct View {
     pub(crate) me: NodeId,
-    /// How many voters the cell is to have.
+    /// The desired number of voters.
     pub(crate) wanted: usize,
     /// A joint change is half done.
     pub(crate) is_joint: bool,
@@ -40,17 +43,18 @@ pub(crate) struct View {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Finish what an earlier leader began.
+    /// Completes a joint change that an earlier leader began.
     LeaveJoint,
     AddLearner(NodeId),
-    /// To exactly these voters, by a joint change unless all majorities overlap; who leaves stays as a learner until it is retired.
+    /// Changes to exactly these voters, by a joint change unless all majorities overlap. A removed voter stays a
+    /// learner until it is retired.
     ChangeVoters(BTreeSet<NodeId>),
     Retire(NodeId),
-    /// A retired one leaves the membership.
+    /// Removes a retired node from the membership.
     Remove(NodeId),
 }
 
-/// At most one step at a time; none when all is as it should be, or must wait.
+/// Returns the next step, or `None` if the membership is as desired or must wait.
 pub(crate) fn next_step(view: &View) -> Option<Step> {
     if view.is_joint {
         return Some(Step::LeaveJoint);
@@ -100,7 +104,7 @@ impl View {
         self.learners.iter().copied().find(|node| is_replaced(*node)).map(Step::Retire)
     }
 
-    /// Too many voters: the silent ones go first, then those in the last slots; never the leader.
+    /// Removes surplus voters: silent ones first, then those in the last slots, and never the leader.
     fn shrink(&self) -> Option<Step> {
         let surplus = self.voters.len().checked_sub(self.wanted).filter(|surplus| *surplus > 0)?;
         let mut others: Vec<_> = self.voters.iter().copied().filter(|node| *node != self.me).collect();
@@ -120,7 +124,7 @@ impl View {
             if seen.silent >= DEAD_AFTER || !self.is_open(&seen.replica) {
                 continue;
             }
-            // Of two volumes in one slot only one gets the vote.
+            // If two volumes share a slot, only one becomes a voter.
             let held = voters.iter().copied().find(|v| self.seen(*v).is_some_and(|s| s.replica == seen.replica));
             match held {
                 Some(held) if self.voters.contains(&held) => {
@@ -137,7 +141,7 @@ impl View {
         (voters != self.voters).then_some(Step::ChangeVoters(voters))
     }
 
-    /// The newest live volume of a slot that is open.
+    /// Adds the newest live volume of an open slot as a learner.
     fn add_learner(&self) -> Option<Step> {
         let is_member = |node: &NodeId| self.voters.contains(node) || self.learners.contains(node);
         let has_learner = |slot: &ReplicaName| {
@@ -156,7 +160,7 @@ impl View {
         newest.map(|(node, _)| Step::AddLearner(*node))
     }
 
-    /// Registered long ago and never heard since; a live one says something every second.
+    /// Retires a non-voter that has been silent for a long time. A live node sends a tick every second.
     fn retire_forgotten(&self) -> Option<Step> {
         let is_forgotten =
             |node: &NodeId, seen: &Seen| !seen.retired && !self.voters.contains(node) && seen.silent >= FORGOTTEN_AFTER;
@@ -209,7 +213,7 @@ mod tests {
             self.node(node).silent = Duration::from_secs(seconds);
         }
 
-        /// What the steps do once they are committed.
+        /// Simulates the effect of a committed step.
         fn take(&mut self, step: Step) {
             match step {
                 Step::LeaveJoint => self.is_joint = false,
@@ -409,7 +413,7 @@ mod tests {
         view.register(4, 2);
         view.voters = ids(&[1, 2, 4]);
         view.learners = ids(&[3]);
-        // Even if the old one has come back meanwhile.
+        // The replacement completes even if the old voter has come back.
         let steps = view.settle();
         assert_eq!(steps, [Step::Retire(NodeId::new(3)), Step::Remove(NodeId::new(3))]);
     }

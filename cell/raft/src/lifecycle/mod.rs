@@ -1,5 +1,5 @@
-//! A replica's life: open the volume, get a node id, have the start confirmed, run; set the volume aside and begin
-//! again where it cannot be trusted.
+//! A replica's lifecycle: it opens the volume, gets a node ID, has its start confirmed and runs. If the volume cannot
+//! be trusted, the replica quarantines it and starts over.
 
 mod answer;
 pub(crate) mod boot;
@@ -45,24 +45,25 @@ use joining::Given;
 pub(crate) use running::Running;
 use running::Tasks;
 
-/// A volume that is set aside this often without the replica becoming a voter in between is a broken disk.
+/// The disk is considered broken if the volume is quarantined more often than this without the replica becoming a voter
+/// in between.
 const SET_ASIDE_MAX: u32 = 3;
 
-/// How long the end of a run waits for what it started; then the process exits all the same.
+/// How long shutdown waits for the run's tasks before the process exits anyway.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a start of the process has of its volume, with or without a node id.
+/// The open volume of one start, with or without a node ID.
 pub(crate) struct Base {
     pub(crate) store: Arc<Store>,
     boot: AtomicU64,
-    /// Random: tells this start from another one of the same count. A start that was not confirmed before its process
-    /// ended goes on under this name.
+    /// A random ID that distinguishes starts with the same boot counter. If a process exits before its start is
+    /// confirmed, the next one reuses the ID.
     pub(crate) start: u64,
     /// The cell's nodes as of the last checkpoint.
     registry: Vec<Registered>,
-    /// Likewise; none before the founding.
+    /// The cell's holdings as of the last checkpoint, or `None` before bootstrap.
     pub(crate) holdings: Option<Holdings>,
-    /// Likewise.
+    /// The feature level as of the last checkpoint.
     pub(crate) level: Level,
 }
 
@@ -72,10 +73,10 @@ impl Base {
     }
 }
 
-/// Why a volume is set aside.
+/// Why a volume is quarantined.
 #[derive(Debug, thiserror::Error)]
 enum Reason {
-    /// Nobody need look at that: a cell that is to have fewer replicas gives it, too.
+    /// This needs no attention: it also happens when a cell is scaled to fewer replicas.
     #[error("the cell has replaced this replica")]
     Replaced,
     #[error("{0}")]
@@ -99,7 +100,8 @@ impl End {
 pub(crate) async fn run(inner: Arc<Inner>, mut orders: mpsc::Receiver<FoundOrder>, mut stop: watch::Receiver<bool>) {
     let mut set_aside = 0;
     loop {
-        // redb may panic when it closes a damaged file. Else nobody would hear of it, and the process would seem alive.
+        // redb may panic when it closes a damaged file. Uncaught, the panic would go unnoticed and the process would
+        // appear healthy.
         let end = AssertUnwindSafe(run_once(&inner, &mut orders, &mut stop)).catch_unwind().await;
         let mut end = end.unwrap_or_else(|_| End::Failed("the replica panicked; see the log for details".to_owned()));
         inner.set_base(None);
@@ -187,7 +189,7 @@ async fn run_once(
     };
     let fault = serve(inner, &base, &running, tasks, orders, stop).await;
     let is_orderly = fault.is_none();
-    // First: closing a damaged file may not return.
+    // Handles the fault first, because closing a damaged file may hang.
     let end = match fault {
         None => End::Stopped,
         Some(fault) => ended(inner, fault).await,
@@ -196,7 +198,7 @@ async fn run_once(
     end
 }
 
-/// Opens the volume and counts the start.
+/// Opens the volume and increments its boot counter.
 async fn open(inner: &Inner) -> Result<(Arc<Base>, cell_core::State), volume::Error> {
     let (volume, entropy, options) = (inner.seams.volume.clone(), inner.seams.entropy.clone(), inner.options.clone());
     run_blocking(move || {
@@ -209,7 +211,7 @@ async fn open(inner: &Inner) -> Result<(Arc<Base>, cell_core::State), volume::Er
     .await
 }
 
-/// What to do about a volume that does not open.
+/// Decides how to handle a volume that fails to open.
 fn verdict(inner: &Inner, error: &volume::Error) -> End {
     let may_rebuild = matches!(error, volume::Error::Corrupt(_) | volume::Error::Foreign { .. });
     if !may_rebuild {
@@ -225,8 +227,9 @@ fn verdict(inner: &Inner, error: &volume::Error) -> End {
     End::unfit(error.to_string())
 }
 
-/// A node id that may be used: stored or just given, and confirmed. Also a given one: a volume that was put back from a
-/// copy of before it had its id is given the same one again, and has forgotten what it promised with it.
+/// Returns a confirmed node ID, either stored or newly assigned. A newly assigned ID needs confirmation too: a volume
+/// restored from a copy that predates its ID gets the same ID again, but has lost the votes and entries it
+/// acknowledged.
 async fn get_node(
     inner: &Arc<Inner>,
     base: &Arc<Base>,
@@ -246,7 +249,7 @@ async fn get_node(
         Ok(voters) => voters,
         Err(error) => return Err(ended(inner, Fault::of_io("failed to read the list of voters", &error)).await),
     };
-    // A leader that has ended may do so again: the others have the first chance.
+    // A leader that exited may exit again, so the other voters get the first chance to be elected.
     let gives_way = !inner.options.is_alone() && base.store.was_leader(node).map_err(io)?;
     let pause = if gives_way { inner.options.election.1 } else { Duration::ZERO };
     let last_log = base.store.last_log().max(machine.read(|state| state.applied_index()));
@@ -256,7 +259,7 @@ async fn get_node(
         tokio::select! {
             biased;
             (confirmed, ()) = &mut waiting => break confirmed,
-            // To its end: one that is dropped half-way would be taken for refused.
+            // This runs to completion, because a request that is dropped halfway would appear to be refused.
             Some(order) = orders.recv() => joining::obey(order, &inner.options, base).await.map_err(io)?,
         };
     };
@@ -272,7 +275,7 @@ async fn get_node(
         Confirmation::Stranger => Err(End::unfit(format!(
             "a peer has a different volume registered as node {node}: this volume belongs to a foreign cell"
         ))),
-        // Not set aside: if it is the others who are foreign, this is the only copy.
+        // The volume is not quarantined: if the others are the foreign ones, this is the only copy.
         Confirmation::Disowned => Err(End::Failed(format!(
             "most replicas of the cell have a different volume registered as node {node}: either this volume or theirs \
              belong to another cell with the same name. No data was changed; empty the volumes that do not belong here"
@@ -280,7 +283,7 @@ async fn get_node(
     }
 }
 
-/// Waits on an empty volume until it is founded or has joined.
+/// Waits until an empty volume is bootstrapped or has joined.
 async fn be_given_a_node(
     inner: &Arc<Inner>,
     base: &Arc<Base>,
@@ -314,8 +317,8 @@ async fn be_given_a_node(
     }
 }
 
-/// Orders to a replica that has its node id already: a repeated one is confirmed, any other is refused. Returns only when the
-/// volume fails.
+/// Handles bootstrap requests once the replica has a node ID: a repeated request succeeds, and any other is refused.
+/// Returns only when the volume fails.
 async fn answer_orders(inner: &Inner, base: &Arc<Base>, orders: &mut mpsc::Receiver<FoundOrder>) -> std::io::Error {
     while let Some(order) = orders.recv().await {
         if let Err(error) = joining::obey(order, &inner.options, base).await {
@@ -325,8 +328,8 @@ async fn answer_orders(inner: &Inner, base: &Arc<Base>, orders: &mut mpsc::Recei
     std::future::pending().await
 }
 
-/// The slots that vote, as far as this volume knows: by its log, else by its state, else by its founding, else all peers. Those of
-/// the last checkpoint may have left since, and would be waited for in vain.
+/// The voting slots, taken from the first available source: the log, the state, the bootstrap record, or all peers. The
+/// log comes first because voters of the last checkpoint may have left since, and would never respond.
 async fn known_voters(inner: &Inner, base: &Base, machine: &Machine) -> std::io::Result<BTreeSet<ReplicaName>> {
     let (applied, stored) = machine.read(|state| state.applied());
     let (store, first) = (base.store.clone(), applied.map_or(0, |at| at.index + 1));
@@ -342,7 +345,7 @@ async fn known_voters(inner: &Inner, base: &Base, machine: &Machine) -> std::io:
     })
 }
 
-/// Takes part until a fault or an order to stop; `None` for the latter.
+/// Takes part in Raft until a fault occurs or a stop is requested. Returns `None` for a stop.
 async fn serve(
     inner: &Arc<Inner>,
     base: &Arc<Base>,
@@ -376,7 +379,7 @@ async fn serve(
     fault
 }
 
-/// Ends Raft; after an order to stop everything applied is written first.
+/// Shuts Raft down. An orderly shutdown also checkpoints everything that was applied.
 async fn close(inner: &Inner, base: &Arc<Base>, running: Arc<Running>, is_orderly: bool) {
     let closing = async {
         running.shut_down().await;
@@ -393,7 +396,7 @@ async fn close(inner: &Inner, base: &Arc<Base>, running: Arc<Running>, is_orderl
     }
     drop(running);
     inner.set_base(None);
-    // The writer ends when openraft's last handle is gone; then the file is closed cleanly.
+    // The writer exits when openraft's last handle is dropped, and the file is then closed cleanly.
     let closed = async {
         while Arc::strong_count(&base.store) > 1 {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -404,7 +407,8 @@ async fn close(inner: &Inner, base: &Arc<Base>, running: Arc<Running>, is_orderl
     }
 }
 
-/// What follows from a fault. Damage is noted on the volume first, so that a power loss does not forget it.
+/// Decides the consequence of a fault. Damage is first marked on the volume, so that it is remembered across a power
+/// loss.
 async fn ended(inner: &Inner, fault: Fault) -> End {
     let mark = async |marker: &'static str, reason: &str| {
         let (volume, reason) = (inner.seams.volume.clone(), reason.to_owned());

@@ -1,4 +1,4 @@
-//! What is heard of the other replicas: when, their clocks, their starts, what they can follow.
+//! The last tick of each peer: when it arrived, and the peer's clock, boot counter and supported feature level.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -13,28 +13,29 @@ use crate::network::Tick;
 pub(crate) struct Heard {
     pub(crate) at: Instant,
     pub(crate) boot: BootCount,
-    /// Its clock, then.
+    /// The peer's clock when it sent the tick.
     clock: Timestamp,
     pub(crate) level_supported: Level,
-    /// Its clock was far ahead of most.
+    /// The peer's clock was far ahead of the majority.
     is_ahead: bool,
 }
 
 impl Heard {
-    /// A live replica says something every second.
+    /// A live replica sends a tick every second.
     pub(crate) fn is_recent(self) -> bool {
         self.at.elapsed() <= Duration::from_secs(3)
     }
 
-    /// Its clock now, as far as can be known; whatever our own clock does meanwhile. None of one that was ahead and has gone: one
-    /// more that goes wrong, at any later time, would make a majority with it. Of the two that are left the earlier counts, which
-    /// does no lasting harm.
+    /// Estimates the peer's clock now, independently of changes to the local clock.
+    ///
+    /// Returns `None` for a peer that was ahead and has gone silent: one more wrong clock, at any later time, would
+    /// form a majority with it. The earlier of the two remaining clocks then counts, which does no lasting harm.
     pub(crate) fn clock_now(&self) -> Option<Timestamp> {
         (self.is_recent() || !self.is_ahead).then(|| self.clock.plus(self.at.elapsed()))
     }
 }
 
-/// By node id. One entry per node ever heard in this run: a handful.
+/// Has one entry for each node that has sent a tick in this run, so it stays small.
 #[derive(Debug, Default)]
 pub(crate) struct PeersHeard(Mutex<BTreeMap<NodeId, Heard>>);
 

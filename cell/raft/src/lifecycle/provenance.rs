@@ -1,8 +1,8 @@
 //! Keeps a copied volume from voting. `volume/binding.rs` recognizes it.
 //!
-//! Whatever a volume may have forgotten is harmless once the other replicas have committed an entry without it. A copy is then
-//! rebuilt, and an unverified volume continues, so a cell with a quorum needs no operator. Without a quorum the replica waits, and
-//! the planner begins a new era if copies are all that would complete one.
+//! Anything a volume may have lost is harmless once the other replicas have committed an entry without it. A copy is
+//! then rebuilt, and an unverified volume continues, so a cell with a quorum needs no operator. Without a quorum the
+//! replica waits, and the planner begins a new era if only copies could complete one.
 
 use std::io;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 pub(super) struct Accepted {
     stored: Binding,
     present: Binding,
-    /// It has promised nothing that it could have forgotten, so any PVC is the right one.
+    /// The volume cannot have lost a vote or an entry that matters, so any PVC is acceptable.
     is_harmless: bool,
 }
 
@@ -105,7 +105,8 @@ impl Accepted {
     }
 }
 
-/// This replica takes no part in Raft meanwhile, so the entry is on a majority of the cell's other volumes.
+/// Waits until the other replicas commit an entry. This replica takes no part in Raft meanwhile, so the entry is on a
+/// majority of the cell's other volumes.
 async fn others_commit(inner: &Inner) {
     loop {
         let asked = inner.options.others().map(|peer| inner.links.ask(peer, &Request::Commit, ASK_TIMEOUT));

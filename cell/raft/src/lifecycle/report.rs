@@ -18,10 +18,12 @@ use crate::status::{Lifecycle, MemberStatus, Provenance, Role, Status};
 use crate::types::{Metrics, TypeConfig};
 use crate::volume;
 
-/// How old the numbers of a status may be. Who leads and who belongs to the cell is told at once: a failover waits for that.
+/// The maximum age of the numbers in a status. Changes of leader and membership are published immediately, because a
+/// failover waits for them.
 const PERIOD: Duration = Duration::from_millis(50);
 
-/// News rarely comes alone, and openraft tells it a moment before everything else that belongs to it.
+/// The period after such a change. Changes come in bursts, and openraft publishes one slightly before the related
+/// metrics.
 const PERIOD_OF_NEWS: Duration = Duration::from_millis(5);
 
 pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
@@ -54,13 +56,13 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
     }
 }
 
-/// Who leads and who belongs to the cell. On a follower the rest changes with every append.
+/// The leader and the membership. On a follower, the other metrics change with every append.
 fn roles(metrics: &RaftServerMetrics<TypeConfig>) -> impl PartialEq + use<> {
     let memberships = [&metrics.membership_config, &metrics.committed_membership_config].map(|one| *one.log_id());
     (metrics.vote, metrics.state, metrics.current_leader, memberships)
 }
 
-/// The cell has committed this replica as a voter: what was set aside before is of no more use.
+/// The cell has committed this replica as a voter, so the quarantined files are not needed.
 async fn remove_set_aside(inner: &Inner) {
     let volume = inner.seams.volume.clone();
     match run_blocking(move || volume::remove_set_aside(&*volume)).await {
@@ -73,10 +75,10 @@ async fn remove_set_aside(inner: &Inner) {
 fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     let metrics = running.metrics();
     let index = |id: Option<crate::types::LogId>| id.map_or(0, |id| id.index);
-    // Only a committed membership counts: one that is proposed may still be taken back.
+    // Only a committed membership counts, because a proposed one may still be rolled back.
     let membership = metrics.committed_membership_config.membership();
-    // While a replica takes its predecessor's place, decisions need a majority with each of the two. Whoever may end or lose
-    // another replica now has to wait: neither of them is a voter like the others.
+    // While a replica replaces its predecessor, decisions need a majority in both configurations. Neither counts as a
+    // voter here, so that any step that could stop or lose another replica waits.
     let is_in_all = |id: &u64| membership.get_joint_config().iter().all(|part| part.contains(id));
     let voters: Vec<u64> = membership.voter_ids().filter(is_in_all).collect();
     let slot = |id: &u64| metrics.membership_config.get_node(id).map(|member| member.replica.clone());
@@ -97,12 +99,12 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         is_damaged.then(|| "the state file is damaged, and the cell has too few voters to rebuild it".to_owned()),
     );
     let (log_bytes, purged) = running.log.size();
-    // If it came to lead with much to apply, every send would wait for that.
+    // If a replica with a large backlog became the leader, every send would wait for that backlog to be applied.
     let is_level = metrics.cluster_committed.is_some_and(|committed| {
         let has_applied = index(metrics.last_applied) + CAUGHT_UP_ENTRIES_MAX >= committed.index;
         has_applied && metrics.last_log_index >= Some(committed.index)
     });
-    // Until then a leader that has started again knows only its last checkpoint, and the planner would believe it.
+    // Until then a restarted leader knows only its last checkpoint, and the planner would trust that stale state.
     let knows_its_term = metrics.last_applied.is_some_and(|id| id.leader_id.term == metrics.current_term);
     let is_up_to_date = if role == Role::Leader { knows_its_term } else { is_level };
     Status {
@@ -134,7 +136,8 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     }
 }
 
-/// A replica keeps its role and its leader until it hears of another, so they do not tell.
+/// Why the replica is cut off, if it is. Its role and leader do not show this, because they persist until it learns of
+/// another leader.
 fn why_cut_off(voters: &[u64], leader: Option<u64>, hears: impl Fn(u64) -> bool) -> Option<&'static str> {
     match leader {
         None => Some("no leader is known"),
@@ -158,7 +161,7 @@ fn members(running: &Running, metrics: &Metrics, voters: &[u64]) -> Vec<MemberSt
             node,
             voter: voters.contains(id),
             lag: matched.map(|id| last.saturating_sub(id.index)),
-            // Whole seconds: nobody needs it more exactly.
+            // Whole seconds are precise enough.
             heard: running.heard.of(node).map(|heard| Duration::from_secs((Instant::now() - heard.at).as_secs())),
         }
     };

@@ -1,7 +1,7 @@
-//! Whether the cell's volumes have room for new messages.
+//! Tracks whether the cell's volumes have space for new messages.
 //!
-//! A replica exits when its disk is full. So the leader stops taking new data while its own volume is full, or while the voters
-//! with room are no majority. If only its own is full, it transfers the leadership.
+//! A replica exits when its disk is full. So the leader rejects new data while its own volume is full, or while the
+//! voters with free space are not a majority. If only its own volume is full, it transfers leadership.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,10 +15,10 @@ use tokio::time::{Instant, sleep};
 use super::{Inner, Running};
 use crate::network::{ASK_TIMEOUT, Request, Response};
 
-/// Between two questions to the followers.
+/// The interval between queries to the followers.
 const PERIOD: Duration = Duration::from_secs(2);
 
-/// The leader's own volume is measured again after this time. It is asked for every message.
+/// How long a measurement of the leader's own volume is cached. It is checked for every message.
 const MEASURED_FOR: Duration = Duration::from_millis(20);
 
 /// What the leader knows of its cell's volumes.
@@ -51,7 +51,7 @@ impl Inner {
 pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     loop {
         sleep(PERIOD).await;
-        // Programs below this level do not know the question.
+        // Versions below this level do not know the request.
         let asks = inner.status.borrow().term_led().is_some() && running.machine.read(State::level) >= Level::THIRD;
         let is_full = asks && check_followers(&inner, &running).await;
         inner.room.majority_is_full.store(is_full, Ordering::Relaxed);

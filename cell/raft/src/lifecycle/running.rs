@@ -1,4 +1,4 @@
-//! A replica that takes part in Raft: what belongs to one run, its start and its end.
+//! A replica that takes part in Raft: the state of one run, with its startup and shutdown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,16 +37,16 @@ pub(crate) struct Running {
     pub(crate) heard: PeersHeard,
     pub(crate) receiver: SnapshotReceiver,
     pub(crate) faults: Faults,
-    /// By the last round of the scrub.
+    /// The result of the last round of the scrub.
     pub(super) is_damaged: AtomicBool,
     pub(super) compactor: Compactor,
-    /// The process is about to stop, and takes no more commands.
+    /// The process is about to stop, and accepts no more commands.
     pub(crate) is_closed: AtomicBool,
-    /// Listened to by openraft's clients.
+    /// Signals the end of the run to openraft's network clients.
     is_over: watch::Sender<bool>,
 }
 
-/// Tasks that end with the run, and whose panic ends it.
+/// Tasks that are aborted when the run ends. A panic in one of them ends the run.
 pub(super) struct Tasks {
     faults: Faults,
     started: Vec<JoinHandle<()>>,
@@ -119,7 +119,7 @@ impl Running {
         Ok(running)
     }
 
-    /// All founders initialise with the same voters; one that did so before is left as it is.
+    /// All initial members initialize Raft with the same voters. A node that is already initialized is left unchanged.
     pub(super) async fn initialise(&self, record: &FoundingRecord) -> Result<(), Fault> {
         let members: BTreeMap<u64, Member> = (1..)
             .zip(&record.founders)
@@ -138,7 +138,7 @@ impl Running {
         self.raft.metrics().borrow_watched().clone()
     }
 
-    /// On the leader: up to where a member has acknowledged what is committed.
+    /// On the leader, the highest committed index that a member has acknowledged.
     pub(crate) fn acknowledged(&self, node: NodeId) -> Option<u64> {
         let metrics = self.raft.metrics();
         let matched = metrics.borrow_watched().replication.as_ref()?.get(&node.get())?.as_ref()?.index;
@@ -146,14 +146,15 @@ impl Running {
         Some(matched.min(applied))
     }
 
-    /// In bytes of entries. Only committed ones count: the others may need more entries to be applied at all.
+    /// Whether the backlog of committed entries exceeds `bytes`. Uncommitted entries do not count, because committing
+    /// them may take further entries.
     pub(super) fn has_more_to_apply_than(&self, bytes: u64) -> bool {
         let (applied, committed) = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
             (metrics.last_applied.next_index(), metrics.local_committed.next_index())
         };
-        // openraft hears of whole batches only; the state is exact, but its lock may take a while.
+        // openraft's metrics advance only by whole batches. The state is exact, but its lock can be slow to acquire.
         self.log.is_longer_than(applied..committed, bytes)
             && self.log.is_longer_than(self.machine.read(|state| state.applied_index()) + 1..committed, bytes)
     }
@@ -174,7 +175,7 @@ impl Running {
         self.raft.voter_ids().map(NodeId::new).collect()
     }
 
-    /// The other voters' clocks, as far as they were ever heard.
+    /// The estimated clocks of the other voters that have sent a tick.
     pub(crate) fn voters_clocks(&self) -> Vec<Timestamp> {
         self.voters_clocks_but(None)
     }
@@ -184,14 +185,14 @@ impl Running {
         others.filter_map(|node| self.heard.of(node)?.clock_now()).collect()
     }
 
-    /// Of an entry made now. None until the clocks of a majority are known: log time never goes back, so one entry by a clock
-    /// that is years ahead would be for good.
+    /// The timestamp for a new entry, or `None` until the clocks of a majority are known. Log time never goes
+    /// backwards, so one entry stamped years ahead would be permanent.
     fn stamp(&self, own: Timestamp) -> Option<Timestamp> {
         let others = self.voters_clocks();
         (others.len() >= self.raft.voter_ids().count() / 2).then(|| clock::stamp(own, &others))
     }
 
-    /// Stops openraft, and waits until its clients have gone.
+    /// Stops openraft, and waits until its network clients are dropped.
     pub(super) async fn shut_down(&self) {
         if let Err(error) = self.raft.try_shutdown().await {
             tracing::warn!(%error, "openraft did not shut down cleanly");
@@ -200,14 +201,14 @@ impl Running {
         self.is_over.closed().await;
     }
 
-    /// Ends when openraft has stopped by itself.
+    /// Returns when openraft has stopped by itself.
     pub(super) async fn stopped(&self) -> Fault {
-        // Its other news ends with it; only then is there a reason.
+        // This channel closes when openraft stops. The reason is available only after that.
         let mut news = self.raft.server_metrics();
         while news.changed().await.is_ok() {}
         let running = self.metrics().running_state;
         let why = running.map_or_else(|fatal| fatal.to_string(), |()| "openraft exited".to_owned());
-        // A fault of ours stops openraft, too: then ours is the cause.
+        // A local fault also stops openraft, and is then the real cause.
         self.faults.first().unwrap_or(Fault::Raft(why))
     }
 }

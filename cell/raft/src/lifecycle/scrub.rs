@@ -1,4 +1,4 @@
-//! Reads the whole state file now and then, so that damage is found while the other replicas are whole.
+//! Reads the whole state file periodically, so that damage is detected while the other replicas are intact.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,30 +12,32 @@ use crate::network::{ASK_TIMEOUT, Request, Response};
 use crate::runtime::run_blocking;
 use crate::volume::{SUSPECT_MARKER, core_error, guarded, remove_if_there};
 
-/// Between two rounds.
+/// The interval between two rounds.
 const PERIOD: Duration = Duration::from_secs(if cfg!(test) { 60 } else { 3600 });
 
-/// After a start, before a round that was interrupted or that follows an abort.
+/// The delay after a start before a round that was interrupted or that follows an abort.
 const RESUME_AFTER: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 60 });
 
-/// The place of a round is saved after this many chunks, which is about once a minute.
+/// The position of a round is saved after this many chunks, which is about once a minute.
 const CHUNKS_PER_SAVE: u64 = if cfg!(test) { 1 } else { 512 };
 
-/// One chunk in this time is 8 MiB/s: a gigabyte in two minutes, unnoticed beside the load.
+/// One chunk per period is 8 MiB/s, or a gigabyte in two minutes, which is negligible next to the load.
 const CHUNK_PERIOD: Duration = Duration::from_millis(125);
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// A voter that was silent for longer may be gone.
+/// A voter that is silent for longer may be down.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// A voter that applies an entry so much later than this one is not relied on.
+/// A voter that lags behind this replica by more than this is not counted on.
 const BEHIND_MAX: Duration = Duration::from_secs(1);
 
-/// By the cell's clock, its replicas may leave so long after each other, the first one again after the fifth.
+/// Replicas may leave only in their own time slot, by the cell's clock. The slots are this far apart, and repeat after
+/// five.
 const TURN_MS: u64 = 10_000;
 const TURNS: u64 = 5;
 
-/// Damage that nobody has met ends this replica only when the cell can spare it: until then it serves all other rows.
+/// Damage that only the scrub has hit stops this replica only when the cell can spare it. Until then it serves all
+/// other rows.
 pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
     let is_suspect = || inner.seams.volume.exists(SUSPECT_MARKER);
     let mut pause = match base.store.scrub_place().and_then(|place| Ok(place.is_some() || is_suspect()?)) {
@@ -58,7 +60,8 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
     }
 }
 
-/// Replicas that started together find damage together, and each would rely on the other. By its turn, the one before is missed.
+/// Replicas that started together detect damage together, and each would count on the other. With time slots, a replica
+/// notices that the previous one has left.
 async fn may_leave(inner: &Inner, running: &Running) -> bool {
     if !can_be_spared(inner, running).await {
         return false;
@@ -69,7 +72,8 @@ async fn may_leave(inner: &Inner, running: &Running) -> bool {
     can_be_spared(inner, running).await
 }
 
-/// The other voters that are there and have caught up are a majority. One that still needs a snapshot is heard, too.
+/// Whether the other reachable, caught-up voters form a majority. Reachability is not enough: a voter that still needs
+/// a snapshot also sends ticks.
 async fn can_be_spared(inner: &Inner, running: &Running) -> bool {
     let own = digests::own(running).map_or(0, |own| own.index);
     tokio::time::sleep(BEHIND_MAX).await;
@@ -82,8 +86,9 @@ async fn can_be_spared(inner: &Inner, running: &Running) -> bool {
     answers.into_iter().flatten().filter(is_level).count() > membership.voter_ids().count() / 2
 }
 
-/// Every row is read, and the core checks their sums. Each chunk is of the newest checkpoint: a round takes hours in a large cell,
-/// and while one is held, the file uses no page again that later ones have freed.
+/// Reads every row, and the core verifies the checksums. Each chunk comes from the newest checkpoint, because a round
+/// takes hours in a large cell, and holding one checkpoint would keep the file from reusing pages that later ones have
+/// freed.
 async fn round(base: &Arc<Base>, running: &Running) -> std::io::Result<()> {
     let mut after = base.store.scrub_place()?;
     let mut is_saved = after.is_some();

@@ -1,5 +1,5 @@
-//! Once a second every replica tells every other one who it is: clocks, starts and versions spread by it, and a
-//! replaced replica learns that it was.
+//! Once a second, every replica sends a tick to every other. Ticks spread clocks, boot counters and versions, and the
+//! response notifies a replica that it was replaced.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use crate::volume::KnownBoot;
 
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// The boot count also grows once in this time: a copy of the volume is unmasked although the process never restarted
-/// in between.
+/// The boot counter also advances once per period, so that a copy of the volume is detected even if the process never
+/// restarted in between.
 const COUNT_PERIOD: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
@@ -41,7 +41,7 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
         let request = &request;
         let mut asked: FuturesUnordered<_> =
             inner.options.others().map(|peer| inner.links.ask(peer, request, ASK_TIMEOUT)).collect();
-        // As they come: a leader that has just started proposes nothing without them.
+        // Responses are handled as they arrive, because a newly started leader proposes nothing without them.
         while let Some(answer) = asked.next().await {
             let Ok(Response::Tick { tick, you_are_retired, you_are_rolled_back }) = answer else { continue };
             if you_are_retired {
@@ -84,12 +84,12 @@ pub(super) async fn answer(inner: &Inner, tick: Tick) -> Result<Response, Refusa
     let (mut you_are_retired, mut you_are_rolled_back) = (false, false);
     if let (Some(running), Some(node)) = (&running, tick.node) {
         hear(inner, running, &tick);
-        // Peers remember the count durably. One of them may have been out of reach when this start was confirmed, and know
-        // better.
+        // Peers record the counter durably. This one may have been unreachable when the start was confirmed, and know
+        // of a later one.
         let said = KnownBoot { volume: tick.volume, boot: tick.boot, start: tick.start };
         let compared = answer::compare(inner, &base, node, said).await;
         let verdict = compared.map_err(|error| Refusal::Failed(error.to_string()))?;
-        // The same id in another cell of this name says nothing of it.
+        // A retired node with the same ID in another cell of this name is irrelevant to the sender.
         you_are_retired = is_retired(running, node) && !matches!(verdict, BootAnswer::Stranger);
         you_are_rolled_back = matches!(verdict, BootAnswer::RolledBack);
     }
@@ -103,7 +103,7 @@ fn is_retired(running: &Running, node: NodeId) -> bool {
         let known = state.registry().iter().find(|known| known.node == node);
         match known {
             Some(known) => known.retired,
-            // Forgotten long after it was retired.
+            // The node was pruned from the registry long after it was retired.
             None => state.identity().is_some() && node < state.next_node(),
         }
     })

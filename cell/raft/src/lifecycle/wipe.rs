@@ -12,13 +12,13 @@ use crate::runtime::run_blocking;
 use crate::types::LogId;
 use crate::volume::Store;
 
-/// Between two compactions, unless they would copy more than [`BYTES_PER_S`] on average. A wipe covers only what was deleted before
-/// it began, so the longest period leaves a day of the promised week for the copy.
+/// The interval between two compactions, unless they would copy more than [`BYTES_PER_S`] on average. A wipe covers
+/// only what was deleted before it began, so the longest period leaves a day of the guaranteed week for the copy.
 const PERIOD_MIN: Duration = Duration::from_hours(24);
 const PERIOD_MAX: Duration = Duration::from_hours(6 * 24);
 const BYTES_PER_S: u64 = 1 << 20;
 
-/// For the followers and the backup to take the entries. The backup's longest interval is five minutes.
+/// The time for the followers and the backup to receive the entries. The backup's longest interval is five minutes.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(330);
 const PAUSE: Duration = Duration::from_millis(50);
 

@@ -1,4 +1,4 @@
-//! What is known of the log without touching the file: its bounds, the size of each entry, and the newest entries.
+//! The in-memory view of the log: its bounds, the size of each entry, and the newest entries.
 
 use std::collections::VecDeque;
 use std::io;
@@ -22,7 +22,7 @@ pub(super) struct Cache {
     bytes_cached_max: u64,
     /// Entries before this index are durable.
     durable_end: u64,
-    /// Counts truncations: a flush that was begun before one says nothing of the entries after it.
+    /// Counts truncations. A flush that began before a truncation does not cover the entries appended after it.
     truncations: u64,
 }
 
@@ -173,7 +173,7 @@ impl Cache {
         self.limit(range.clone(), bytes).end < range.end.min(self.end())
     }
 
-    /// The last entry that can go so that about `tail` bytes stay.
+    /// The last entry that can be purged while about `tail` bytes remain.
     pub(super) fn purgeable(&self, tail: u64) -> Option<u64> {
         let mut left = self.bytes_kept;
         let can_go = |(_, len): &(u64, &u32)| {

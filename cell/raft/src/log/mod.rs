@@ -1,4 +1,5 @@
-//! The Raft log: appended in memory at once, made durable by one writer that groups whatever waits into one commit.
+//! The Raft log. Entries are appended in memory immediately, and one writer makes all queued writes durable in a group
+//! commit.
 
 mod cache;
 mod reader;
@@ -19,10 +20,10 @@ use crate::volume::{Store, guarded};
 use cache::Cache;
 use writer::Write;
 
-/// Entries that are not durable yet, in KiB: what one group commit takes at most, and the memory it holds.
+/// The limit on unflushed entries, in KiB. It bounds the size of a group commit and the memory that it holds.
 const UNFLUSHED_KIB_MAX: u32 = 64 << 10;
 
-/// Writes that wait for the writer; their bytes are bounded by [`UNFLUSHED_KIB_MAX`].
+/// The length of the writer's queue. Its size in bytes is bounded by [`UNFLUSHED_KIB_MAX`].
 const WRITES_QUEUED_MAX: usize = 4096;
 
 /// openraft's log storage and reader: a cheap handle.
@@ -39,12 +40,12 @@ struct Shared {
     vote: Mutex<Option<Vote>>,
     /// See [`Log::is_election_under_way`].
     election_ends_at: Mutex<Instant>,
-    /// KiB that may still become unflushed.
+    /// One permit for each KiB that may still be appended without a flush.
     room: Arc<Semaphore>,
 }
 
 impl Log {
-    /// Loads what Raft needs at its start and starts the writer, which ends when all handles are gone.
+    /// Loads what Raft needs at startup and spawns the writer, which exits when all handles are dropped.
     pub(crate) async fn open(store: Arc<Store>, faults: Faults, cache_bytes_max: usize) -> std::io::Result<Self> {
         let loading = store.clone();
         let load = move || {
@@ -70,13 +71,13 @@ impl Log {
         (cached.bytes_kept(), cached.purged().map_or(0, |id| id.index))
     }
 
-    /// Whether the candidate that was voted for last may have won without being heard yet. It saves its vote once more before it says
-    /// anything, which on a disk like this one may take longer than an election.
+    /// Whether the candidate of the last vote may have won but not sent a heartbeat yet. It first saves its vote again,
+    /// which on a disk as slow as this one may take longer than an election.
     pub(crate) fn is_election_under_way(&self) -> bool {
         Instant::now() < *self.shared.election_ends_at.lock().expect("no panic under this lock")
     }
 
-    /// Whether the kept entries of a range have more bytes. A single one never has.
+    /// Whether the retained entries of a range are larger than `bytes`. Always false for a single entry.
     pub(crate) fn is_longer_than(&self, range: Range<u64>, bytes: u64) -> bool {
         self.shared.cached().is_longer_than(range, bytes)
     }

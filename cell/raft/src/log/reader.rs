@@ -1,4 +1,4 @@
-//! Reading entries: from memory where they are new, from the file where they are old.
+//! Reads log entries: new ones from memory, and old ones from the file.
 
 use std::fmt::Debug;
 use std::io;
@@ -11,7 +11,7 @@ use crate::codec::corrupt;
 use crate::runtime::run_blocking;
 use crate::types::{Entry, TypeConfig, Vote};
 
-/// Entries of one append message: many of them are in flight, and a frame stays far below its limit.
+/// The size limit of one append message. Many are in flight at once, and a frame stays far below its limit.
 const READ_BYTES_MAX: u64 = 1 << 20;
 
 impl RaftLogReader<TypeConfig> for Log {
@@ -39,7 +39,8 @@ impl RaftLogReader<TypeConfig> for Log {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
         let limited = self.shared.cached().limit(start..end, READ_BYTES_MAX);
         let entries = self.read(limited).await?;
-        // A purge took the first ones: what is left does not follow what the asker has. None at all is a heartbeat.
+        // If a purge removed the first entries, the rest does not continue the follower's log. An empty result becomes
+        // a heartbeat.
         let follows = entries.first().is_some_and(|entry| entry.log_id.index == start);
         Ok(if follows { entries } else { Vec::new() })
     }
@@ -50,7 +51,8 @@ impl Log {
         loop {
             let truncations = self.shared.cached().truncations();
             let read = self.read_once(range.clone()).await;
-            // A truncation meanwhile may have taken or replaced what was read from the file: that is no damage.
+            // A concurrent truncation may have removed or replaced what was read from the file, which is not
+            // corruption.
             if self.shared.cached().truncations() == truncations {
                 return read.inspect_err(|e| self.shared.faults.raise_io("failed to read the log", e));
             }

@@ -14,7 +14,8 @@ use super::{Log, UNFLUSHED_KIB_MAX};
 use crate::codec::seal;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
-/// A winner is waited for twice as long as a vote took to be saved here, and so long at most: one stall says little of its disk.
+/// A voter waits for an election's winner twice as long as its own vote took to save, up to this limit. One stall is
+/// weak evidence about the winner's disk.
 const WINNER_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl RaftLogStorage<TypeConfig> for Log {
@@ -66,8 +67,8 @@ impl RaftLogStorage<TypeConfig> for Log {
         self.shared.cached().truncate_after(last);
         let (done, waiting) = oneshot::channel();
         self.write(Write::Truncate { keep: last.map_or(0, |id| id.index + 1), done }).await?;
-        // What follows may be durable in the state file before this file is synced again, and a start refuses a log
-        // whose stale tail reaches past a newer state.
+        // Waits for the truncation: later entries may become durable in the state file before the log is synced again,
+        // and startup rejects a log whose stale tail extends past a newer state.
         waiting.await.map_err(|_| stopped())?
     }
 

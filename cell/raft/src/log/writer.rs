@@ -1,7 +1,7 @@
-//! The one writer of the log: takes whatever waits, makes it durable in order, reports in order.
+//! The log's only writer. It takes all queued writes, makes them durable in order, and reports completion in order.
 //!
-//! After a failed commit nothing is known of the file: the writer ends, every later write is refused, the process
-//! exits. It never retries.
+//! After a failed commit the state of the file is unknown, so the writer never retries. It stops, later writes are
+//! refused, and the process exits.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::runtime::run_blocking;
 use crate::types::{LogId, TypeConfig, Vote};
 use crate::volume::{Store, guarded};
 
-/// Writes of one commit: enough to group all that a busy leader has in flight.
+/// The most writes in one commit: enough for everything that a busy leader has in flight.
 const GROUP_MAX: usize = 1024;
 
 pub(super) enum Write {
@@ -41,7 +41,7 @@ pub(super) enum Write {
     },
 }
 
-/// Whom to tell when a write is durable.
+/// The waiter to notify when a write is durable.
 enum Report {
     Appended {
         end: u64,
@@ -49,7 +49,7 @@ enum Report {
         callback: IOFlushed<TypeConfig>,
         room: OwnedSemaphorePermit,
     },
-    /// Of a vote or a truncation.
+    /// A vote or a truncation.
     Done(oneshot::Sender<io::Result<()>>),
 }
 
@@ -70,7 +70,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut waiting: mpsc::Receiver<Write>)
         let result = run_blocking(move || guarded(|| commit(&store, changes))).await;
         if let Err(error) = &result {
             shared.faults.raise_io("failed to write the log", error);
-            // First the door, then the news: nobody may wait for room that never comes.
+            // Closes the queue before reporting the error, so that no caller waits for a permit that never comes.
             waiting.close();
             shared.room.close();
         }

@@ -1,4 +1,4 @@
-//! Applying committed entries, one at a time under the lock, so that readers get in between.
+//! Applies committed entries. The lock is taken for one entry at a time, so that readers can interleave.
 
 use std::io;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::{Machine, Snapshot};
 use crate::codec::{decode_membership, encode_membership};
 use crate::types::{Entry, LogId, Replies, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
 
-/// After applying for so long the process' other tasks have a turn: they may share one thread with this one.
+/// After applying for this long, the task yields, because other tasks may share its thread.
 const TURN_MAX: Duration = Duration::from_millis(5);
 
 impl RaftStateMachine<TypeConfig> for Machine {
@@ -106,7 +106,7 @@ impl Machine {
     }
 }
 
-/// Makes a replica that was told to support fewer levels stop where a program of that level would.
+/// Makes a replica that is configured to support fewer levels stop where a version of that level would.
 fn check_level(batch: &Batch, supported: Level) -> Result<(), cell_core::Error> {
     if supported >= Level::NEWEST {
         return Ok(());

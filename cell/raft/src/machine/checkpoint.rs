@@ -1,4 +1,4 @@
-//! Checkpoints: when one is due, writing it off the ack path, and letting go of the log behind it.
+//! Checkpoints: deciding when one is due, writing it off the ack path, and purging the log that it covers.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -18,15 +18,14 @@ use crate::runtime::run_blocking;
 use crate::types::{LogId, Metrics, TypeConfig};
 use crate::volume::{core_error, guarded};
 
-/// While a checkpoint of this many commands is written as many more may be applied: replaying both takes about half a
-/// second.
+/// As many commands again may be applied while such a checkpoint is written. Replaying both takes about half a second.
 const COMMANDS_MAX: u64 = 60_000;
 
-/// A quiet cell's changes reach the state file within this time, so that its log does not grow old.
+/// An idle cell's changes reach the state file within this time, so that its log does not keep old entries.
 const AGE_MAX: Duration = Duration::from_secs(30);
 
-/// Every checkpoint also writes the allocator's state, 120 KiB for each GiB of the file. So for each GiB, a few changes wait
-/// [`AGE_MAX`] once more, which limits an idle replica to about 4 KiB per second.
+/// Every checkpoint also writes the allocator's state, 120 KiB for each GiB of the file. So a small change waits
+/// [`AGE_MAX`] for each GiB, which limits an idle replica to about 4 KiB per second.
 const STATE_BYTES_PER_AGE: u64 = 1 << 30;
 
 /// After this time a checkpoint is written early, if that costs little more than writing it later: a large checkpoint
@@ -35,7 +34,7 @@ const STATE_BYTES_PER_AGE: u64 = 1 << 30;
 /// (one pair of runs). At full load a regular checkpoint is due sooner.
 const AGE_EARLY: Duration = Duration::from_secs(2);
 
-/// An early checkpoint has at least one part in so many of the bytes that make one due.
+/// An early checkpoint needs at least `1 / EARLY_PARTS` of the bytes that make a regular one due.
 const EARLY_PARTS: u64 = 8;
 
 /// An early checkpoint also needs this many bytes of commands per changed row, which means that its rows are mostly new
@@ -49,29 +48,31 @@ const EARLY_ROW_BYTES: u64 = 512;
 const STAGGER_PARTS: u32 = 6;
 const STAGGER_STEPS: u32 = 5;
 
-/// Checkpoints that fall due sooner after each other are written as fast as possible. Of any time beyond it, half is for leisure.
+/// Checkpoints that become due at shorter intervals are written at full speed. With a longer interval, the write may be
+/// throttled for half of the excess.
 const HASTY_PERIOD: Duration = Duration::from_secs(2);
 
-/// After a checkpoint, before one that converts the next part of an old file. While others fall due sooner, the conversion waits.
+/// The delay from a checkpoint to one that converts the next part of an old file. The conversion waits while regular
+/// checkpoints become due sooner.
 const CONVERSION_PAUSE: Duration = Duration::from_secs(1);
 
-/// An order to openraft that has no effect by then was dropped.
+/// A snapshot trigger that has had no effect after this time was dropped by openraft.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
 
 /// How often the leader checks whether a snapshot transfer still needs the log. Checking only after checkpoints is not
 /// enough: a move into this cell may be waiting for a shorter log, and then no checkpoint becomes due.
 const PINNED_LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A log of so many checkpoints with their tails is kept for a slow follower, however small the state is.
+/// The log kept for a slow follower may reach this multiple of a checkpoint plus the tail, however small the state is.
 const SLOW_LOG_MULTIPLE: u64 = 4;
 
-/// When checkpoints are due, and what stays of the log behind them ([`crate::Options`]).
+/// When checkpoints are due, and how much log is kept before them. See [`crate::Options`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) checkpoint_bytes: u64,
     pub(crate) memory_bytes: u64,
     pub(crate) tail_bytes: u64,
-    /// Of this replica in its cell.
+    /// This replica's ordinal in its cell.
     pub(crate) ordinal: u32,
     /// See [`crate::Options::level_supported`].
     pub(crate) level: Level,
@@ -82,17 +83,17 @@ impl Limits {
         self.fullness(changed) >= 1.0
     }
 
-    /// Long, and more than a snapshot would be.
+    /// Whether the log is both long and larger than a snapshot.
     fn is_log_too_long(self, log_bytes: u64, state_bytes: impl FnOnce() -> u64) -> bool {
         log_bytes > SLOW_LOG_MULTIPLE * (self.checkpoint_bytes + self.tail_bytes) && log_bytes > state_bytes()
     }
 
-    /// How much these changes are of what makes a checkpoint due.
+    /// These changes as a fraction of what makes a checkpoint due.
     fn fullness(self, (commands, bytes): (u64, u64)) -> f64 {
         (commands as f64 / COMMANDS_MAX as f64).max(bytes as f64 / self.checkpoint_bytes as f64)
     }
 
-    /// How long after the oldest of these changes, which are in so many rows, their checkpoint begins.
+    /// The delay from the oldest of these changes to their checkpoint. `rows` is the number of changed rows.
     fn age_max(self, changed @ (_, bytes): (u64, u64), rows: u64, state_bytes: u64) -> Duration {
         let parts = STAGGER_PARTS + self.ordinal % STAGGER_STEPS;
         let early_bytes = self.checkpoint_bytes / EARLY_PARTS * u64::from(parts) / u64::from(STAGGER_PARTS);
@@ -101,16 +102,17 @@ impl Limits {
         } else if bytes >= early_bytes.max(rows * EARLY_ROW_BYTES) {
             AGE_EARLY * parts / STAGGER_PARTS
         } else {
-            // It stays a bound.
+            // Staggering only shortens this delay, so that it remains an upper bound.
             let multiple = u32::try_from(state_bytes / STATE_BYTES_PER_AGE).unwrap_or(u32::MAX).max(1);
             AGE_MAX * STAGGER_PARTS / parts * multiple
         }
     }
 }
 
-/// Writes checkpoints as they fall due, tells openraft, purges the log. Runs until it is dropped.
+/// Writes checkpoints as they become due, notifies openraft and purges the log. Runs until it is dropped.
 pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeConfig, Machine>) {
-    // Apart: openraft hears only after it has applied all that waits, and meanwhile further checkpoints fall due.
+    // Writing and purging run concurrently, because openraft registers a checkpoint only after it has applied its
+    // backlog, and further checkpoints become due meanwhile.
     let written = &machine.shared.may_purge;
     tokio::select! {
         biased;
@@ -119,7 +121,7 @@ pub(crate) async fn run(machine: Machine, log: Log, raft: openraft::Raft<TypeCon
     }
 }
 
-/// Ends with a fault, which is raised then.
+/// Returns only after a fault has been raised.
 async fn write(machine: &Machine, written: &Notify) {
     loop {
         tokio::select! {
@@ -127,7 +129,8 @@ async fn write(machine: &Machine, written: &Notify) {
             () = machine.until_due() => {}
             () = machine.until_conversion_is_due() => {}
         }
-        // In a task that is not dropped with this one: a replica that stops writes its last checkpoint after this one's end.
+        // The write has its own task, which outlives this one. A stopping replica writes its final checkpoint after
+        // that write completes.
         let (writer, leisure) = (machine.clone(), machine.leisure());
         let writing = machine.shared.faults.spawn(async move { writer.write_checkpoint(leisure).await });
         if !matches!(writing.await, Ok(Ok(()))) {
@@ -137,7 +140,7 @@ async fn write(machine: &Machine, written: &Notify) {
     }
 }
 
-/// Ends with openraft.
+/// Returns when openraft stops.
 async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, Machine>, written: &Notify) {
     let (tail_bytes, mut is_pinned) = (machine.shared.limits.tail_bytes, false);
     loop {
@@ -150,7 +153,7 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         if !tell(raft, durable).await {
             return;
         }
-        // Only a leader sends snapshots. Its successor sends its own, and nobody asks for the log behind this one any more.
+        // Only a leader sends snapshots. A new leader sends its own, so the log after this one is not needed.
         if raft.metrics().borrow_watched().state != ServerState::Leader {
             machine.unpin_all();
         }
@@ -158,11 +161,12 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         let is_too_long = machine.is_outgrown_by(log.size().0);
         let replication = raft.metrics().borrow_watched().replication.clone().unwrap_or_default();
         let matched = |node| Some(replication.get(&node)?.as_ref()?.index);
-        // A wipe must not cost a follower its catching up.
+        // A wipe must not purge entries that a follower needs to catch up.
         let unwanted = machine.shared.unwanted.load(Ordering::Relaxed);
         let unwanted = replication.keys().map(|node| matched(*node).unwrap_or(0)).fold(unwanted, u64::min);
         let purgeable = log.purgeable(tail_bytes).max((unwanted > log.size().1).then_some(unwanted));
-        // In this order: a transfer that ends in between is met twice.
+        // The order matters: a transfer that completes between these two reads is counted twice instead of being
+        // missed.
         let pinned_at = machine.pinned_index();
         let pinned_at = pinned_at.into_iter().chain(machine.trailing().needed_after(purgeable, matched)).min();
         let unsent_after = machine.unsent_after(|bytes| log.purgeable(bytes)).filter(|after| Some(*after) < purgeable);
@@ -173,18 +177,20 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         if raft.trigger().purge_log(upto).await.is_err() {
             return;
         }
-        // openraft purges nothing while a stream of appends is behind `upto`. Once that has failed it does, and sends a snapshot.
+        // openraft does not purge while an append stream is behind `upto`. Failing that stream lets it purge and send a
+        // snapshot.
         if is_too_long {
             machine.shared.first_to_send.fetch_max(upto + 1, Ordering::Relaxed);
         }
     }
 }
 
-/// Has openraft count a durable checkpoint as its snapshot. False when it has stopped.
+/// Makes openraft register a durable checkpoint as its snapshot. Returns false if openraft has stopped.
 async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> bool {
     let mut metrics = raft.metrics();
     let is_known = |metrics: &Metrics| metrics.snapshot.is_some_and(|snapshot| snapshot >= durable);
-    // openraft drops the order while it builds an older one for a follower: so it is given until it counts.
+    // openraft drops the trigger while it builds an older snapshot for a follower, so it is repeated until it takes
+    // effect.
     while !is_known(&metrics.borrow_watched()) {
         if raft.trigger().snapshot().await.is_err() {
             return false;
@@ -203,19 +209,20 @@ async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> boo
 }
 
 impl Machine {
-    /// Whether a log of so many bytes is too long to be kept for a follower.
+    /// Whether a log of this size is too long to be kept for a follower.
     fn is_outgrown_by(&self, log_bytes: u64) -> bool {
         let state_bytes = || self.read(|state| state.ranges().iter().map(|(range, _)| state.bytes(*range)).sum());
         self.shared.limits.is_log_too_long(log_bytes, state_bytes)
     }
 
-    /// Has the log purged up to this entry, as far as it is in a checkpoint and neither a follower nor the backup needs it.
+    /// Requests a purge up to this entry. It removes only entries that a checkpoint covers and that neither a follower
+    /// nor the backup needs.
     pub(crate) fn request_purge(&self, upto: u64) {
         self.shared.unwanted.fetch_max(upto, Ordering::Relaxed);
         self.shared.may_purge.notify_one();
     }
 
-    /// Whether a follower that lacks this entry is to get a snapshot instead.
+    /// Whether a follower that lacks this entry must get a snapshot instead.
     pub(crate) fn is_given_up(&self, index: u64) -> bool {
         index < self.shared.first_to_send.load(Ordering::Relaxed)
     }
@@ -227,13 +234,13 @@ impl Machine {
             match due_at {
                 None => noticed.await,
                 Some(at) if at <= Instant::now() => return,
-                // Whether it is still due then is looked at again.
+                // The next iteration checks whether it is still due.
                 Some(at) => drop(tokio::time::timeout_at(at, noticed).await),
             }
         }
     }
 
-    /// Never ends unless the file is being converted, which only a checkpoint can begin.
+    /// Never returns unless the file is being converted, which only a checkpoint can begin.
     async fn until_conversion_is_due(&self) {
         if !self.slot().state.is_converting() {
             return std::future::pending().await;
@@ -242,13 +249,15 @@ impl Machine {
         self.slot().state.request_conversion();
     }
 
-    /// Waits while a checkpoint is due and the one before is still being written, and by the [`Throttle`] shortly before: a disk
-    /// that is too slow slows the cell down, and neither memory nor the log to replay grows without bound. Waits for nothing else:
-    /// openraft counts a checkpoint on the task that applies.
+    /// Waits while a checkpoint is due and the previous one is still being written, and shortly before that as
+    /// [`Backpressure`] requires. A slow disk thus slows the cell down, and neither memory nor the log to replay grows
+    /// without bound.
+    ///
+    /// It must not wait for anything else, because openraft registers checkpoints on the task that applies entries.
     pub(super) async fn wait_for_room(&self) -> io::Result<()> {
         loop {
             let mut written = std::pin::pin!(self.shared.written.notified());
-            // From here on no end of a checkpoint is missed.
+            // From here on, no completion of a checkpoint is missed.
             written.as_mut().enable();
             if !self.shared.is_writing.load(Ordering::SeqCst) {
                 return Ok(());
@@ -279,11 +288,11 @@ impl Machine {
         writing.await.map_err(io::Error::other)?
     }
 
-    /// How long the checkpoint that is due may take its time, so that it is written well before the next one is due.
+    /// How long the due checkpoint may be throttled and still finish well before the next one is due.
     fn leisure(&self) -> Duration {
         let slot = self.slot();
         let age = slot.unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
-        // Nothing waits for one that is not full: the next is merely a little larger.
+        // Nothing waits for a checkpoint that is not full. The next one is merely a little larger.
         if slot.is_due(self.shared.limits) { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
     }
 
@@ -331,7 +340,7 @@ impl Slot {
         limits.is_due(self.changed(limits))
     }
 
-    /// After an entry was applied. Whether the next checkpoint begins at another time now.
+    /// Updates the deadline of the next checkpoint after an entry was applied. Returns whether it changed.
     pub(super) fn note_unwritten(&mut self, limits: Limits) -> bool {
         let since = self.unwritten.map_or_else(Instant::now, |unwritten| unwritten.since);
         let age_max =
@@ -342,8 +351,8 @@ impl Slot {
 }
 
 impl Shared {
-    /// After an entry was applied. Ends the leisure of a checkpoint when the next one is half due: the load has risen, and soon all
-    /// would wait for it.
+    /// Called after an entry was applied. Stops throttling the current checkpoint once the next one is half full,
+    /// because the load has risen and `apply` would soon wait for it.
     pub(super) fn press_checkpoint(&self, slot: &mut Slot) {
         let fullness = self.limits.fullness(slot.changed(self.limits));
         if fullness >= 0.5 && self.is_writing.load(Ordering::SeqCst) {
@@ -353,7 +362,7 @@ impl Shared {
     }
 }
 
-/// A checkpoint under way; ends however its task ends.
+/// Marks a checkpoint as in progress until it is dropped, however its task exits.
 struct Writing<'a>(&'a Shared);
 
 impl<'a> Writing<'a> {
@@ -371,7 +380,7 @@ impl Drop for Writing<'_> {
     }
 }
 
-/// What openraft asks for a snapshot: the last durable checkpoint will do, unless it insists.
+/// Builds a snapshot for openraft. It reuses the last durable checkpoint unless openraft forces a new one.
 pub(crate) struct Builder {
     pub(super) machine: Machine,
     pub(super) must_be_new: bool,

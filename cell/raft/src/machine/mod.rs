@@ -1,5 +1,5 @@
-//! The state machine as openraft sees it: applies entries to the core, answers proposers, hands effects to the shell,
-//! and keeps checkpoints.
+//! openraft's state machine. It applies entries to the core, replies to proposers, passes effects to the shell and
+//! writes checkpoints.
 
 mod apply;
 mod checkpoint;
@@ -24,8 +24,8 @@ pub(crate) use rewrite::StateCopy;
 pub(crate) use snapshot::{Incoming, Snapshot, meta as snapshot_meta};
 use throttle::Throttle;
 
-/// Takes what applied entries leave to be done. Called on every replica, right after each applied entry and without
-/// any lock held, from one task at a time; it must not block.
+/// Receives the effects of applied entries. It is called on every replica right after each entry, with no lock held and
+/// from one task at a time. It must not block.
 pub trait EffectSink: Send + Sync + 'static {
     fn applied(&self, effects: Vec<Effect>);
 }
@@ -42,23 +42,23 @@ struct Shared {
     pin: Mutex<Option<pin::Pin>>,
     trailing: Mutex<trailing::Trailing>,
     unsent: Mutex<Option<crate::archive::Unsent>>,
-    /// No entry before this one is sent any more. openraft has been told to purge them all.
+    /// Entries before this index are not sent to followers. Their purge has been requested from openraft.
     first_to_send: AtomicU64,
     /// The entries up to this one are to be purged, however short the log is.
     unwanted: AtomicU64,
-    /// A checkpoint has been written, or more is unwanted.
+    /// Signals that a checkpoint has been written or a purge has been requested.
     may_purge: Notify,
-    /// A snapshot could not be read since the leader's upkeep looked.
+    /// Set when reading a snapshot fails, and cleared by the leader's maintenance task.
     is_unreadable: AtomicBool,
-    /// One checkpoint at a time.
+    /// Serializes checkpoints.
     writing: tokio::sync::Mutex<()>,
-    /// Something is there for the checkpoint driver to look at.
+    /// Signals that the deadline of the next checkpoint has changed.
     dirty: Notify,
     /// A checkpoint is being written.
     is_writing: AtomicBool,
-    /// Somebody waits for that, or soon would.
+    /// A task is waiting for the checkpoint, or soon will be.
     is_awaited: Arc<AtomicBool>,
-    /// It was written.
+    /// Signals that a checkpoint write has finished.
     written: Notify,
     /// See [`Machine::before_effects`].
     has_effects: Notify,
@@ -70,11 +70,11 @@ struct Shared {
 
 struct Slot {
     state: State,
-    /// Counts installed snapshots: a checkpoint of an earlier state is none of this one.
+    /// Counts installed snapshots, so that a checkpoint of a replaced state is ignored.
     generation: u64,
-    /// Of the changes that are in no checkpoint, if there are any.
+    /// The timing of changes that are not in a checkpoint yet, if there are any.
     unwritten: Option<checkpoint::Unwritten>,
-    /// Counts only while a checkpoint is being written.
+    /// Applies only while a checkpoint is being written.
     throttle: Throttle,
 }
 
@@ -116,13 +116,14 @@ impl Machine {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Looks at the applied state under its lock: keep it short.
+    /// Reads the applied state under its lock. The closure must be short.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&State) -> T) -> T {
         read(&self.slot().state)
     }
 
-    /// Ends just before an entry's effects are passed on, which precedes its replies. A task that waits for this is thus scheduled ahead of
-    /// the connections that the effects wake. It serves only that purpose, and may end at other times too.
+    /// Returns just before an entry's effects are passed on, which precedes its replies. A task that waits for this is
+    /// thus scheduled ahead of the connections that the effects wake. It serves only that purpose, and may return at
+    /// other times too.
     pub(crate) async fn before_effects(&self) {
         self.shared.has_effects.notified().await;
     }
@@ -137,18 +138,18 @@ impl Machine {
     }
 
     fn slot(&self) -> MutexGuard<'_, Slot> {
-        // A panic inside the core leaves a state that nobody may look at.
-        // The process must end then, or it would seem well while its tasks die here one by one.
+        // A panic inside the core leaves an inconsistent state. The process must then exit, or it would appear healthy
+        // while its tasks die here one by one.
         let broken = |_: &_| self.shared.faults.raise(Fault::Panicked);
         self.shared.slot.lock().inspect_err(broken).expect("the core does not panic")
     }
 
-    /// Reads what may turn out to be damaged; then this replica stops, and there is no answer here.
+    /// Reads data that may be damaged. Damage raises a fault, which stops this replica, and the result is `None`.
     pub(crate) fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Option<T> {
         self.read(query).map_err(|error| self.broken(error)).ok()
     }
 
-    /// An error of the core means that this replica is broken; the fault says how.
+    /// Raises the fault for an error of the core, which always means that this replica is broken.
     fn broken(&self, error: cell_core::Error) -> std::io::Error {
         if let cell_core::Error::Diverged { .. } = &error {
             self.shared.faults.raise(Fault::Diverged(error.to_string()));

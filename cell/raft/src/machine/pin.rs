@@ -1,4 +1,4 @@
-//! The snapshot that a follower is receiving: it is kept, and so is the log behind it, so that a cut does not begin it anew.
+//! Pins the snapshot that a follower is receiving, and the log after it, so that an interrupted transfer can resume.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
@@ -19,14 +19,14 @@ const SILENCE: Duration = Duration::from_secs(15);
 
 pub(super) struct Pin {
     reader: Arc<SnapshotReader>,
-    /// When the last chunk was taken.
+    /// When the last chunk was accepted.
     used: Instant,
-    /// Of the chunks that each node has taken, and not lost again.
+    /// The bytes that each node has accepted and still has.
     bytes_by_node: BTreeMap<u64, u64>,
 }
 
 impl Pin {
-    /// Of the last entry that the snapshot has.
+    /// The index of the snapshot's last entry.
     fn index(&self) -> Option<u64> {
         self.reader.header().applied.map(|at| at.index)
     }
@@ -37,8 +37,8 @@ impl Pin {
 }
 
 impl Machine {
-    /// A node has taken a chunk of this snapshot, of so many bytes. With the first one it begins anew: else one that loses its file again
-    /// and again would keep the log for ever.
+    /// Records that a node has accepted a chunk of `bytes`. The first chunk resets the node's count, or a node that
+    /// keeps losing its file would pin the log indefinitely.
     pub(crate) fn pin(&self, reader: &Arc<SnapshotReader>, node: u64, bytes: u64, is_first: bool) {
         let mut pin = self.pin_slot();
         let same = pin.take().filter(|pin| Arc::ptr_eq(&pin.reader, reader));
@@ -48,13 +48,13 @@ impl Machine {
         *pin = Some(Pin { reader: reader.clone(), used: Instant::now(), bytes_by_node });
     }
 
-    /// This node has installed it, and goes on with the log.
+    /// Releases the snapshot after this node has installed it. The node continues from the log.
     pub(crate) fn unpin(&self, reader: &Arc<SnapshotReader>, node: u64) {
         self.trailing().add(node, reader.header().applied.map_or(0, |at| at.index));
         self.pin_slot().take_if(|pin| Arc::ptr_eq(&pin.reader, reader));
     }
 
-    /// Nobody receives a snapshot from here any more.
+    /// Releases everything once this replica has stopped sending snapshots.
     pub(super) fn unpin_all(&self) {
         *self.pin_slot() = None;
         *self.trailing() = Trailing::default();

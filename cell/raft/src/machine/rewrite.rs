@@ -15,24 +15,26 @@ use crate::leisure::at_leisure;
 use crate::runtime::run_blocking;
 use crate::volume::{COMPACTING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
 
-/// Of rows in one commit of the copy. Each commit also writes the allocator's state, so small ones waste writes.
+/// The size of the rows in one commit of the copy. Each commit also writes the allocator's state, so small ones waste
+/// writes.
 const STEP_BYTES: usize = if cfg!(test) { 64 << 10 } else { 8 << 20 };
 
 /// A step is throttled only for this long. It also repeats what checkpoints wrote during the step before, so under heavy load
 /// throttled steps would grow longer without end.
 const STEP_LEISURE: Duration = Duration::from_millis(500);
 
-/// A copy in progress. It ends with [`StateCopy::switch`] or [`StateCopy::close`], because closing its file blocks.
+/// A copy in progress. It must be consumed by [`StateCopy::switch`] or [`StateCopy::close`], because closing its file
+/// blocks.
 pub(crate) struct StateCopy {
     machine: Machine,
     /// `None` after a step has failed.
     rewrite: Option<Rewrite>,
-    /// Of the state that is being copied.
+    /// The generation of the state that is being copied.
     generation: u64,
 }
 
 impl Machine {
-    /// After the copy has ended without success, the caller removes [`COMPACTING_FILE`].
+    /// If the copy fails, the caller removes [`COMPACTING_FILE`].
     pub(crate) async fn begin_copy(&self, cache_bytes: usize) -> io::Result<StateCopy> {
         let volume = self.shared.volume.clone();
         let create = move || {
@@ -48,7 +50,7 @@ impl Machine {
 }
 
 impl StateCopy {
-    /// Copies some more. True when all rows are copied.
+    /// Copies the next rows. Returns true when all rows are copied.
     pub(crate) async fn step(&mut self) -> io::Result<bool> {
         let mut rewrite = self.take()?;
         let until = Instant::now() + STEP_LEISURE;
@@ -59,7 +61,7 @@ impl StateCopy {
         Ok(is_complete)
     }
 
-    /// Of [`cell_core::State::total_bytes`].
+    /// The progress, out of [`cell_core::State::total_bytes`].
     pub(crate) fn bytes_done(&self) -> u64 {
         self.rewrite.as_ref().map_or(0, Rewrite::bytes_copied)
     }
@@ -102,7 +104,8 @@ impl StateCopy {
                 Ok(())
             }
             Err(error) => {
-                // Either file may have the name now. Both are whole, as long as neither gets another checkpoint.
+                // Either file may have the name at this point. Both are valid, as long as neither gets another
+                // checkpoint.
                 std::mem::forget(no_checkpoint);
                 machine.shared.faults.raise(Fault::Storage(format!("failed to replace the state file: {error}")));
                 Err(error)

@@ -14,11 +14,11 @@ use crate::runtime::run_blocking;
 use crate::types::{SnapshotMeta, TypeConfig, log_id};
 use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
 
-/// Copying within the process happens only at a start.
+/// A snapshot is copied within the process only at startup.
 const COPY_CHUNK_BYTES: usize = 1 << 20;
 const COPY_CACHE_BYTES: usize = 16 << 20;
 
-/// A snapshot on its way out, or one that has come in.
+/// An outgoing or a received snapshot.
 pub(crate) enum Snapshot {
     Outgoing(Arc<SnapshotReader>),
     Received(Incoming),
@@ -45,25 +45,26 @@ impl Machine {
         Ok(Some(snapshot).filter(|snapshot| snapshot.meta.last_log_id.is_some()))
     }
 
-    /// The last durable checkpoint, be it empty.
+    /// The last durable checkpoint, even if it is empty.
     pub(super) fn newest_snapshot(&self) -> io::Result<SnapshotOf<TypeConfig, Snapshot>> {
         let reader = self.read(State::snapshot).map_err(|error| self.broken(error))?;
         outgoing(Arc::new(reader))
     }
 
-    /// No fault yet: the cell lacks the replica that the snapshot is for, and may need this one's vote until it has that back.
+    /// Records a failure to read a snapshot, without raising a fault. The cell already lacks the replica that the
+    /// snapshot is for, and may need this one's vote until that replica is rebuilt.
     pub(crate) fn note_unreadable(&self, error: &io::Error) {
         tracing::error!(%error, "failed to read a snapshot; transferring leadership so that another replica can send one");
         self.shared.is_unreadable.store(true, Ordering::Relaxed);
     }
 
-    /// Whether that has happened since the last call.
+    /// Whether reading a snapshot has failed since the last call.
     pub(crate) fn take_unreadable(&self) -> bool {
         self.shared.is_unreadable.swap(false, Ordering::Relaxed)
     }
 
-    /// Swaps the state for a received one. The rename is atomic and durable: before it the old state is whole, after
-    /// it the new one.
+    /// Replaces the state with a received one. The rename is atomic and durable, so a crash leaves either the complete
+    /// old state or the complete new one.
     pub(super) async fn install(&self, meta: &SnapshotMeta, snapshot: Snapshot) -> io::Result<()> {
         let Incoming { database, header } = match snapshot {
             Snapshot::Received(incoming) => incoming,
@@ -95,7 +96,7 @@ impl Machine {
 }
 
 impl Machine {
-    /// A snapshot that never left the process, as if it had been received.
+    /// Copies a local snapshot as if it had been received.
     async fn copy(&self, reader: Arc<SnapshotReader>) -> io::Result<Incoming> {
         let volume = self.shared.volume.clone();
         let copy = move || {

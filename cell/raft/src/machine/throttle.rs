@@ -1,19 +1,21 @@
-//! Slowing `apply` down while a checkpoint lags, so that it need not stop for seconds when the next one is due (ADR 0041). Pure.
+//! Slows `apply` down while a checkpoint lags, so that it need not stop for seconds when the next one is due (ADR
+//! 0041). Pure.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// From this part of what makes the next checkpoint due on.
+/// Backpressure begins when the next checkpoint is this full.
 const BEGINS_AT: f64 = 0.75;
 
-/// The room that is left is to last so many times as long as has passed since then: nothing tells how much of a checkpoint is left.
+/// The remaining capacity is spread over this multiple of the time since backpressure began, because the checkpoint's
+/// own progress is unknown.
 const LASTS: f64 = 3.0;
 
-/// Between two entries; well below the 3 s after which gateways take a silent cell for down.
+/// The longest pause between two entries. It is far below the 3 s after which gateways consider a silent cell down.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Of one checkpoint that is being written.
+/// The backpressure state while one checkpoint is being written.
 #[derive(Debug, Default)]
 pub(super) struct Throttle {
     began: Option<Instant>,
@@ -23,7 +25,7 @@ pub(super) struct Throttle {
 }
 
 impl Throttle {
-    /// An entry has made the next checkpoint so full.
+    /// Records the fullness of the next checkpoint after an entry.
     pub(super) fn note_applied(&mut self, fullness: f64, now: Instant) {
         let taken = fullness - std::mem::replace(&mut self.fullness, fullness);
         if (BEGINS_AT..1.0).contains(&fullness) {
@@ -43,7 +45,8 @@ impl Throttle {
 mod tests {
     use super::*;
 
-    /// Milliseconds at which entries are applied, of which so many make a checkpoint due, and each takes so many.
+    /// The times, in milliseconds, at which entries are applied if `entries` make a checkpoint due and each takes
+    /// `each_ms`.
     fn applied_at(entries: u32, each_ms: u64) -> Vec<u128> {
         let (mut throttle, began) = (Throttle::default(), Instant::now());
         let mut now = began;

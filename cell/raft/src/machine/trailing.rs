@@ -1,36 +1,38 @@
-//! Followers that have installed a snapshot and take the log behind it. openraft keeps that only until their first failed append: then
-//! they would need a whole new snapshot.
+//! Tracks followers that have installed a snapshot and are catching up from the log. openraft keeps that log only until
+//! their first failed append, after which they would need a new snapshot.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A follower that has taken no entry for so long is not waited for: it may be gone, and a move into this cell needs a short log.
+/// The log is not kept for a follower that has made no progress for this long. It may be down, and a move into this
+/// cell needs a short log.
 const STANDSTILL_MAX: Duration = Duration::from_secs(15);
 
-/// Nor is one after this time: it may be slower than the cell.
+/// The limit on the total time to catch up, because a follower may be slower than the cell.
 const CATCH_UP_MAX: Duration = Duration::from_secs(600);
 
-/// By node.
+/// The progress of each such follower, by node ID.
 #[derive(Default)]
 pub(super) struct Trailing(BTreeMap<u64, Progress>);
 
 struct Progress {
     installed_at: Instant,
-    /// The last entry that it has, and since when.
+    /// The follower's last entry, and when it reached that entry.
     index: u64,
     reached_at: Instant,
 }
 
 impl Trailing {
-    /// `index`: of the snapshot's last entry.
+    /// Starts tracking a node. `index` is the snapshot's last entry.
     pub(super) fn add(&mut self, node: u64, index: u64) {
         let now = Instant::now();
         self.0.insert(node, Progress { installed_at: now, index, reached_at: now });
     }
 
-    /// The entry after which they need the log. Whoever has all that is `purgeable`, stands still or takes too long is forgotten.
+    /// The entry after which these followers need the log. Stops tracking a follower that has all `purgeable` entries,
+    /// has stalled or takes too long.
     pub(super) fn needed_after(&mut self, purgeable: Option<u64>, matched: impl Fn(u64) -> Option<u64>) -> Option<u64> {
         self.0.retain(|node, progress| {
             if let Some(index) = matched(*node).filter(|index| *index > progress.index) {

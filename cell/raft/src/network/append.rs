@@ -16,19 +16,20 @@ use super::{APPEND_PROGRESS_TIMEOUT, APPENDS_IN_FLIGHT_BYTES_MAX, APPENDS_IN_FLI
 use crate::machine::Machine;
 use crate::types::TypeConfig;
 
-/// Sends requests as they come and answers as they arrive, until either ends.
+/// Sends append requests and yields their responses concurrently, until either side stops.
 pub(super) struct Pipeline<S> {
     wire: Arc<Wire>,
     session: u64,
     answers: mpsc::Receiver<bytes::Bytes>,
-    /// The node that must take them.
+    /// The ID of the target node.
     to: u64,
     machine: Machine,
     input: Option<S>,
-    /// Sizes of what is not answered yet.
+    /// The sizes of the unacknowledged requests.
     in_flight: VecDeque<usize>,
     bytes_in_flight: usize,
-    /// Until the first answer only one is sent. What an earlier pipeline left on a thin link comes first, and each new one would add as much.
+    /// Only one request is sent before the first response. On a slow link, an earlier pipeline's data is still queued,
+    /// and each new pipeline would add as much again.
     bytes_in_flight_max: usize,
     /// When the connection counts as dead.
     deadline: Instant,
@@ -57,7 +58,7 @@ where
         })
     }
 
-    /// The next answer; `None` after the answer to the last request.
+    /// Returns the next response, or `None` after the response to the last request.
     pub(super) async fn next(&mut self) -> Option<Result<AppendResult<TypeConfig>, Error>> {
         loop {
             let has_room = self.in_flight.len() < APPENDS_IN_FLIGHT_MAX
@@ -89,7 +90,7 @@ where
     }
 
     async fn send(&mut self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Error> {
-        // Heartbeats have no entries, and go on.
+        // Heartbeats have no entries, and are still sent.
         if request.entries.first().is_some_and(|entry| self.machine.is_given_up(entry.log_id.index)) {
             return Err(Error::TooFarBehind);
         }

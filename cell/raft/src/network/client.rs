@@ -25,16 +25,18 @@ use crate::machine::{Machine, Snapshot};
 use crate::seams::Channel;
 use crate::types::{Member, TypeConfig, Vote};
 
-/// openraft begins a failed replication again at once: without a pause, a dead follower would cost as much as a busy one.
+/// openraft retries a failed replication immediately. Without a pause, a dead follower would cost as much as a busy
+/// one.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Says when the run that a client belongs to is over. openraft lets every append finish, which with a silent peer takes seconds; and
-/// a client keeps the state file open.
+/// Signals the end of the run that a client belongs to. openraft lets every append finish, which takes seconds with a
+/// silent peer, and a client keeps the state file open.
 #[derive(Clone)]
 pub(crate) struct RunEnd(pub(crate) watch::Receiver<bool>);
 
 impl RunEnd {
-    /// A question or a step of an append, which fails after a pause, or at once when the run is over.
+    /// Runs a request or one step of an append. An error is returned after a pause, or immediately when the run is
+    /// over.
     async fn step<T>(&mut self, step: impl Future<Output = Result<T, Error>>) -> Result<T, RPCError<TypeConfig>> {
         let paused = async {
             let outcome = step.await;
@@ -51,7 +53,7 @@ impl RunEnd {
     }
 }
 
-/// Makes openraft's clients.
+/// The factory of openraft's clients.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) links: Links,
@@ -95,7 +97,7 @@ pub(crate) struct Client {
     small: Arc<Link>,
     bulk: Arc<Link>,
     machine: Machine,
-    /// Last, so that the state is let go of when the run sees this dropped.
+    /// Declared last, so that the state is already released when the run sees this dropped.
     end: RunEnd,
 }
 
@@ -128,7 +130,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
             let answers = stream::unfold(Some((pipeline, &mut self.end)), |going| async move {
                 let (mut pipeline, end) = going?;
                 let answer = end.step(async { pipeline.next().await.transpose() }).await.transpose()?;
-                // After anything but a success, what was sent behind it is void.
+                // After any response but a success, the requests that followed it are void.
                 let rest = matches!(answer, Ok(Ok(_))).then_some((pipeline, end));
                 Some((answer, rest))
             });
@@ -188,13 +190,14 @@ impl RaftNetworkV2<TypeConfig> for Client {
 }
 
 impl Client {
-    /// Waits for longer than openraft suggests, which is less than an election: a vote is answered after an fsync, and a late one counts.
+    /// Waits longer than openraft's suggested timeout, which is less than an election. A vote is answered only after an
+    /// fsync, and a late one still counts.
     async fn ask(&mut self, request: &Request) -> Result<Response, RPCError<TypeConfig>> {
         self.end.step(self.small.request(self.target, request, APPEND_PROGRESS_TIMEOUT)).await
     }
 }
 
-/// Whoever cannot be reached is left alone for a moment; a broken connection is made again at once.
+/// openraft backs off from an unreachable peer, and reconnects immediately after a broken connection.
 fn rpc_error(error: Error) -> RPCError<TypeConfig> {
     match error {
         Error::Unreachable(..) | Error::Refused(_) | Error::TooFarBehind => {

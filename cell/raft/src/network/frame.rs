@@ -9,10 +9,10 @@ use super::Error;
 use crate::codec::{decode_entry, encode_entry};
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
-/// A frame, taken apart. `id` pairs answers with questions; for appends it is the session.
+/// A decoded frame. `id` pairs a response with its request, and `session` does the same for appends.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// `to` is the node id that must answer; 0 means whoever holds the slot.
+    /// `to` is the node ID that must respond. 0 means any node that holds the slot.
     Request {
         id: u64,
         to: u64,
@@ -27,7 +27,7 @@ pub(super) enum Frame {
         to: u64,
         body: Bytes,
     },
-    /// Answers to a session's appends come in order.
+    /// Responses to a session's appends arrive in order.
     Appended {
         session: u64,
         body: Bytes,
@@ -77,7 +77,7 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     postcard::from_bytes(bytes).map_err(|_| Error::Malformed)
 }
 
-/// The head of an append: postcard, its length before it.
+/// The header of an append, encoded with postcard and prefixed with its length.
 type AppendHead = (Vote, Option<LogId>, Option<LogId>);
 
 /// Entries travel in their stored form, so that a follower checks the leader's checksum.
@@ -104,7 +104,7 @@ pub(super) fn decode_append(mut bytes: Bytes) -> Result<AppendEntriesRequest<Typ
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-/// openraft takes it for granted; a gap would be acked, and be a hole in the log.
+/// Whether the entries are consecutive. openraft assumes so, and would acknowledge a gap and leave a hole in the log.
 fn follow_each_other(prev: Option<LogId>, entries: &[Entry]) -> bool {
     let ids = || prev.into_iter().chain(entries.iter().map(|entry| entry.log_id));
     let is_first = prev.is_some() || entries.first().is_none_or(|entry| entry.log_id.index == 0);

@@ -1,4 +1,5 @@
-//! A link to one peer for one purpose: connects when needed, pairs answers with questions, breaks as a whole.
+//! A link to one peer on one channel. It connects on demand and matches responses to requests. If the connection
+//! breaks, all its requests fail.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -13,7 +14,7 @@ use super::{APPENDS_IN_FLIGHT_MAX, CONNECT_TIMEOUT, Error, REQUESTS_MAX, Request
 use crate::runtime::spawn;
 use crate::seams::{Channel, Connection, Peers};
 
-/// Every link of a replica, made on first use.
+/// All links of a replica, created on first use.
 #[derive(Clone)]
 pub(crate) struct Links {
     peers: Arc<dyn Peers>,
@@ -37,7 +38,7 @@ impl Links {
         link.clone()
     }
 
-    /// Asks whoever holds a slot.
+    /// Sends a request to the node that holds a slot.
     pub(crate) async fn ask(&self, to: &ReplicaName, request: &Request, within: Duration) -> Result<Response, Error> {
         self.to(to, Channel::Heartbeat).request(0, request, within).await
     }
@@ -52,7 +53,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// One question, one answer. `to` 0 means whoever holds the slot.
+    /// Sends a request and waits for its response. A `to` of 0 addresses any node that holds the slot.
     pub(super) async fn request(&self, to: u64, request: &Request, within: Duration) -> Result<Response, Error> {
         let ask = async {
             let _room = self.outstanding.acquire().await.map_err(|_| Error::Broken)?;
@@ -66,7 +67,7 @@ impl Link {
         }
     }
 
-    /// The live connection, made now if there is none.
+    /// Returns the live connection, and connects if there is none.
     pub(super) async fn connected(&self) -> Result<Arc<Wire>, Error> {
         let mut current = self.current.lock().await;
         if let Some(wire) = current.as_ref().filter(|wire| !wire.outgoing.is_closed() && !wire.is_broken()) {
@@ -83,7 +84,7 @@ impl Link {
     }
 }
 
-/// One connection and what waits for its answers.
+/// One connection, shared by all requests and sessions that await responses on it.
 pub(super) struct Wire {
     outgoing: mpsc::Sender<Bytes>,
     waiting: Mutex<Option<Waiting>>,
@@ -92,7 +93,7 @@ pub(super) struct Wire {
 #[derive(Default)]
 struct Waiting {
     next: u64,
-    // Ordered, so that a broken connection wakes its waiters in an order that repeats.
+    // Ordered, so that a broken connection wakes its waiters in a deterministic order.
     answers: BTreeMap<u64, oneshot::Sender<Bytes>>,
     sessions: BTreeMap<u64, mpsc::Sender<Bytes>>,
 }
@@ -110,7 +111,7 @@ impl Wire {
                 }
             }
             if let Some(wire) = held.upgrade() {
-                // Whoever waits sees its channel close.
+                // Every waiter sees its channel close.
                 drop(wire.waiting().take());
             }
         });
@@ -130,13 +131,14 @@ impl Wire {
         let waiting = waiting.as_mut().ok_or(Error::Broken)?;
         match Frame::decode(bytes)? {
             Frame::Response { id, body } => {
-                // Nobody there: the question timed out.
+                // There is no waiter if the request timed out.
                 if let Some(answer) = waiting.answers.remove(&id) {
                     drop(answer.send(body));
                 }
             }
             Frame::Appended { session, body } => {
-                // A session has room for all its answers, so this one has ended or is misused.
+                // A session's channel holds all its responses, so a failure means that the session is closed or
+                // misused.
                 if waiting.sessions.get(&session).is_some_and(|answers| answers.try_send(body).is_err()) {
                     waiting.sessions.remove(&session);
                 }
@@ -164,7 +166,7 @@ impl Wire {
         self.outgoing.send(frame.encode()).await.map_err(|_| Error::Broken)
     }
 
-    /// A session of appends, and the answers to it.
+    /// Opens a session of appends, and returns its ID and its responses.
     pub(super) fn open_session(&self) -> Result<(u64, mpsc::Receiver<Bytes>), Error> {
         let (sender, answers) = mpsc::channel(APPENDS_IN_FLIGHT_MAX + 1);
         let mut waiting = self.waiting();
@@ -176,7 +178,7 @@ impl Wire {
     }
 }
 
-/// A question that is given up leaves nothing behind.
+/// Removes the waiter of a request when the request is dropped.
 struct Forget {
     wire: Arc<Wire>,
     id: u64,

@@ -1,4 +1,4 @@
-//! What replicas say to each other, as data.
+//! The messages between replicas.
 
 use bytes::Bytes;
 use cell_core::SnapshotHeader;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{LogId, TypeConfig, Vote};
 
-/// A question to another replica. Log entries have their own frames ([`super::append`]).
+/// A request to another replica. Log entries have their own frames ([`super::append`]).
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     Vote(VoteRequest<TypeConfig>),
@@ -17,9 +17,9 @@ pub(crate) enum Request {
     TransferLeader(TransferLeaderRequest<TypeConfig>),
     /// Begins a snapshot, or asks how far an interrupted one has got.
     OfferSnapshot(SnapshotHeader),
-    /// [`cell_core::Chunk::encode`]d.
+    /// A chunk, encoded by [`cell_core::Chunk::encode`].
     SnapshotChunk(Bytes),
-    /// All chunks are there: verify and install. Refused if `vote` is not the leader's any more.
+    /// Verifies and installs a completely received snapshot. Refused if `vote` is not the current leader's.
     InstallSnapshot {
         vote: Vote,
         snapshot: u64,
@@ -29,28 +29,28 @@ pub(crate) enum Request {
         replica: ReplicaName,
         volume: VolumeId,
     },
-    /// Has anybody seen a later start of this node's volume, or another volume of this node?
+    /// Asks whether the peer knows a later start of this node's volume, or another volume of this node.
     CheckBoot {
         node: NodeId,
         volume: VolumeId,
         boot: BootCount,
         start: u64,
-        /// Where its log ends.
+        /// The index of the last entry in the sender's log.
         last_log: u64,
     },
-    /// Said to every peer each second.
+    /// Sent to every peer each second.
     Tick(Tick),
-    /// What has this replica decided so far? Older programs refuse that.
+    /// Asks for the digest of the applied state. Older versions refuse this.
     Digest,
-    /// How full is this replica's volume? Asked from feature level 3 on.
+    /// Asks how full the replica's volume is. Sent from feature level 3 on.
     Space,
-    /// May the asker compact its state file, as far as this replica knows? Asked from feature level 6 on.
+    /// Asks whether the sender may compact its state file, as far as this replica knows. Sent from feature level 6 on.
     Readiness,
-    /// Asks the leader to commit an entry without effect. Programs below feature level 7 refuse that.
+    /// Asks the leader to commit an entry without effect. Versions below feature level 7 refuse this.
     Commit,
 }
 
-/// What a replica says of itself each second.
+/// What a replica reports about itself each second.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tick {
     /// None while it is joining.
@@ -66,7 +66,7 @@ pub(crate) struct Tick {
 pub(crate) enum Response {
     Vote(VoteResponse<TypeConfig>),
     TransferLeader(TransferLeaderResponse<TypeConfig>),
-    /// What the receiver has of this very snapshot.
+    /// How much of the offered snapshot the receiver already has.
     SnapshotAt {
         after: Option<Vec<u8>>,
         is_complete: bool,
@@ -74,15 +74,16 @@ pub(crate) enum Response {
     SnapshotInstalled(SnapshotResponse<TypeConfig>),
     Join(JoinAnswer),
     Boot(BootAnswer),
-    /// The answerer's own tick, and whether the asker's node id has left the cell for ever.
+    /// The responder's own tick, and whether the sender's node ID has left the cell permanently.
     Tick {
         tick: Tick,
         you_are_retired: bool,
-        /// Another start of the asker's volume was as late as this one, so it runs on an earlier copy.
+        /// Another start of the sender's volume had a boot counter at least as high, so the sender runs on an earlier
+        /// copy.
         you_are_rolled_back: bool,
     },
     Refused(Refusal),
-    /// After the last entry applied, if there is one.
+    /// The digest after the last applied entry, if there is one.
     Digest(Option<CompareDigest>),
     Space(Option<cell_types::Space>),
     Readiness(Readiness),
@@ -100,11 +101,11 @@ pub(crate) struct Readiness {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum JoinAnswer {
     Registered(NodeId),
-    /// Ask this one.
+    /// The leader to ask instead, if it is known.
     NotLeader(Option<ReplicaName>),
     /// The volume had a node id that was retired: only a new volume may join.
     Retired,
-    /// The cell wants no more replicas, or has another reason.
+    /// The cell needs no more replicas, or refuses for another reason.
     Refused(String),
 }
 
@@ -114,7 +115,7 @@ pub(crate) enum BootAnswer {
     Confirmed,
     /// A later start of the same node is known: the volume was rolled back.
     RolledBack,
-    /// The node id belongs to another volume: this one is of another cell, which only has the same name.
+    /// The node ID belongs to another volume. The sender's volume is from another cell with the same name.
     Stranger,
 }
 
@@ -128,7 +129,7 @@ pub(crate) enum Refusal {
     Failed(String),
 }
 
-/// The answer to an append frame.
+/// The response to an append frame.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Appended {
     Ok(Option<LogId>),

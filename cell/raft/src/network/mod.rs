@@ -1,5 +1,5 @@
-//! Messages between the replicas of a cell: one multiplexed link per peer and channel on the [`crate::seams::Peers`]
-//! connections, openraft's network on top, and our own messages beside it.
+//! Messaging between the replicas of a cell. Each peer and channel has one multiplexed link over
+//! [`crate::seams::Peers`], which carries both openraft's messages and this crate's own.
 
 mod append;
 mod client;
@@ -20,7 +20,7 @@ pub(crate) use snapshot::Receiver as SnapshotReceiver;
 
 use std::time::Duration;
 
-/// Whether a frame is a [`Tick`] that asks for another.
+/// Whether a frame is a [`Tick`] request.
 #[cfg(test)]
 pub(crate) fn is_tick(frame: bytes::Bytes) -> bool {
     let Ok(frame::Frame::Request { body, .. }) = frame::Frame::decode(frame) else { return false };
@@ -31,28 +31,28 @@ pub(crate) fn is_tick(frame: bytes::Bytes) -> bool {
 /// progress for this long is dead.
 const APPEND_PROGRESS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A peer that does not take a connection within this time is down.
+/// A peer that does not accept a connection within this time is considered down.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// One chunk of a snapshot, written by the receiver before it answers.
+/// The timeout of one snapshot chunk, which the receiver writes before it responds.
 const SNAPSHOT_CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The last step of a snapshot: verifying and swapping files of some gigabytes.
+/// The timeout of a snapshot's last step, which verifies and swaps files of several gigabytes.
 const SNAPSHOT_INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// One of our own questions to a peer.
+/// The timeout of requests that are not part of Raft.
 pub(crate) const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Requests under way on one link: openraft has a handful, and a join is one.
+/// The most concurrent requests on one link. openraft has a handful, and a join is one.
 const REQUESTS_MAX: usize = 256;
 
-/// Bytes of entries sent and not yet answered: covers a 1 Gbit/s link at 50 ms.
+/// The most unacknowledged bytes of entries. This saturates a 1 Gbit/s link at 50 ms.
 const APPENDS_IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
 
-/// Appends sent and not yet answered; openraft's receiving side has room for as many.
+/// The most unacknowledged appends. openraft's receiving side queues as many.
 const APPENDS_IN_FLIGHT_MAX: usize = 64;
 
-/// Why a request has no answer.
+/// Why a request has no response.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum Error {
     #[error("failed to reach {0}: {1}")]

@@ -1,4 +1,4 @@
-//! The accepting side of a link: answers questions concurrently, feeds appends to Raft in order.
+//! The accepting side of a link. It handles requests concurrently, and feeds appends to Raft in order.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -21,18 +21,18 @@ use crate::types::TypeConfig;
 
 type Raft = openraft::Raft<TypeConfig, Machine>;
 
-/// Between two looks at a backlog: about what one entry takes to apply.
+/// The interval for polling a backlog, which is about the time to apply one entry.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
-/// An append waits no longer: a leader that gets no answer for 3 s lets its log go, and then sends a snapshot.
+/// The longest delay of an append. A leader that gets no response for 3 s releases its log, and then sends a snapshot.
 const HELD_MAX: Duration = Duration::from_secs(1);
 
-/// What answers questions.
+/// Handles requests from peers.
 pub(crate) trait Handler: Send + Sync + 'static {
     /// The running Raft of the node `to`, or why there is none.
     fn raft(&self, to: u64) -> Result<Raft, Refusal>;
 
-    /// Whether so much of the log waits to be applied that more is taken slowly.
+    /// Whether the backlog of unapplied entries is so large that appends must be slowed down.
     fn has_backlog(&self) -> bool;
 
     /// Whether the leader's log lacks an entry that this replica has applied. Such an append is refused.
@@ -56,7 +56,7 @@ pub(crate) async fn serve<H: Handler>(handler: Arc<H>, from: ReplicaName, connec
                         Ok(request) => handler.answer(&from, to, request).await,
                         Err(error) => Response::Refused(Refusal::Failed(error.to_string())),
                     };
-                    // The asker may be gone.
+                    // The peer may have disconnected.
                     drop(outgoing.send(Frame::Response { id, body: frame::encode(&answer) }.encode()).await);
                     drop(room);
                 });
@@ -77,7 +77,7 @@ pub(crate) async fn serve<H: Handler>(handler: Arc<H>, from: ReplicaName, connec
     }
 }
 
-/// One stream of appends. It ends with the first that is not a success; later frames of it are void.
+/// One stream of appends. It ends with the first failure, and its later frames are ignored.
 struct Session {
     id: u64,
     appends: mpsc::Sender<AppendEntriesRequest<TypeConfig>>,
@@ -118,15 +118,15 @@ impl Session {
 
     async fn append(&self, body: Bytes) {
         match frame::decode_append(body) {
-            // An ended session takes nothing: its sender has been told why, or has heard nothing and gives up.
+            // A closed session drops the append. The leader has either received the reason or will time out.
             Ok(request) => drop(self.appends.send(request).await),
             Err(error) => tracing::warn!(%error, "an append was dropped"),
         }
     }
 }
 
-/// openraft reads what it has to apply into memory ahead of `apply`, after a start all at once. So entries trickle in while that is much;
-/// heartbeats come on another connection.
+/// openraft reads unapplied entries into memory ahead of `apply`, and all at once after a start. So appends are delayed
+/// while the backlog is large. Heartbeats use another connection.
 async fn next_append(
     handler: &impl Handler,
     waiting: &mut mpsc::Receiver<AppendEntriesRequest<TypeConfig>>,
@@ -135,7 +135,7 @@ async fn next_append(
     let since = Instant::now();
     while !append.entries.is_empty() && handler.has_backlog() && since.elapsed() < HELD_MAX {
         if waiting.is_closed() {
-            // Its leader has given this session up.
+            // The leader has abandoned this session.
             return None;
         }
         sleep(BACKLOG_PAUSE).await;

@@ -1,4 +1,4 @@
-//! Sending and receiving a snapshot in chunks; after a cut the sender goes on where the receiver is.
+//! Sends and receives a snapshot in chunks. After an interruption, the sender resumes at the receiver's position.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::seams::Volume;
 use crate::types::{TypeConfig, Vote};
 use crate::volume::{INCOMING_FILE, core_error, guarded, open_database, remove_if_there};
 
-/// Small against memory and against a frame; large against a round trip.
+/// Small relative to memory and the frame limit, but large enough to amortize a round trip.
 const CHUNK_BYTES_MAX: usize = 1 << 20;
 
 /// Streams a snapshot to the node `to` and has it installed.
@@ -47,7 +47,8 @@ pub(super) async fn send(
         })?;
         let len = bytes.len() as u64;
         link.request(to, &Request::SnapshotChunk(bytes), SNAPSHOT_CHUNK_TIMEOUT).await?;
-        // From here on it is worth resuming; a follower that is away altogether gets the newest when it is back.
+        // The snapshot is pinned only once a chunk is accepted. A follower that was unreachable from the start gets the
+        // newest one when it returns.
         machine.pin(reader, to, len, after.is_none());
         is_done = next.is_none();
         after = next;
@@ -67,7 +68,7 @@ pub(crate) struct Receiver {
     volume: Arc<dyn Volume>,
     cache_bytes: usize,
     writer: tokio::sync::Mutex<Option<SnapshotWriter>>,
-    /// Something was offered or has come since the last look for an abandoned one.
+    /// An offer or a chunk has arrived since the last check for an abandoned snapshot.
     is_wanted: AtomicBool,
 }
 
@@ -76,7 +77,7 @@ impl Receiver {
         Self { volume, cache_bytes, writer: tokio::sync::Mutex::new(None), is_wanted: AtomicBool::new(false) }
     }
 
-    /// Begins, or finds what is there of the same snapshot.
+    /// Begins receiving a snapshot, or resumes if a part of the same one exists.
     pub(crate) async fn offer(&self, header: SnapshotHeader) -> io::Result<Response> {
         let mut slot = self.writer.lock().await;
         self.is_wanted.store(true, Ordering::Relaxed);
@@ -105,8 +106,8 @@ impl Receiver {
         Ok(answer)
     }
 
-    /// Verifies what was received. Until the guard is dropped nothing else is received: installing renames the file
-    /// by its name.
+    /// Verifies the received snapshot. Nothing else is received until the guard is dropped, because installing renames
+    /// the file by its name.
     pub(crate) async fn finish(&self, snapshot: u64) -> io::Result<(Incoming, impl Sized)> {
         let mut slot = self.writer.lock().await;
         let writer = slot.take().ok_or_else(|| io::Error::other("no snapshot was offered"))?;
@@ -118,8 +119,8 @@ impl Receiver {
         Ok((Incoming { database, header }, slot))
     }
 
-    /// Removes a part of a snapshot of which nothing has come since the last call: its sender has gone, and the next leader's log was
-    /// enough. It can be as large as the state.
+    /// Removes a partial snapshot that has not progressed since the last call. This happens when its sender has stopped
+    /// and the next leader's log was sufficient. The file can be as large as the state.
     pub(crate) async fn remove_abandoned(&self) -> io::Result<()> {
         let mut slot = self.writer.lock().await;
         if self.is_wanted.swap(false, Ordering::Relaxed) {
@@ -130,7 +131,8 @@ impl Receiver {
         self.remove_unused().await
     }
 
-    /// Removes a snapshot that was not installed, because this replica had got so far by itself. Under the guard of [`Self::finish`].
+    /// Removes a snapshot that was not installed because this replica had already caught up. The caller holds the guard
+    /// of [`Self::finish`].
     pub(crate) async fn remove_unused(&self) -> io::Result<()> {
         let volume = self.volume.clone();
         run_blocking(move || remove_if_there(&*volume, INCOMING_FILE)).await
@@ -147,7 +149,7 @@ fn begin(
         return Ok(writer);
     }
     if volume.exists(INCOMING_FILE)? {
-        // Whatever is wrong with it: it is begun anew.
+        // On any error, the transfer starts over.
         let found = guarded(|| {
             let database = open_database(volume, INCOMING_FILE, cache_bytes, |_| Ok(()))?;
             let resumed = SnapshotWriter::resume(database).map_err(core_error)?;

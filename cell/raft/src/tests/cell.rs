@@ -1,4 +1,4 @@
-//! A cell under test: slots with volumes and clocks, replicas that come and go.
+//! A cell under test: slots with volumes and clocks, and replicas that can be started and killed.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::{MemoryVolume, Net, Process, process};
 use crate::seams::{Clock, Entropy};
 use crate::{EffectSink, FoundingRecord, Options, Replica, Role, Seams, Status, Unavailable};
 
-/// Nothing in a test takes longer in its own time.
+/// The timeout of every wait, in virtual time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) struct World {
@@ -110,7 +110,7 @@ impl World {
         self.slots.iter().map(|slot| slot.name.clone()).collect()
     }
 
-    /// A founded cell in which every replica is a voter.
+    /// Creates a bootstrapped cell in which every replica is a voter.
     pub(crate) async fn founded(replicas: u32) -> Self {
         let mut world = Self::new(replicas);
         for n in 0..replicas as usize {
@@ -169,7 +169,7 @@ impl World {
         Ok(())
     }
 
-    /// SIGKILL.
+    /// Kills the process, as SIGKILL would.
     pub(crate) fn kill(&mut self, n: usize) {
         let slot = &mut self.slots[n];
         let (process, _) = slot.process.take().expect("it runs");
@@ -206,7 +206,7 @@ impl World {
         }
     }
 
-    /// The slot of a leader that others follow, too.
+    /// Waits for a leader that a quorum follows, and returns its slot.
     pub(crate) async fn leader(&self) -> usize {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
@@ -224,14 +224,14 @@ impl World {
         panic!("no leader");
     }
 
-    /// Sends a message through whoever leads, until it is answered.
+    /// Sends a message through the current leader, and retries until it is committed.
     pub(crate) async fn send(&mut self) -> u64 {
         self.messages += 1;
         let command = message(self.messages);
         self.commit(command).await
     }
 
-    /// Sends a message to this replica, whatever becomes of it.
+    /// Sends a message to this replica, and ignores the outcome.
     pub(crate) async fn send_to(&mut self, n: usize) {
         self.messages += 1;
         drop(self.replica(n).propose(message(self.messages)).await);
@@ -265,10 +265,10 @@ impl World {
         }
     }
 
-    /// All running replicas have applied the same, and say so.
+    /// Waits until all running replicas have applied the whole log, and compares their digests.
     pub(crate) async fn agree(&self) {
         let leader = self.leader().await;
-        // The status can be older than the answer to the last proposal.
+        // The status can be older than the reply to the last proposal.
         let last = self.status(leader).last_log.max(self.replica(leader).read(|state| state.applied_index()).unwrap());
         let running: Vec<_> = (0..self.slots.len()).filter(|n| self.slots[*n].process.is_some()).collect();
         for n in &running {
@@ -276,7 +276,7 @@ impl World {
         }
         let seen: Vec<_> =
             running.iter().map(|n| self.replica(*n).read(|s| (s.applied().0, s.digest())).unwrap()).collect();
-        // Entries of the upkeep may come in between; equal positions must mean equal digests.
+        // Maintenance entries may be applied in between, so only equal positions must have equal digests.
         for pair in seen.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
             assert_eq!(pair[0], pair[1]);
         }

@@ -72,7 +72,7 @@ fn a_leader_that_has_just_started_does_not_go_by_its_own_clock() {
         let wrong = world.leader().await;
         let (right, gone) = ((wrong + 1) % 3, (wrong + 2) % 3);
         world.send().await;
-        // Only this one can win the next election.
+        // This leaves only one replica that can win the next election.
         world.kill(right);
         world.send().await;
         world.kill(wrong);

@@ -15,7 +15,7 @@ use crate::seams::{Entropy, Volume};
 use crate::status::Lifecycle;
 use crate::volume::COMPACTING_FILE;
 
-/// Above the ids of the messages that the world sends.
+/// Above the IDs of the messages that the fixture sends.
 const FIRST_MID: u128 = 1 << 64;
 
 /// A cell with enough rows for some dozen steps, and the commands that delete its messages. The bodies are random, so that they
@@ -187,7 +187,7 @@ fn losing_another_replica_aborts_the_copy() {
     });
 }
 
-/// In the middle of the copy, and on either side of the rename.
+/// The crash points: in the middle of the copy, and on either side of the rename.
 const CRASHES: [Option<Moment>; 3] = [None, Some(Moment::Before), Some(Moment::After)];
 
 /// Cuts the power of a single replica that is copying, and starts it again.

@@ -1,11 +1,11 @@
-//! Replicas that have decided something else than their cell.
+//! Replicas whose state has diverged from their cell's.
 
 use std::time::Duration;
 
 use super::{World, message, run};
 use crate::Lifecycle;
 
-/// Gives a replica another history at the same place.
+/// Gives a replica a different history at the same log position.
 async fn mislead(world: &mut World, wrong: usize) {
     world.send().await;
     world.agree().await;
@@ -23,11 +23,11 @@ async fn mislead(world: &mut World, wrong: usize) {
     });
 }
 
-/// The slots that have stopped after half a minute of traffic.
+/// Returns the slots that have stopped after half a minute of traffic.
 async fn stopping(world: &World, slots: &[usize]) -> Vec<usize> {
     for number in 0..60 {
         for slot in slots {
-            // Only a leader takes it, while there is one.
+            // Only the leader accepts it, if there is one.
             drop(
                 tokio::time::timeout(Duration::from_millis(100), world.replica(*slot).propose(message(900 + number)))
                     .await,

@@ -1,4 +1,4 @@
-//! Disks that fail, files that are damaged, volumes that are not what they seem.
+//! Failing disks, damaged files, and rolled-back or foreign volumes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -172,7 +172,7 @@ fn a_copy_from_when_a_replica_was_the_only_voter_does_not_lead_alone() {
         world.slots[0].volume.put_back(earlier);
         world.start(1).await;
         world.start(0).await;
-        // These are the words from before Raft starts.
+        // This message comes from the check before Raft starts.
         world
             .until(0, "it says so", |status| status.messages.iter().any(|m| m.contains("higher boot counter for node")))
             .await;
@@ -233,7 +233,7 @@ fn damage_to_any_file_is_either_noticed_or_harmless() {
         for (name, at) in names.into_iter().flat_map(|name| (0..12).map(move |n| (name, n))) {
             world.slots[2].volume.put_back(whole.clone());
             let len = whole[name].len();
-            // Spread over the file, other bits each time.
+            // The damage is spread over the file, with a different bit each time.
             world.slots[2].volume.damage(name, |bytes| bytes[at * len / 12 + 7 * at] ^= 1 << (at % 8));
             match world.try_start(2).await {
                 Err(error) => panic!("{name} {at}: {error}"),
@@ -354,7 +354,7 @@ fn a_replica_that_has_joined_keeps_its_node_id_though_it_is_ordered_to_found() {
     });
 }
 
-/// Of the same slot, in a cell with the same names, that lived longer and elected more often.
+/// A volume of the same slot in another cell with the same names, which ran longer and had more elections.
 async fn copy_of_a_foreign_volume() -> BTreeMap<String, Vec<u8>> {
     let mut other = World::founded(3).await;
     for _ in 0..5 {
@@ -409,20 +409,20 @@ fn a_removed_replica_learns_it_when_it_comes_back() {
         let leader = world.leader().await;
         let lost = (leader + 1) % 3;
         world.isolate(lost, true);
-        // Somebody puts an empty volume into the slot meanwhile.
+        // Meanwhile, an empty volume is started in the slot.
         let (old_process, old) = world.slots[lost].process.take().unwrap();
         let old_volume = std::mem::take(&mut world.slots[lost].volume);
         world.net.unregister(&world.slots[lost].name);
         world.isolate(lost, false);
         world.start(lost).await;
-        // The old process still dials out, so it is heard, and not replaced while it lives.
+        // The old process can still dial out, so its ticks arrive, and it is not replaced while it runs.
         tokio::time::sleep(Duration::from_secs(30)).await;
         assert!(!world.status(lost).voter);
         old_volume.cut_power();
         old_process.kill();
         drop(old);
         world.until(lost, "it is a voter", |status| status.is_ready()).await;
-        // Now the old volume comes back in place of the new one.
+        // The old volume returns in place of the new one.
         world.kill(lost);
         world.slots[lost].volume = old_volume;
         world.start(lost).await;

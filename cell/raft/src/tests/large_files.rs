@@ -92,7 +92,7 @@ fn damage_is_not_forgotten_over_a_panic_at_closing() {
         let mut world = damaged(b"xxxxxxxxxx").await;
         world.start(2).await;
         world.slots[2].volume.panic_at_closing();
-        // The scrub finds it.
+        // The scrub detects the damage.
         tokio::time::sleep(std::time::Duration::from_secs(70)).await;
         world.until(2, "it has stopped", |status| status.fatal.is_some()).await;
         world.kill(2);

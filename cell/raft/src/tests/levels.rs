@@ -1,4 +1,4 @@
-//! Feature levels: when a cell raises its level, and what a program does with a level that it does not support.
+//! Feature levels: when a cell raises its level, and how a version handles a level that it does not support.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use tokio::time::sleep;
 use super::{World, run};
 use crate::NotRaised;
 
-/// Long enough for every replica to hear from the others.
+/// Long enough for every replica to receive the others' ticks.
 const TICKS: Duration = Duration::from_secs(5);
 
-/// A cell of three replicas that run a program of the first level.
+/// A cell of three replicas that support only the first level.
 async fn old_cell() -> World {
     let mut world = World::new(3);
     for n in 0..3 {
@@ -38,7 +38,7 @@ async fn activate(world: &World) -> Result<(), NotRaised> {
     world.replica(world.leader().await).activate(Level::SECOND).await
 }
 
-/// Pins the first message of [`World::send`].
+/// Pins the first message of [`Fixture::send`].
 async fn pin(world: &World) -> Reply {
     let by = "alice".parse().unwrap();
     let conversation = ConversationId::direct(&by, &"bob1".parse().unwrap());

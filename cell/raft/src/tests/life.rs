@@ -1,4 +1,4 @@
-//! Founding, proposing, leading, restarting, joining, leaving.
+//! The lifecycle of a cell: bootstrap, proposals, leadership, restarts, and replicas that join and leave.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -69,7 +69,7 @@ fn a_cell_that_loses_all_its_processes_has_everything_that_it_answered() {
             world.start(n).await;
         }
         let leader = world.leader().await;
-        // The same message again is answered with its first number.
+        // A retried message is answered with its original number.
         let again = world.replica(leader).propose(message(7)).await.unwrap();
         assert!(matches!(again, cell_core::Reply::Sent { again: true, .. }), "{again:?}");
         world.agree().await;
@@ -268,7 +268,7 @@ fn a_live_voter_is_not_replaced_by_a_second_process_of_its_slot() {
         world.send().await;
         let leader = world.leader().await;
         let slot = (leader + 1) % 3;
-        // A second process with an empty volume, which can dial out but is not found by its name.
+        // A second process with an empty volume, which can dial out but is not reachable by its name.
         let other = super::cell::Slot::new(world.slots[slot].name.clone());
         let process = super::Process::new();
         let second = other.launch(&process, world.net.peers(&other.name), world.names()).await.unwrap();
@@ -291,7 +291,7 @@ fn a_volume_is_forgotten_a_minute_after_it_registered_however_long_the_leader_le
         let process = super::Process::new();
         let second = other.launch(&process, world.net.peers(&other.name), world.names()).await.unwrap();
         second.status().wait_for(|status| status.node.is_some()).await.unwrap();
-        // Before it says anything.
+        // The process is killed before it sends a tick.
         process.kill();
         let is_retired = |state: &cell_core::State| state.registry().iter().any(|known| known.retired);
         sleep(Duration::from_secs(30)).await;
@@ -377,7 +377,8 @@ fn commands_that_wait_through_a_stall_are_applied_in_order_and_none_is_refused()
             propose(numbers).await
         };
         cut(true);
-        // The first is in the log. The second entry is refused, because the lease has ended; the third finds no room.
+        // The first entry is in the log. The second is refused because the lease has expired, and the third waits for a
+        // free slot in flight.
         let answers = tokio::join!(propose(0..1), later(460, 1..101), later(465, 101..201), async {
             sleep(Duration::from_millis(470)).await;
             cut(false);

@@ -1,5 +1,5 @@
-//! A cell of replicas in one thread for tests: memory volumes, links that can be cut, processes that can be killed,
-//! paused time. Not the simulated world, which has faults of its own.
+//! Tests of a cell whose replicas run on one thread, with in-memory volumes, links that can be cut, processes that can
+//! be killed, and paused time. This is separate from the simulator, which injects its own faults.
 
 mod cell;
 mod net;

@@ -18,7 +18,7 @@ use crate::seams::{Channel, Connection, PEER_FRAMES_QUEUED_MAX, Peers};
 
 #[derive(Default)]
 struct State {
-    /// Who answers in a slot.
+    /// The replica that listens in each slot.
     replicas: BTreeMap<ReplicaName, (Process, Replica)>,
     cut: BTreeSet<(ReplicaName, ReplicaName)>,
     /// How many more frames a bulk connection carries before it breaks, if it does.
@@ -30,7 +30,7 @@ struct State {
     slow: Option<(ReplicaName, Slowness)>,
 }
 
-/// Of each connection, one way.
+/// The delay of each connection, in one direction.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Slowness {
     pub(crate) latency: Duration,
@@ -40,7 +40,7 @@ pub(crate) struct Slowness {
 #[derive(Clone)]
 pub(crate) struct Net {
     state: Arc<Mutex<State>>,
-    /// Changes when links are cut or mended.
+    /// Changes when links are cut or restored.
     changed: Arc<watch::Sender<u64>>,
 }
 
@@ -61,13 +61,13 @@ impl Net {
         self.state().replicas.insert(name.clone(), (process, replica));
     }
 
-    /// Nobody answers in the slot, and every connection of it breaks.
+    /// Removes the slot's listener, and breaks all its connections.
     pub(crate) fn unregister(&self, name: &ReplicaName) {
         self.state().replicas.remove(name);
         self.has_changed();
     }
 
-    /// Cuts a replica off from all others, or mends it.
+    /// Cuts a replica off from all others, or reconnects it.
     pub(crate) fn isolate(&self, name: &ReplicaName, others: &[ReplicaName], is_cut: bool) {
         let mut state = self.state();
         for other in others.iter().filter(|other| *other != name) {
@@ -83,27 +83,27 @@ impl Net {
         self.has_changed();
     }
 
-    /// Nobody can dial this replica, which itself can: as with a new address that the others have not learnt yet.
+    /// Blocks connections to this replica but not from it, as with a new address that the others have not learned yet.
     pub(crate) fn hide(&self, name: Option<ReplicaName>) {
         self.state().hidden = name;
     }
 
-    /// What is sent to this replica is lost, and no connection breaks: as with a machine that has lost its power.
+    /// Drops everything sent to this replica without breaking a connection, as with a machine that has lost power.
     pub(crate) fn deafen(&self, name: ReplicaName) {
         self.state().deaf = Some(name);
     }
 
-    /// All that this replica sends, and is sent.
+    /// Delays all traffic from and to this replica.
     pub(crate) fn slow_down(&self, name: ReplicaName, slowness: Slowness) {
         self.state().slow = Some((name, slowness));
     }
 
-    /// Nobody hears of another one's clock.
+    /// Drops all ticks, so that no replica learns another's clock.
     pub(crate) fn lose_ticks(&self, loses_ticks: bool) {
         self.state().loses_ticks = loses_ticks;
     }
 
-    /// The next bulk connections break after so many frames in all.
+    /// Breaks bulk connections after this many more frames in total.
     pub(crate) fn break_bulk_after(&self, frames: Option<usize>) {
         self.state().bulk_frames = frames;
     }
@@ -141,7 +141,7 @@ impl Net {
         state.slow.as_ref().filter(|(slow, _)| slow == from || slow == to).map_or_else(Slowness::default, |slow| slow.1)
     }
 
-    /// Carries frames one way until the link is cut or an end is gone.
+    /// Carries frames in one direction until the link is cut or either end is closed.
     async fn pump(
         self,
         link: (ReplicaName, ReplicaName, Channel),
@@ -175,7 +175,7 @@ impl Net {
     }
 }
 
-/// The same frames, each with the time at which it was sent. Either end sees when the other one is gone.
+/// Adds the send time to each frame. Closing either end closes the other.
 fn dated(mut frames: mpsc::Receiver<Bytes>) -> mpsc::Receiver<(Instant, Bytes)> {
     let (to, dated) = mpsc::channel(PEER_FRAMES_QUEUED_MAX);
     tokio::spawn(async move {

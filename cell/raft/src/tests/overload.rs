@@ -1,4 +1,4 @@
-//! More commands than a cell can do, and disks that are too slow for them.
+//! More commands than a cell can handle, and disks that are too slow for them.
 
 use std::time::Duration;
 
@@ -162,7 +162,7 @@ fn a_follower_whose_apply_stands_still_takes_the_log_slowly_and_needs_no_snapsho
     run(|| async {
         let mut world = World::new(3);
         for n in 0..3 {
-            // The leader keeps 32 MiB for a slow follower then.
+            // With this tail, the leader keeps 32 MiB for a slow follower.
             world.slots[n].log_tail_bytes = 6 << 20;
             world.start(n).await;
         }
@@ -185,7 +185,8 @@ fn a_follower_whose_apply_stands_still_takes_the_log_slowly_and_needs_no_snapsho
             world.status(slow)
         };
         let (_, status) = tokio::join!(process.clone().scope(follower.checkpoint()), sending);
-        // Of 23 MiB it applies 2 until the next checkpoint is due, so much may wait, and one may come in each second.
+        // The follower applies 2 of the 23 MiB before the next checkpoint is due. As much again may be queued, and 1
+        // MiB more may arrive each second.
         assert!(status.applied < 50 && status.log_bytes >> 20 <= 10, "{status:?}");
         world.send().await;
         world.agree().await;

@@ -26,12 +26,12 @@ impl Process {
         Self { killed: Arc::new(watch::Sender::new(false)), disk_delay: Arc::default() }
     }
 
-    /// Its blocking work takes so much longer than that of the others from now on.
+    /// Adds this delay to the blocking work of this process only.
     pub(super) fn set_disk_delay(&self, delay: Duration) {
         *self.disk_delay.lock().unwrap() = delay;
     }
 
-    /// Every task of the process is dropped where it stands.
+    /// Drops every task of the process at its current await point.
     pub(crate) fn kill(&self) {
         self.killed.send_replace(true);
     }
@@ -77,12 +77,12 @@ impl Hook for Scopes {
     }
 }
 
-/// Blocking work that begins from now on takes so long.
+/// Sets the duration of all blocking work that begins from now on.
 pub(super) fn set_disk_delay(delay: Duration) {
     DISK_DELAY.set(delay);
 }
 
-/// From here on blocking work runs inline and random numbers repeat on this thread.
+/// Makes blocking work run inline, and random numbers deterministic, on this thread.
 pub(super) fn install(seed: u64) {
     set_disk_delay(Duration::ZERO);
     runtime::install(Some(Rc::new(Scopes(Cell::new(seed)))));

@@ -172,7 +172,7 @@ fn a_backup_to_an_earlier_time_replaces_the_files_of_a_member() {
         start_all(&mut world).await;
         assert_eq!(world.send().await, 3);
 
-        // Its peers take the next start for a later one.
+        // Its peers accept the next start as a later one.
         world.kill(0);
         world.start(0).await;
         all_vote(&world).await;

@@ -68,7 +68,7 @@ fn a_follower_that_is_slower_than_its_cell_does_not_keep_the_whole_log() {
         let world = World::founded(3).await;
         let leader = world.leader().await;
         let name = world.slots[(leader + 1) % 3].name.clone();
-        // Each append is answered in time.
+        // Each append is still acknowledged in time.
         world.net.slow_down(name.clone(), Slowness { per_megabyte: Duration::from_secs(1), ..Slowness::default() });
         while world.net.bulk_carried() == 0 {
             // 3.6 MB/s of repeats: the log grows, and the state does not.

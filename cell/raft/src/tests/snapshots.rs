@@ -1,4 +1,4 @@
-//! Checkpoints, the log behind them, and snapshots to replicas that were away.
+//! Checkpoints, log purging, and snapshots for replicas that were absent.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::seams::Volume;
 use crate::volume::INCOMING_FILE;
 
-/// More than the tail of the log that is kept.
+/// Writes more than the retained tail of the log.
 async fn write_much(world: &mut World) {
     for _ in 0..8 {
         world.send_many(400, 3500).await;
@@ -57,7 +57,7 @@ fn a_replica_that_was_away_for_long_gets_a_snapshot_and_resumes_it_after_a_cut()
         let away = (world.leader().await + 1) % 3;
         world.kill(away);
         write_much(&mut world).await;
-        // The way breaks after some chunks.
+        // The connection breaks after some chunks.
         world.net.break_bulk_after(Some(31));
         world.start(away).await;
         world.eventually("the transfer is cut", |world| world.net.bulk_carried() == 31).await;
@@ -65,8 +65,8 @@ fn a_replica_that_was_away_for_long_gets_a_snapshot_and_resumes_it_after_a_cut()
         world.net.break_bulk_after(None);
         world.until(away, "it has caught up", |status| status.is_ready() && status.purged > 0).await;
         world.agree().await;
-        // Offer, chunks, install, each with its answer, and what was in flight at the cut: a transfer from the
-        // beginning would have needed more.
+        // The frames are the offer, the chunks and the install, each with its response, plus those in flight at the
+        // cut. A transfer that restarted would have needed more.
         let chunks = world.replica(away).read(chunks).unwrap();
         let carried = world.net.bulk_carried();
         assert!((2 * chunks..2 * chunks + 12).contains(&carried), "{carried} frames for {chunks} chunks");
@@ -77,7 +77,8 @@ fn a_replica_that_was_away_for_long_gets_a_snapshot_and_resumes_it_after_a_cut()
     });
 }
 
-/// A cell one of whose replicas has died after so many chunks of a snapshot: the world, its leader, and that replica.
+/// Builds a cell in which one replica has died after this many chunks of a snapshot. Returns the fixture, its leader
+/// and that replica.
 async fn with_a_dead_receiver(chunks: usize) -> (World, usize, usize) {
     let mut world = World::founded(3).await;
     let leader = world.leader().await;
@@ -102,7 +103,7 @@ fn the_log_is_kept_for_a_dead_receiver_only_while_it_is_less_than_what_was_sent(
             let sent = world.status(leader).snapshot_bytes_sent as f64 / f64::from(1 << 20);
             assert_eq!(sent.round() as usize, chunks);
             write_much(&mut world).await;
-            // No later checkpoint is to be the occasion.
+            // Checkpoints now, so that no later checkpoint triggers the purge.
             world.replica(leader).checkpoint().await;
             let bytes = |world: &World| world.status(leader).log_bytes >> 20;
             tokio::time::sleep(Duration::from_secs(2)).await;
@@ -122,7 +123,7 @@ fn what_a_receiver_has_lost_of_a_snapshot_keeps_no_log() {
     run(|| async {
         let (mut world, leader, away) = with_a_dead_receiver(20).await;
         world.slots[away].volume.remove(INCOMING_FILE).unwrap();
-        // The offer and two chunks, each with its answer.
+        // The offer and two chunks, each with its response.
         world.net.break_bulk_after(Some(6));
         let frames = world.net.bulk_carried() + 6;
         world.start(away).await;
@@ -134,7 +135,8 @@ fn what_a_receiver_has_lost_of_a_snapshot_keeps_no_log() {
     });
 }
 
-/// A replica has just installed a snapshot, and has much of the log yet to take from slow disks: the world, its leader, and that replica.
+/// Builds a cell with slow disks in which one replica has just installed a snapshot and still lacks much of the log.
+/// Returns the fixture, its leader and that replica.
 async fn with_a_receiver_far_behind() -> (World, usize, usize) {
     let (mut world, leader, away) = with_a_dead_receiver(20).await;
     write_much(&mut world).await;
@@ -281,7 +283,7 @@ fn a_snapshot_that_came_twice_leaves_no_file() {
         world.kill(away);
         write_much(&mut world).await;
         world.replica(leader).checkpoint().await;
-        // All but the answer to its last frame.
+        // Lets everything through except the response to the last frame.
         let frames = 2 * world.replica(leader).read(chunks).unwrap() + 3;
         world.net.break_bulk_after(Some(frames));
         world.start(away).await;

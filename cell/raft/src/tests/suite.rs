@@ -1,4 +1,4 @@
-//! openraft's own suite for storages, on ours; and what it does not ask of them.
+//! Runs openraft's storage test suite on this crate's storage, and tests what that suite does not cover.
 
 use std::sync::Arc;
 use std::time::Duration;

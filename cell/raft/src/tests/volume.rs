@@ -13,13 +13,13 @@ use crate::volume::{LOG_FILE, Store, open_database};
 #[derive(Debug, Default)]
 struct Disk {
     files: BTreeMap<String, Arc<Mutex<Vec<u8>>>>,
-    /// Handles of an earlier process are dead.
+    /// Counts power cuts. Handles from before the last one fail.
     power: u64,
     sync_fails: bool,
     closing_panics: bool,
     is_full: bool,
     syncs: u64,
-    /// Only reported: writes beyond it succeed.
+    /// The reported size. Writes beyond it succeed.
     size_bytes: Option<u64>,
     /// Writes to this file fail as on a full disk.
     full_for: Option<&'static str>,
@@ -41,7 +41,7 @@ impl MemoryVolume {
         self.0.lock().unwrap()
     }
 
-    /// The process is gone: its handles fail from now on.
+    /// Simulates the death of the process: its handles fail from now on.
     pub(crate) fn cut_power(&self) {
         self.disk().power += 1;
     }
@@ -54,7 +54,7 @@ impl MemoryVolume {
         self.disk().sync_fails = fails;
     }
 
-    /// As redb does after some kinds of damage. Once.
+    /// Panics at the next close, as redb does after some kinds of damage.
     pub(crate) fn panic_at_closing(&self) {
         self.disk().closing_panics = true;
     }
@@ -67,7 +67,7 @@ impl MemoryVolume {
         self.disk().full_for = name;
     }
 
-    /// Reports a size that leaves so many bytes free now.
+    /// Reports a size that leaves this many bytes free now.
     pub(crate) fn leave_free(&self, bytes: u64) {
         let mut disk = self.disk();
         disk.size_bytes = Some(disk.used_bytes() + bytes);
@@ -86,7 +86,7 @@ impl MemoryVolume {
         self.disk().files = files.into_iter().map(|(name, bytes)| (name, Arc::new(Mutex::new(bytes)))).collect();
     }
 
-    /// Changes a file behind the process' back.
+    /// Changes a file without the process noticing.
     pub(crate) fn damage(&self, name: &str, damage: impl FnOnce(&mut Vec<u8>)) {
         damage(&mut self.disk().files[name].lock().unwrap());
     }
@@ -95,7 +95,7 @@ impl MemoryVolume {
         self.disk().files.keys().cloned().collect()
     }
 
-    /// Its `log.redb`, made if there is none.
+    /// Opens the volume's `log.redb`, and creates it if it is missing.
     pub(crate) fn log_database(&self) -> redb::Database {
         let who = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
         let options = crate::Options::new(who, "c0-0".parse().unwrap(), vec![]);
@@ -103,7 +103,7 @@ impl MemoryVolume {
         open_database(self, LOG_FILE, 1 << 20, fill).unwrap()
     }
 
-    /// Its log, without a replica around it.
+    /// Opens the volume's log, without a replica.
     pub(crate) fn store(&self, salt: u64) -> io::Result<Store> {
         Store::open(self, self.log_database(), salt, 16 << 10)
     }

@@ -1,4 +1,4 @@
-//! Setting a volume's files aside: they stay until the cell has committed this replica's replacement.
+//! Quarantines a volume's files. They are kept until the cell has committed this replica's replacement.
 
 use std::io;
 
@@ -12,15 +12,15 @@ const PREFIX: &str = "set-aside-";
 /// Renames every file of the volume to `set-aside-<n>.<name>`. The next open finds an empty volume.
 pub(crate) fn set_aside(volume: &dyn Volume) -> io::Result<String> {
     let number = numbers(volume)?.max().unwrap_or(0) + 1;
-    // A half-received snapshot proves nothing.
+    // A partial snapshot has no diagnostic value.
     remove_if_there(volume, INCOMING_FILE)?;
-    // The log goes last: while it is there, an interrupted setting-aside is begun again.
+    // The log is renamed last: as long as it exists, an interrupted quarantine is repeated.
     for name in [STATE_FILE, ENTRIES_FILE, LOG_FILE] {
         if volume.exists(name)? {
             volume.rename(name, &format!("{PREFIX}{number}.{name}"))?;
         }
     }
-    // A marker has said what it had to say.
+    // The markers have served their purpose.
     for name in [CORRUPT_MARKER, DIVERGED_MARKER] {
         remove_if_there(volume, name)?;
     }
@@ -31,7 +31,7 @@ pub(crate) fn remove_if_there(volume: &dyn Volume, name: &str) -> io::Result<()>
     if volume.exists(name)? { volume.remove(name) } else { Ok(()) }
 }
 
-/// The cell has this replica back: what was set aside is of no more use.
+/// Removes the quarantined files, which are not needed once the replica has rejoined its cell.
 pub(crate) fn remove_set_aside(volume: &dyn Volume) -> io::Result<usize> {
     let names: Vec<_> = volume.list()?.into_iter().filter(|name| name.starts_with(PREFIX)).collect();
     for name in &names {
@@ -52,18 +52,18 @@ pub(crate) fn make_room(volume: &dyn Volume) -> io::Result<usize> {
     }
 }
 
-/// Leaves a durable note for the next start.
+/// Writes a marker file durably, for the next start.
 pub(crate) fn mark(volume: &dyn Volume, marker: &str, reason: &str) -> io::Result<()> {
     super::create_file(volume, marker, reason.as_bytes())
 }
 
-/// What a marker says, if it is there.
+/// Returns the reason in a marker file, if the file exists.
 pub(super) fn marked(volume: &dyn Volume, marker: &str) -> io::Result<Option<String>> {
     if !volume.exists(marker)? {
         return Ok(None);
     }
     let file = volume.open(marker)?;
-    /// A sentence.
+    /// A reason is one sentence.
     const REASON_LEN_MAX: u64 = 4096;
     let mut reason = vec![0; usize::try_from(file.len()?.min(REASON_LEN_MAX)).expect("small")];
     file.read(0, &mut reason)?;

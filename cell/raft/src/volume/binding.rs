@@ -1,6 +1,6 @@
-//! Binds a volume to what a copy of it does not keep: the identity of its files and, on Kubernetes, the UID of its PVC.
+//! Binds a volume to what a copy does not preserve: the identity of its files and, on Kubernetes, the UID of its PVC.
 //!
-//! A copy has forgotten the votes and entries that the original promised to keep, and nothing inside it can show that.
+//! A copy lacks the votes and entries that the original acknowledged later, and its contents cannot reveal that.
 
 use std::io;
 
@@ -11,19 +11,19 @@ use crate::Options;
 use crate::seams::{FileIdentity, Volume};
 use crate::status::Provenance;
 
-/// The row `binding` of `log.redb`. What was unknown is never compared.
+/// The row `binding` of `log.redb`. Unknown fields are never compared.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Binding {
     files: Option<FileIdentity>,
     cluster_uid: Option<u128>,
     /// The UID of the PVC, as the operator reported it.
     pub(crate) pvc: Option<String>,
-    /// The pod in which it did.
+    /// The pod to which the operator reported the PVC.
     pub(crate) pod: Option<String>,
 }
 
 impl Binding {
-    /// Of the volume as it is now. Blocks.
+    /// Reads the volume's current binding. Blocks.
     pub(crate) fn present(volume: &dyn Volume, options: &Options) -> io::Result<Self> {
         let files = volume.file_identity(&[LOG_FILE, ENTRIES_FILE])?;
         Ok(Self { files, cluster_uid: options.cluster_uid, pvc: None, pod: options.pod.clone() })
@@ -38,7 +38,7 @@ impl Binding {
             return Provenance::Copy;
         }
         match (&self.pvc, &present.pvc) {
-            // Not with a PVC: the kubelet changes owners and labels when it mounts one.
+            // This check is skipped for a PVC, because the kubelet changes owners and labels when it mounts one.
             (None, _) if files.is_some_and(|(stored, present)| stored.touched != present.touched) => Provenance::Copy,
             (Some(stored), Some(present)) if stored != present => Provenance::Copy,
             (Some(_), None) if self.pod.is_none() || self.pod != present.pod => Provenance::Unverified,
@@ -46,7 +46,7 @@ impl Binding {
         }
     }
 
-    /// The next row. Until the operator has reported the PVC to this pod, the earlier report stays.
+    /// The binding to store next. The earlier PVC is kept until the operator has reported one to this pod.
     pub(crate) fn renewed(self, present: &Self) -> Self {
         let cluster_uid = present.cluster_uid.or(self.cluster_uid);
         let (pvc, pod) =

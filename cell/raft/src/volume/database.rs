@@ -13,9 +13,8 @@ use crate::seams::Volume;
 /// scrub, because a 1 GB store must open in under a second.
 pub(crate) const CHECK_ON_OPEN_LEN_MAX: u64 = 128 << 20;
 
-/// Opens `name`; if it is missing it is created under a temporary name, filled by `fill` and renamed, because a power
-/// loss during redb's first creation leaves a file that it refuses. Public because the simulated world cuts the power
-/// in it.
+/// Opens `name`. A missing file is created under a temporary name, filled by `fill` and renamed, because a power loss
+/// during creation leaves a file that redb refuses. This is public so that the simulator can test power loss during it.
 pub fn open_database(
     volume: &dyn Volume,
     name: &str,
@@ -56,7 +55,7 @@ pub(super) fn open_checking_up_to(
 fn open_backend(backend: Box<dyn StorageBackend>, cache_bytes: usize, check: bool) -> io::Result<Database> {
     builder(cache_bytes).set_check_integrity_on_open(check).create_with_backend(Backend(backend)).map_err(|error| {
         match error {
-            // A file that is not redb's at all.
+            // The file is not a redb database.
             redb::DatabaseError::Storage(redb::StorageError::Io(e)) if e.kind() == io::ErrorKind::InvalidData => e,
             redb::DatabaseError::UpgradeRequired(_) | redb::DatabaseError::RepairAborted => corrupt(error.to_string()),
             other => storage_error(other),
@@ -64,7 +63,7 @@ fn open_backend(backend: Box<dyn StorageBackend>, cache_bytes: usize, check: boo
     })
 }
 
-/// redb takes a concrete backend.
+/// A wrapper, because redb needs a concrete backend type.
 #[derive(Debug)]
 struct Backend(Box<dyn StorageBackend>);
 
@@ -124,7 +123,7 @@ fn builder(cache_bytes: usize) -> Builder {
     builder
 }
 
-/// redb trusts its pages: on a damaged file it may panic. That is damage, too.
+/// Runs `work` and converts a panic into a corruption error. redb trusts its pages, and may panic on a damaged file.
 pub(crate) fn guarded<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let message =
@@ -133,7 +132,7 @@ pub(crate) fn guarded<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> 
     })
 }
 
-/// An error of redb as one of I/O: damage is `InvalidData`, a full disk stays `StorageFull`.
+/// Converts a redb error to an I/O error. Damage becomes `InvalidData`, and a full disk stays `StorageFull`.
 pub(crate) fn storage_error(error: impl Into<redb::Error>) -> io::Error {
     match error.into() {
         redb::Error::Io(error) => error,

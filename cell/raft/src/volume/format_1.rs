@@ -1,4 +1,4 @@
-//! Bringing a volume of format 1, which had the log's entries in `log.redb`, to format 2.
+//! Migrates a volume from format 1, which stores the log's entries in `log.redb`, to format 2.
 
 use std::io;
 
@@ -14,9 +14,9 @@ use crate::types::LogId;
 /// The entries, by index.
 const LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
 
-/// Moves the entries to the file that `open` opens. Until the last commit the volume is one of format 1.
+/// Moves the entries to the file that `open` opens. The volume stays in format 1 until the last commit.
 pub(super) fn convert(database: &Database, open: impl FnOnce() -> io::Result<Entries>) -> io::Result<Entries> {
-    // An attempt that was cut off may be out of date: the older program can have run since.
+    // An interrupted attempt may be out of date, because the older version may have run since.
     change(database, |transaction| transaction.open_table(META)?.remove(EXTENTS).map(drop).map_err(Into::into))?;
     let entries = open()?;
     let (mut first, mut rows) = (None, Vec::new());
@@ -32,7 +32,7 @@ pub(super) fn convert(database: &Database, open: impl FnOnce() -> io::Result<Ent
             return Err(corrupt(format!("the log starts at {first}, but the last purged entry is {purged:?}")));
         }
         entries.append(database, first, &rows)?;
-        // Finds damage and gaps.
+        // Detects damage and gaps.
         entries.read(first..u64::MAX)?;
     }
     change(database, |transaction| {

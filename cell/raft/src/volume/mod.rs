@@ -1,7 +1,8 @@
-//! The volume: which files it has, how they are created, opened, checked and set aside.
+//! The volume's files, and how they are created, opened, checked and quarantined.
 //!
-//! `log.entries` holds the entries of the Raft log, `log.redb` the rest of it and what the replica knows of itself; `state.redb` is
-//! the core's. A database that is present is complete: it is made under a temporary name and renamed.
+//! `log.entries` holds the entries of the Raft log. `log.redb` holds the rest of the Raft state and the replica's
+//! metadata. `state.redb` belongs to the core. A database that exists is complete, because it is created under a
+//! temporary name and then renamed.
 
 mod aside;
 mod binding;
@@ -32,17 +33,17 @@ pub(crate) const STATE_FILE: &str = "state.redb";
 pub(crate) const INCOMING_FILE: &str = "incoming.redb";
 /// The copy of the state file that a compaction is writing.
 pub(crate) const COMPACTING_FILE: &str = "compacting.redb";
-/// Written when damage is found at run time, so that the next start does not trust the files.
+/// Written when damage is detected at run time, so that the next start does not trust the files.
 pub(crate) const CORRUPT_MARKER: &str = "corrupt.marker";
-/// Written when the digest differed: a person decides which replica is right.
+/// Written when the digest differed. An administrator decides which replica is right.
 pub(crate) const DIVERGED_MARKER: &str = "diverged.marker";
 /// Written when a process aborts.
 const CHECK_MARKER: &str = "check.marker";
-/// Takes its place at the next start, until a scrub has read the whole state file. Another abort before then is probably caused by
-/// damage, so the start after it verifies the file first, however large it is.
+/// Replaces [`CHECK_MARKER`] at the next start, until a scrub has read the whole state file. Another abort before then
+/// is probably caused by damage, so the start after it verifies the file first, however large it is.
 pub(crate) const SUSPECT_MARKER: &str = "suspect.marker";
 
-/// Of the rows and tables described in `docs/dev/storage-format.md`.
+/// The version of the rows and tables described in `docs/dev/storage-format.md`.
 pub(crate) const FORMAT: u32 = 2;
 
 /// Why a volume cannot be used as it is.
@@ -81,15 +82,17 @@ impl Error {
     }
 }
 
-/// For a process that aborts. redb does where its own lists of pages are damaged, and would again after every start.
+/// Marks the volume for a check, before the process aborts. redb aborts if its own page lists are damaged, and would do
+/// so again after every start.
 ///
 /// # Errors
-/// When no file can be made on the volume.
+///
+/// Fails if no file can be created on the volume.
 pub fn check_at_next_start(volume: &dyn Volume) -> std::io::Result<()> {
     volume.open(CHECK_MARKER).map(drop)
 }
 
-/// Makes a whole file or none; a name is durable only by a rename.
+/// Creates a file atomically. Only a rename makes a name durable.
 fn create_file(volume: &dyn Volume, name: &str, content: &[u8]) -> std::io::Result<()> {
     let fresh = format!("new.{name}");
     let file = volume.open(&fresh)?;

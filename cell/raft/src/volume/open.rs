@@ -1,4 +1,4 @@
-//! Opening a volume: everything that can be known to be wrong with it is found here, before Raft sees it.
+//! Opens a volume. Every detectable problem is reported here, before Raft sees the volume.
 
 use cell_core::State;
 use cell_types::{Era, VolumeId};
@@ -27,7 +27,7 @@ pub(crate) struct Opened {
 
 /// Opens the volume, creating what an empty one lacks. Blocks.
 pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -> Result<Opened, Error> {
-    // First, because it may be what has filled the disk.
+    // This comes first, because the file may be what has filled the disk.
     remove_if_there(volume, COMPACTING_FILE)?;
     take_staged(volume, options)?;
     let opened = open_checked(volume, entropy, options).map_err(|error| judge(error, volume, options))?;
@@ -35,7 +35,7 @@ pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options
     Ok(opened)
 }
 
-/// What damage and divergence mean depends on the volume's part in a restore.
+/// Reclassifies damage and divergence according to the volume's role in a restore.
 fn judge(error: Error, volume: &dyn Volume, options: &Options) -> Error {
     // `None` if the damage hides which volume this is.
     let identity = || {
@@ -44,7 +44,7 @@ fn judge(error: Error, volume: &dyn Volume, options: &Options) -> Error {
         Store::identity(&open_database(volume, LOG_FILE, LOG_PAGES_BYTES, |_| Ok(())).ok()?).ok()
     };
     match error {
-        // It must not be quarantined: no other replica has the data.
+        // The volume must not be quarantined, because no other replica has the data.
         Error::Corrupt(damage) if identity().is_some_and(|found| is_named(&found, options)) => {
             Error::NotRecoverable(damage)
         }
@@ -68,12 +68,12 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
     if has_log && !volume.exists(STATE_FILE)? {
         return Err(Error::Corrupt(format!("{STATE_FILE} is missing")));
     }
-    // Files are made in the order state, log, entries.
+    // Files are created in the order state, log, entries.
     if !has_log && volume.exists(ENTRIES_FILE)? {
         return Err(Error::Corrupt(format!("{LOG_FILE} is missing")));
     }
     if !has_log && volume.exists(STATE_FILE)? {
-        // It was never used, or both others are lost: it says nothing either way.
+        // Either the file was never used or both other files are lost. In both cases it cannot be used.
         let name = super::set_aside(volume)?;
         tracing::warn!(%name, "quarantined a state file that has no log");
     }
@@ -104,7 +104,8 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
     if !is_left {
         check_identity(&identity, options)?;
     }
-    // Before the log, which is written to when it is opened: a volume that is too new must stay as it is.
+    // The state is checked before the log, because opening the log writes to it, and a volume that is too new must stay
+    // unchanged.
     let state = guarded(|| Ok(State::open(state))).map_err(|e| Error::from_io(STATE_FILE, e))?;
     let state = state.and_then(|state| match (state.level(), options.level_supported) {
         (level, supported) if level > supported => Err(cell_core::Error::NewerLevel { level, supported }),
@@ -166,7 +167,7 @@ fn check_state(state: &State, store: &Store) -> Result<(), Error> {
     Ok(())
 }
 
-/// An error of the core as one of I/O, so that damage is told from a failing disk in one place.
+/// Converts an error of the core to an I/O error, so that damage and disk failures are distinguished in one place.
 pub(crate) fn core_error(error: cell_core::Error) -> std::io::Error {
     match error {
         cell_core::Error::Storage(source) => match &*source {

@@ -1,5 +1,6 @@
-//! Begins a new era on the volume that a restore names: it takes the state that was staged for the era, or applies its own
-//! log, and becomes the only voter. Each way ends with one atomic step, and a start before that step repeats all of it.
+//! Begins a new era on the volume that a restore names. The volume takes the state that was staged for the era, or
+//! applies its own log, and becomes the only voter. Both paths end with one atomic step, and a restart before that step
+//! repeats the whole path.
 
 use std::io;
 
@@ -21,13 +22,13 @@ use crate::types::{Member, Membership, Vote, log_id};
 /// ones included. Other cells identify a move by the entry that began it.
 const ENTRIES_PER_ERA: u64 = 1_000_000;
 
-/// Whether this volume is named for the restore, and is not of the new era yet.
+/// Whether the restore names this volume, and the volume has not entered the new era yet.
 pub(super) fn is_named(found: &Identity, options: &Options) -> bool {
     let before = Identity { incarnation: found.incarnation, ..Identity::of(found.volume, options) };
     options.recover == Some(found.volume) && found.incarnation < options.incarnation && *found == before
 }
 
-/// If a state is staged for this era and volume: quarantines the volume's files and puts that state in their place.
+/// If a state is staged for this era and volume, quarantines the volume's files and installs that state.
 pub(super) fn take_staged(volume: &dyn Volume, options: &Options) -> Result<(), Error> {
     let Some(id) = options.recover else { return Ok(()) };
     let file = staged::state_file(Era::of_incarnation(options.incarnation), id);
@@ -51,7 +52,8 @@ pub(super) fn take_staged(volume: &dyn Volume, options: &Options) -> Result<(), 
     Ok(())
 }
 
-/// For a named volume without a staged state. Only its marker says that the volume's own files are the right ones.
+/// Recovers a named volume that has no staged state. This requires its marker, which confirms that the volume's own
+/// files are the right ones.
 pub(super) fn take_own_log(
     volume: &dyn Volume,
     store: Store,
@@ -72,7 +74,7 @@ pub(super) fn take_own_log(
     Ok(())
 }
 
-/// Durably changes the state, and returns what the log must say to match it.
+/// Durably changes the state, and returns the matching contents of the log.
 fn begin_era(state: &mut State, volume: VolumeId, voted_term: u64, options: &Options) -> io::Result<EraStart> {
     let Options { cluster, cell, incarnation, replica, recover_claims, .. } = options.clone();
     let ranges: Vec<_> = recover_claims.iter().filter(|claim| claim.cell == cell).map(|claim| claim.range).collect();

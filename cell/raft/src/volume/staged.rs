@@ -22,17 +22,17 @@ pub(crate) fn state_file(era: Era, id: VolumeId) -> String {
     format!("{STAGED}{era}.{id}.redb")
 }
 
-/// Says that the volume continues from its own log.
+/// Marks that the volume continues from its own log.
 pub(crate) fn own_log_marker(era: Era, id: VolumeId) -> String {
     format!("{STAGED}{era}.{id}.marker")
 }
 
-/// Removes the files of orders that the order of this era has replaced.
+/// Removes the files of earlier restores, which the restore of this era supersedes.
 pub(crate) fn remove_before(volume: &dyn Volume, era: Era) -> io::Result<()> {
     remove_where(volume, |name| era_in(name, LOADING).or(era_in(name, STAGED)).is_some_and(|found| found < era))
 }
 
-/// At a start in this era: removes unfinished files, and staged ones that are of no more use.
+/// Removes unfinished files and obsolete staged ones, at a start in this era.
 pub(super) fn remove_unused(volume: &dyn Volume, era: Era) -> io::Result<()> {
     remove_where(volume, |name| {
         name == SCRATCH_FILE || name.starts_with(LOADING) || era_in(name, STAGED).is_some_and(|found| found <= era)

@@ -1,6 +1,7 @@
-//! The log's two files: its entries, and the rows of `log.redb`: the vote, who this replica is, how often it started, what it knows of its peers.
+//! The log's two files. `log.entries` holds the entries. `log.redb` holds the vote, the replica's identity, its boot
+//! counter and those of its peers.
 //!
-//! Every method blocks; every write is durable when it returns.
+//! Every method blocks, and every write is durable when it returns.
 
 use std::io;
 use std::ops::Range;
@@ -22,10 +23,10 @@ use crate::types::{Entry, LogId, Membership, Vote};
 
 /// Named rows ([`crate::codec::encode_row`]).
 pub(super) const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
-/// The highest start known of each node id.
+/// The latest known start of each node ID.
 const BOOTS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("boots");
 
-/// Whose volume this is; written once.
+/// The identity of the volume and its replica. It is written once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     pub(crate) volume: VolumeId,
@@ -36,7 +37,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// What a volume says that belongs here.
+    /// The identity that a volume of this replica must have.
     pub(super) fn of(volume: VolumeId, options: &Options) -> Self {
         Self {
             volume,
@@ -48,7 +49,7 @@ impl Identity {
     }
 }
 
-/// A node's volume, the highest boot count heard of it, and which start said it: the same start may ask again.
+/// A node's volume, its highest known boot counter, and the start that reported it. The same start may ask again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KnownBoot {
     pub(crate) volume: VolumeId,
@@ -82,15 +83,15 @@ impl Store {
         read(database, "identity")?.ok_or_else(|| crate::codec::corrupt("the identity row is missing"))
     }
 
-    /// Opens and checks the entries that belong to a `log.redb`, and brings both to this format. `salt` is random; their file
-    /// grows by multiples of `growth` bytes.
+    /// Opens and checks the entries that belong to a `log.redb`, and migrates both to the current format. `salt` is
+    /// random. The entries file grows by multiples of `growth` bytes.
     pub(crate) fn open(volume: &dyn Volume, database: Database, salt: u64, growth: u64) -> io::Result<Self> {
         let open = || Entries::open(volume, &database, salt, growth);
         let entries = if Self::format(&database)? == 1 { format_1::convert(&database, open)? } else { open()? };
         Ok(Self { identity: Self::identity(&database)?, database, entries })
     }
 
-    /// Adds encoded entries, of which the first has this index.
+    /// Appends encoded entries. `first` is the index of the first one.
     pub(crate) fn append(&self, first: u64, entries: &[Bytes]) -> io::Result<()> {
         self.entries.append(&self.database, first, entries)
     }
@@ -105,7 +106,8 @@ impl Store {
         self.entries.purge(&self.database, upto)
     }
 
-    /// For an orderly end: the next start then knows where the log ends, whatever happens to its bytes.
+    /// Records the end of the log at an orderly shutdown, so that the next start knows it even if the last bytes are
+    /// damaged.
     pub(crate) fn seal(&self) -> io::Result<()> {
         self.truncate(u64::MAX)
     }
@@ -124,15 +126,15 @@ impl Store {
         self.put("wiped", &time)
     }
 
-    /// The entries of a range that are kept.
+    /// Reads the retained entries of a range.
     pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
         self.entries.read(range)
     }
 
-    /// The last one in the entries from `first` on, committed or not.
+    /// The last membership in the entries from `first` on, committed or not.
     pub(crate) fn last_membership(&self, first: u64) -> io::Result<Option<Membership>> {
         for index in (first..self.entries.end()).rev() {
-            // One at a time: they may be many megabytes.
+            // Reads one entry at a time, because together they may be many megabytes.
             if let Some(Entry { payload: EntryPayload::Membership(membership), .. }) =
                 self.entries(index..index + 1)?.pop()
             {
@@ -142,12 +144,12 @@ impl Store {
         Ok(None)
     }
 
-    /// The index of the first entry that is kept, and the bytes of each.
+    /// The index of the first retained entry, and the size of each.
     pub(crate) fn sizes(&self) -> (u64, Vec<u64>) {
         self.entries.sizes()
     }
 
-    /// Whether it was this node that led when the replica ended.
+    /// Whether this node was the leader when the replica stopped.
     pub(crate) fn was_leader(&self, node: NodeId) -> io::Result<bool> {
         Ok(self.get::<Vote>("vote")?.is_some_and(|vote| vote.committed && vote.leader_id.node_id == node.get()))
     }
@@ -164,8 +166,9 @@ impl Store {
         put_rows(&self.database, &[(name, encode_row(value))])
     }
 
-    /// Counts one more start and names it `fresh`. One that no quorum has confirmed yet goes on instead, under its own
-    /// name: a volume that was put back must not outgrow what its peers know by starting often.
+    /// Increments the boot counter, and gives the new start the ID `fresh`. If no quorum has confirmed the previous
+    /// start, that one is resumed instead, so that a rolled-back volume cannot catch up with its peers' records by
+    /// restarting often.
     pub(crate) fn begin_start(&self, fresh: u64) -> io::Result<(BootCount, u64)> {
         let boot = self.get::<BootCount>("boot")?.map_or(0, BootCount::get);
         if let Some(start) = self.get::<Option<u64>>("unconfirmed")?.flatten() {
@@ -176,12 +179,12 @@ impl Store {
         Ok((boot, fresh))
     }
 
-    /// A quorum knows this start: the next one is another.
+    /// Records that a quorum has confirmed this start, so that the next one increments the counter.
     pub(crate) fn confirm_start(&self) -> io::Result<()> {
         self.put("unconfirmed", &None::<u64>)
     }
 
-    /// Counts one more minute of running: any copy of the volume is then behind.
+    /// Increments the boot counter after a minute of running, which makes every earlier copy of the volume stale.
     pub(crate) fn count_minute(&self) -> io::Result<BootCount> {
         let boot = BootCount::new(self.get::<BootCount>("boot")?.map_or(1, |boot| boot.get() + 1));
         self.put("boot", &boot)?;
@@ -197,7 +200,7 @@ impl Store {
         self.put("scrub", &after)
     }
 
-    /// The default for a volume that no program with bindings has opened.
+    /// Returns the default if no version that supports bindings has opened the volume.
     pub(crate) fn binding(&self) -> io::Result<Binding> {
         Ok(self.get("binding")?.unwrap_or_default())
     }
@@ -218,7 +221,8 @@ impl Store {
         self.get("founding")
     }
 
-    /// Both or none: a founder without its node id would answer no peer's question about a start.
+    /// Writes the record and the node ID atomically. An initial member without its node ID would answer no peer's boot
+    /// check.
     pub(crate) fn set_founding(&self, record: &FoundingRecord, level: Level, node: NodeId) -> io::Result<()> {
         let mut rows = vec![("founding", encode_row(record)), ("node", encode_row(&node))];
         rows.extend((level > Level::FIRST).then(|| ("founding_level", encode_row(&level))));
@@ -235,7 +239,7 @@ impl Store {
         self.entries.end().saturating_sub(1)
     }
 
-    /// `None` if the log keeps no entry.
+    /// `None` if the log retains no entry.
     pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
         Ok(self.entries(self.last_log()..u64::MAX)?.pop().map(|entry| entry.log_id))
     }
@@ -262,14 +266,14 @@ impl Store {
 pub(super) struct EraStart {
     pub(super) identity: Identity,
     pub(super) node: NodeId,
-    /// As the state knows it. With a lower count, the volume would look rolled back.
+    /// The boot counter from the state's registry. With a lower one, the volume would appear rolled back.
     pub(super) boot: BootCount,
     pub(super) vote: Vote,
     pub(super) purged: LogId,
 }
 
 impl EraStart {
-    /// In one commit.
+    /// Writes all rows in one commit.
     pub(super) fn write(&self, database: &Database) -> io::Result<()> {
         change(database, |transaction| {
             transaction.open_table(BOOTS)?.retain(|_, _| false)?;
@@ -288,19 +292,20 @@ impl EraStart {
     }
 }
 
-/// One durable commit.
+/// Runs a change in one durable commit.
 pub(super) fn change(
     database: &Database,
     change: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
 ) -> io::Result<()> {
     let mut transaction = database.begin_write().map_err(storage_error)?;
-    // Otherwise redb takes damage to its last commit for a torn write and goes back to the one before, without a vote or an extent.
+    // Otherwise redb mistakes damage to its last commit for a torn write and reverts to the previous commit, which
+    // loses a vote or an extent.
     transaction.set_two_phase_commit(true);
     change(&transaction).map_err(storage_error)?;
     transaction.commit().map_err(storage_error)
 }
 
-/// All or none.
+/// Writes the rows atomically.
 pub(super) fn put_rows(database: &Database, rows: &[(&str, Vec<u8>)]) -> io::Result<()> {
     change(database, |transaction| insert_rows(transaction, rows))
 }

@@ -1,33 +1,35 @@
-//! Which parts of `log.entries` hold the log, and where more of it goes. Pure.
+//! Tracks which parts of `log.entries` hold the log, and allocates space for more. Pure.
 
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-/// A gap smaller than this part of the file's growth is not worth the commit that an extent takes.
+/// A gap smaller than `1 / GAP_PART_MIN` of the file's growth increment is not worth the commit that a new extent
+/// costs.
 const GAP_PART_MIN: u64 = 8;
 
-/// Of a gap no more is taken than this multiple of it, unless one frame needs that: an extent is read, and becomes free, as a whole.
+/// An extent takes at most this multiple of the increment from a gap, unless one frame needs more, because an extent is
+/// read and freed as a whole.
 const TAKEN_MULTIPLE_MAX: u64 = 8;
 
-/// A file of so many times its growth grows by twice that, and so on up to [`TAKEN_MULTIPLE_MAX`]. A log that is kept behind a snapshot
-/// reaches gigabytes, and each new extent writes the list of all.
+/// A file of this many increments grows by two increments at once, and so on up to [`TAKEN_MULTIPLE_MAX`]. A log that
+/// is kept for a snapshot reaches gigabytes, and each new extent rewrites the list of all extents.
 const LONG_FILE_MULTIPLE: u64 = 512;
 
-/// Frames, one behind the other, whose entries follow each other without a gap.
+/// A contiguous run of frames with consecutive entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extent {
-    /// Bytes of the file.
+    /// The byte range in the file.
     pub(super) place: Range<u64>,
-    /// Another one for each extent, so that nothing counts that was written for an earlier one.
+    /// Unique to each extent, so that frames left by an earlier extent fail their checksum.
     pub(super) salt: u64,
     /// Index of its first entry.
     pub(super) first: u64,
-    /// The index after its last entry; none while it is open, which only the last one can be.
+    /// The index after its last entry, or `None` while it is open. Only the last extent can be open.
     pub(super) end: Option<u64>,
 }
 
-/// In the order of the log; no two overlap.
+/// The extents in log order. They never overlap.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Extents(pub(super) Vec<Extent>);
 
@@ -38,20 +40,20 @@ impl Extent {
 }
 
 impl Extents {
-    /// Ends the open one, if there is one, before an index and an offset. The rest of its place is free.
+    /// Closes the open extent, if there is one, before this index and offset. The rest of its span becomes free.
     pub(super) fn close(&mut self, end: u64, offset: u64) {
         if let Some(open) = self.0.last_mut().filter(|last| last.is_open()) {
             (open.end, open.place.end) = (Some(end), offset);
         }
     }
 
-    /// Without the entries from this index on. All are closed.
+    /// Removes the entries from this index on. All extents must be closed.
     pub(super) fn truncate(&mut self, keep: u64) {
         self.0.retain(|extent| extent.first < keep);
         self.0.iter_mut().for_each(|extent| extent.end = extent.end.min(Some(keep)));
     }
 
-    /// Without the extents that have nothing from this index on. All are closed.
+    /// Removes the extents that end before this index. All extents must be closed.
     pub(super) fn purge(&mut self, first: u64) {
         self.0.retain(|extent| extent.end > Some(first));
     }
@@ -70,8 +72,8 @@ impl Extents {
         None
     }
 
-    /// The first free place for a frame of `len` bytes and those after it; it reaches past the file's end if there is none, to a
-    /// multiple of `growth`.
+    /// Returns the first free span for a frame of `len` bytes and later frames. If there is none, the span extends the
+    /// file to a multiple of `growth`.
     pub(super) fn find_room(&self, len: u64, file_len: u64, growth: u64) -> Range<u64> {
         let (gap_min, taken_max) = (growth / GAP_PART_MIN, growth * TAKEN_MULTIPLE_MAX);
         let mut taken: Vec<_> = self.0.iter().map(|extent| extent.place.clone()).collect();

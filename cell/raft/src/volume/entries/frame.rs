@@ -1,4 +1,5 @@
-//! What one write adds to `log.entries`: entries behind a head that tells them from whatever stood there before. Pure.
+//! A frame is what one write adds to `log.entries`: entries after a header that distinguishes them from stale data.
+//! Pure.
 //!
 //! ```text
 //! length of the body (4) | checksum of the body (8) | checksum of these two (4) | body | zeros up to a multiple of 8
@@ -19,15 +20,15 @@ use crate::codec::corrupt;
 const HEAD_LEN: usize = 16;
 const LENGTH_LEN: usize = 4;
 
-/// Frames begin at multiples of it, so that one can be looked for behind damage.
+/// Frames begin at multiples of this, so that a scan can search for frames after damage.
 const ALIGNMENT: usize = 8;
 
-/// Bytes of the frame of these entries.
+/// The size of a frame with these entries.
 pub(super) fn len(entries: &[Bytes]) -> u64 {
     (HEAD_LEN + entries.iter().map(|entry| LENGTH_LEN + entry.len()).sum::<usize>()).next_multiple_of(ALIGNMENT) as u64
 }
 
-/// The frame for a place of the file, padded with zeros to its end, and where each entry will then be in the file.
+/// Encodes a frame for a span of the file, padded with zeros to its end. Also returns the span of each entry.
 pub(super) fn encode(entries: &[Bytes], salt: u64, place: Range<u64>) -> (Vec<u8>, Vec<Range<u64>>) {
     assert!(place.start + len(entries) <= place.end, "the frame fits its place");
     let (offset, padded_len) = (place.start, (place.end - place.start) as usize);
@@ -50,9 +51,10 @@ pub(super) fn encode(entries: &[Bytes], salt: u64, place: Range<u64>) -> (Vec<u8
     (frame, places)
 }
 
-/// Where the entries of an extent are in the file, and the offset behind its last frame; `bytes` are all of the extent.
+/// Returns the spans of an extent's entries, and the offset after its last frame. `bytes` is the whole extent.
 ///
-/// Only the last frame of an open extent may be torn, which then never counted. Any other that is not whole is damage.
+/// Only the last frame of an open extent may be torn, and then it was never acknowledged. Any other invalid frame is
+/// damage.
 pub(super) fn scan(extent: &Extent, bytes: &[u8]) -> io::Result<(Vec<Range<u64>>, u64)> {
     let offset = |at: usize| extent.place.start + at as u64;
     let seed = |at: usize| extent.salt.wrapping_add(offset(at));
@@ -68,7 +70,8 @@ pub(super) fn scan(extent: &Extent, bytes: &[u8]) -> io::Result<(Vec<Range<u64>>
     }
     let is_whole = match extent.end {
         Some(end) => extent.first + places.len() as u64 >= end,
-        // An extent is named only when its first frame is durable, and no frame is begun before the one ahead of it is.
+        // An extent is recorded only once its first frame is durable, and no frame is written before the previous one
+        // is durable.
         None => {
             let mut later = (at..bytes.len()).step_by(ALIGNMENT).skip(1);
             at > 0 && later.all(|at| head(&bytes[at..], seed(at)).is_none())
@@ -85,7 +88,7 @@ fn whole_body(bytes: &[u8], seed: u64) -> Option<&[u8]> {
     head(bytes, seed).filter(|(body, sum)| xxh3_64_with_seed(body, seed) == *sum).map(|(body, _)| body)
 }
 
-/// The body and what its checksum should be, if these bytes begin with a head that was written for this place.
+/// Returns the body and its expected checksum, if these bytes begin with a header that was written for this offset.
 fn head(bytes: &[u8], seed: u64) -> Option<(&[u8], u64)> {
     let (length, rest) = bytes.split_first_chunk()?;
     let (body_sum, rest) = rest.split_first_chunk()?;
@@ -108,7 +111,7 @@ mod tests {
 
     const START: u64 = 64;
 
-    /// Of entry 10 and those after it.
+    /// An extent that starts at entry 10.
     fn extent(salt: u64, end: Option<u64>) -> Extent {
         Extent { place: START..START + 256, salt, first: 10, end }
     }

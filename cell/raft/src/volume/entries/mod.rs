@@ -1,8 +1,8 @@
-//! The entries of the Raft log, in a file of their own: an append is one write and one sync (ADR 0023).
+//! The entries of the Raft log, in their own file, so that an append is one write and one sync (ADR 0023).
 //!
-//! All else is a commit of `log.redb`, whose row `extents` says which parts of the file count. **Invariant:** a byte that the
-//! durable row counts is never written with another value, so a crash leaves the log as it was before a change or after it.
-//! After an error nothing more may be changed. Every method blocks.
+//! Every other change is a commit to `log.redb`, whose row `extents` lists the live parts of the file. **Invariant:** a
+//! byte that is live in the durable row is never overwritten with another value, so a crash leaves the log as it was
+//! either before or after a change. After an error, no further change is allowed. Every method blocks.
 
 mod extents;
 mod frame;
@@ -33,12 +33,12 @@ pub(super) const EXTENTS: &str = "extents";
 #[derive(Debug)]
 pub(super) struct Entries {
     file: Box<dyn StorageBackend>,
-    /// Bytes by multiples of which the file grows. They are written as zeros at once, so that later syncs have nothing to do for
-    /// the file system.
+    /// The increment by which the file grows. New space is zero-filled immediately, so that later syncs need no
+    /// metadata update.
     growth: u64,
-    /// Held by whoever changes something.
+    /// Locked for every change.
     tail: Mutex<Tail>,
-    /// Held while the file is read: what has been taken out of it may be overwritten.
+    /// Locked while the file is read, because a span that is removed from it may be overwritten.
     kept: Mutex<Kept>,
 }
 
@@ -49,13 +49,13 @@ struct Tail {
     /// The index of the next entry and the offset of its frame, if an extent is open.
     index: u64,
     offset: u64,
-    /// Of the next extent.
+    /// The salt of the next extent.
     salt: u64,
-    /// What the file and the row hold is not known any more.
+    /// A write has failed, so the contents of the file and the row are unknown.
     has_failed: bool,
 }
 
-/// Where the entries are that are durable and not purged, from the index `first` on.
+/// The spans of the durable, unpurged entries, from the index `first` on.
 #[derive(Debug, Default)]
 struct Kept {
     first: u64,
@@ -82,8 +82,8 @@ impl Entries {
         for extent in &tail.extents.0 {
             (tail.index, tail.offset) = kept.load(&*file, extent)?;
         }
-        // Behind the last frame of an open extent may be pieces of a torn one. The next write there could make it whole, so the row
-        // must not count that place any more.
+        // Pieces of a torn frame may follow the last frame of an open extent. The next write there could complete it,
+        // so the extent is closed to exclude that space.
         if tail.extents.0.last().is_some_and(Extent::is_open) {
             tail.close();
             put_rows(database, &[tail.row()])?;
@@ -91,7 +91,8 @@ impl Entries {
         Ok(Self { file, growth, tail: Mutex::new(tail), kept: Mutex::new(kept) })
     }
 
-    /// Makes encoded entries durable, of which the first has this index. It follows the last one kept, if there is any.
+    /// Appends encoded entries durably. `first` is the index of the first one, and must follow the last retained entry,
+    /// if there is one.
     pub(super) fn append(&self, database: &Database, first: u64, mut entries: &[Bytes]) -> io::Result<()> {
         self.change(|tail| {
             self.kept().go_on_with(first)?;
@@ -106,8 +107,8 @@ impl Entries {
         })
     }
 
-    /// Durably removes the entries from this index on, and writes down where the log ends: from then on damage to its last frame
-    /// cannot be taken for a torn write.
+    /// Durably removes the entries from this index on, and records where the log ends. Damage to the last frame can
+    /// then not be mistaken for a torn write.
     pub(super) fn truncate(&self, database: &Database, keep: u64) -> io::Result<()> {
         self.change(|tail| {
             self.kept().truncate(keep);
@@ -127,7 +128,7 @@ impl Entries {
         })
     }
 
-    /// Durably overwrites the next free bytes from `from` on with zeros. Returns where to go on.
+    /// Durably overwrites the next free bytes from `from` on with zeros. Returns the offset at which to continue.
     pub(super) fn wipe(&self, from: u64) -> io::Result<Option<u64>> {
         let mut next = None;
         self.change(|tail| {
@@ -141,7 +142,7 @@ impl Entries {
         Ok(next)
     }
 
-    /// The entries of a range that are kept.
+    /// Reads the retained entries of a range.
     pub(super) fn read(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
         let kept = self.kept();
         let indexes = range.start.max(kept.first)..range.end.min(kept.end());
@@ -158,7 +159,7 @@ impl Entries {
         Ok(entries)
     }
 
-    /// The index of the first entry that is kept, and the bytes of each.
+    /// The index of the first retained entry, and the size of each.
     pub(super) fn sizes(&self) -> (u64, Vec<u64>) {
         let kept = self.kept();
         (kept.first, kept.places.iter().map(|place| place.end - place.start).collect())
@@ -169,7 +170,7 @@ impl Entries {
         self.kept().end()
     }
 
-    /// One frame, in the open extent if it fits there.
+    /// Writes one frame, into the open extent if it fits there.
     fn write(
         &self,
         database: &Database,
@@ -192,7 +193,7 @@ impl Entries {
             tail.begin(place, first);
         }
         let extent = tail.extents.0.last().expect("one is open");
-        // Zeros fill the rest of the block, which the file would otherwise have to read first, and all that the file has grown by.
+        // Zeros fill the rest of the block, which would otherwise have to be read first, and all newly added space.
         let end = (tail.offset + len).next_multiple_of(LOG_BLOCK_LEN as u64).min(extent.place.end).max(grown_to);
         let (frame, places) = frame::encode(entries, extent.salt, tail.offset..end);
         self.file.write(tail.offset, &frame)?;
@@ -229,7 +230,7 @@ impl Tail {
     fn begin(&mut self, place: Range<u64>, first: u64) {
         (self.index, self.offset) = (first, place.start);
         self.extents.0.push(Extent { place, salt: self.salt, first, end: None });
-        // Not the next number: offsets are added to it.
+        // The salt is hashed instead of incremented, because offsets are added to it.
         self.salt = xxh3_64(&self.salt.to_le_bytes());
     }
 
@@ -243,7 +244,7 @@ impl Kept {
         self.first + self.places.len() as u64
     }
 
-    /// Takes in the next extent; returns the index and the offset behind it.
+    /// Loads the next extent, and returns the index and the offset after it.
     fn load(&mut self, file: &dyn StorageBackend, extent: &Extent) -> io::Result<(u64, u64)> {
         let bytes = read_place(file, &extent.place)?;
         let (places, offset) = frame::scan(extent, &bytes)?;
@@ -278,7 +279,8 @@ impl Kept {
     }
 }
 
-/// How many of these go into the next frame, which is to fit the gaps that others have left: one at least.
+/// How many of these entries go into the next frame, which should fit the gaps that earlier ones have left. At least
+/// one.
 fn fit_one_frame(entries: &[Bytes], len_max: u64) -> usize {
     let mut len = 0;
     let fits = |entry: &&Bytes| {
@@ -294,7 +296,7 @@ fn read_place(file: &dyn StorageBackend, place: &Range<u64>) -> io::Result<Bytes
     Ok(bytes.into())
 }
 
-/// A place in the bytes that were read from the offset `start`.
+/// Slices a span of the file out of `bytes`, which were read from the offset `start`.
 fn slice(bytes: &Bytes, start: u64, place: &Range<u64>) -> Bytes {
     bytes.slice((place.start - start) as usize..(place.end - start) as usize)
 }

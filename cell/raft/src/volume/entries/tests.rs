@@ -1,4 +1,4 @@
-//! The entries against a list in memory: through restarts, torn writes and damage.
+//! Compares the entries file with an in-memory model, through restarts, torn writes and damage.
 
 use openraft::EntryPayload;
 use proptest::prelude::*;
@@ -25,7 +25,7 @@ fn all(store: &Store) -> Vec<Entry> {
     store.entries(0..u64::MAX).unwrap()
 }
 
-/// What a process finds that starts after this one was killed.
+/// The entries that a new process reads after this one was killed.
 fn found_again(volume: &MemoryVolume) -> io::Result<Vec<Entry>> {
     volume.cut_power();
     volume.store(99).map(|store| all(&store))
@@ -63,7 +63,7 @@ fn after_an_orderly_end_damage_to_the_last_entry_is_noticed() {
 #[test]
 fn what_a_killed_process_wrote_counts_only_once_it_is_synced() {
     let (volume, store) = three_appends();
-    // Else opening writes a row, which syncs too.
+    // Otherwise opening writes a row, which syncs too.
     store.seal().unwrap();
     volume.cut_power();
     let database = volume.log_database();
@@ -144,9 +144,9 @@ enum Step {
     Append(Vec<usize>),
     /// The power fails in the append of one entry; the bits say which sectors reach the disk.
     Torn(usize, u64),
-    /// So many go from the end.
+    /// Removes this many entries from the end.
     Truncate(usize),
-    /// So many go from the beginning, perhaps more than there are.
+    /// Removes this many entries from the beginning, perhaps more than there are.
     Purge(u64),
     Restart,
 }
@@ -162,7 +162,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The volume as it may be if the power fails before `log.redb` is written.
+/// Leaves the volume as it may be if the power fails before `log.redb` is written.
 fn tear(volume: &MemoryVolume, bits: u64, write: impl FnOnce()) {
     let before = volume.copy();
     write();
