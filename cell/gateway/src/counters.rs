@@ -1,4 +1,4 @@
-//! What the gateway counts, as plain atomics; the server exports them.
+//! The gateway's counters, as plain atomics. The server exports them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -23,14 +23,14 @@ pub const REFUSALS: [&str; 9] = [
 /// `ok` and every error.
 const OUTCOMES: usize = 1 + ErrorCode::ALL.len();
 
-/// The protocol's close codes, and one for everything else (the client went, WebSocket errors).
+/// The protocol's close codes, and one for everything else (client disconnects and WebSocket errors).
 const CLOSES: usize = CloseCode::ALL.len() + 1;
 
 /// What a command is counted as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CommandKind {
     Client(Operation),
-    /// Of a client without a WebSocket; others' acks are no commands.
+    /// An ack from a client without a WebSocket. On a WebSocket, acks are not commands.
     Acknowledge,
     /// A frame that names no known command.
     Other,
@@ -41,7 +41,7 @@ impl CommandKind {
         Operation::ALL.iter().map(|operation| operation.name()).chain(["ack", "other"])
     }
 
-    /// Its place among [`Self::labels`].
+    /// The index into [`Self::labels`].
     const fn index(self) -> usize {
         match self {
             Self::Client(operation) => operation as usize,
@@ -115,7 +115,7 @@ pub struct CountersSnapshot {
     pub resumed: u64,
     /// Sessions that started from a snapshot.
     pub fresh: u64,
-    /// Subscriptions taken up again after the home changed, without the client's noticing.
+    /// Subscriptions that were reopened after the home changed, transparently to the client.
     pub reopened: u64,
     /// JSON objects from clients.
     pub frames_in: u64,
@@ -125,7 +125,7 @@ pub struct CountersSnapshot {
     pub bytes_out: u64,
     /// By reason ([`REFUSALS`]).
     pub refusals: Vec<(&'static str, u64)>,
-    /// By close code; 0 stands for clients that went by themselves and for WebSocket errors.
+    /// By close code. 0 stands for client disconnects and WebSocket errors.
     pub closes: Vec<(u16, u64)>,
     /// By kind and outcome (`ok` or an error's name); those that never happened are left out.
     pub commands: Vec<(&'static str, &'static str, u64)>,
@@ -172,12 +172,12 @@ impl Counters {
     }
 }
 
-/// Adds to a counter; nothing is ordered by it.
+/// Adds to a counter, with relaxed ordering.
 pub(crate) fn count(counter: &AtomicU64, by: u64) {
     counter.fetch_add(by, Ordering::Relaxed);
 }
 
-/// Takes one off a gauge.
+/// Decrements a gauge.
 pub(crate) fn discount(gauge: &AtomicU64) {
     gauge.fetch_sub(1, Ordering::Relaxed);
 }

@@ -1,4 +1,4 @@
-//! The gateway of a process: takes connections, and passes on what homes say to their sessions.
+//! The gateway of a process. It accepts connections, and forwards the messages of homes to their sessions.
 
 use std::fmt;
 use std::future::Future;
@@ -29,23 +29,23 @@ use crate::transport::proxy_protocol::{self, Rewound};
 use crate::transport::{Connection, IdleConnections, Peer};
 use crate::wheel::Wheel;
 
-/// The sessions of a withdrawn key end at about 1,000 per second, within these bounds.
+/// The sessions of a withdrawn key are closed at about 1,000 per second, over a period within these bounds.
 const WITHDRAWAL_MIN: Duration = Duration::from_secs(5);
 const WITHDRAWAL_MAX: Duration = Duration::from_secs(60);
 
-/// A task of the gateway's, for [`Seams::spawn`].
+/// A gateway task, for [`Seams::spawn`].
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// What the machine gives: a simulated one gives its own.
+/// The gateway's dependencies on its machine, which the simulator replaces.
 #[derive(Clone)]
 pub struct Seams {
     /// The wall clock, which may jump. Durations come from tokio's clock.
     pub clock: Arc<dyn Fn() -> Timestamp + Send + Sync>,
-    /// Random numbers, good enough for names that must not be guessed.
+    /// Random numbers, suitable for IDs that must be unguessable.
     pub entropy: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// Starts a task.
     pub spawn: Arc<dyn Fn(Task) + Send + Sync>,
-    /// Starts a task that all connections depend on: if it panics, the gateway is of no use any more.
+    /// Starts a task that all connections depend on. If it panics, the gateway is unusable.
     pub spawn_vital: Arc<dyn Fn(Task) + Send + Sync>,
     /// Whether this replica is joining a cell that exists. It may then be without keys for hours, while others serve.
     pub is_joining: Arc<dyn Fn() -> bool + Send + Sync>,
@@ -70,9 +70,10 @@ pub(crate) struct Shared {
     is_draining: AtomicBool,
     sessions: Mutex<Sessions>,
     line: Line,
-    /// For connections without a good token.
+    /// Paces connections without a valid token.
     pub(crate) strangers: Arc<Pacer>,
-    /// For sessions that have sent much at once. Their own, so that a flood without tokens does not delay them.
+    /// Paces sessions that have sent a large burst. It is separate, so that an unauthenticated flood does not delay
+    /// them.
     pub(crate) bulk: Arc<Pacer>,
     last_session: AtomicU64,
     unread_bytes: AtomicUsize,
@@ -141,7 +142,7 @@ impl Gateway {
         T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let shared = Arc::clone(&self.shared);
-        // First, so that a client over its rate evicts nobody.
+        // This comes first, so that a client over its rate cannot evict another connection.
         let Some(admitted) = shared.admit_address(peer, Peer::Direct) else { return };
         if !shared.trim_idle() && shared.is_out_of_sockets() && !shared.idle.evict_oldest() {
             return shared.counters().refusal(Refusal::HandshakesMax);
@@ -167,15 +168,17 @@ impl Gateway {
         }));
     }
 
-    /// Makes `check` answer `/readyz`, in place of [`Self::is_ready`]. `Err` says why the replica is not ready.
+    /// Makes `check` answer `/readyz`, in place of [`Self::is_ready`]. `Err` is the reason why the replica is not
+    /// ready.
     ///
     /// # Panics
-    /// When it is called twice.
+    ///
+    /// Panics if it is called twice.
     pub fn set_readiness(&self, check: impl Fn() -> Result<(), String> + Send + Sync + 'static) {
         assert!(self.shared.readiness.set(Box::new(check)).is_ok(), "a gateway has one readiness check");
     }
 
-    /// Passes a home's message on to its session; without effect if the session is over.
+    /// Forwards a home's message to its session. Does nothing if the session has ended.
     pub fn deliver(&self, message: FromHome) {
         if let FromHome::TellTyping { from, conversation, to, .. } = message {
             return self.tell_typing(from, conversation, to);
@@ -190,15 +193,17 @@ impl Gateway {
         }
     }
 
-    /// As [`FromHome::NotNow`], of the cell that `is_there` for some keys. For the others there is a [`Self::reset_ranges`].
+    /// Like [`FromHome::RetryLater`], from the cell that is home to the keys that match `is_affected`. A session whose
+    /// home has moved elsewhere ignores it, because it gets a [`Self::reset_ranges`].
     pub fn send_away(&self, session: SessionId, is_there: impl Fn(PlacementKey) -> bool + Send + 'static) {
         if let Some(mailbox) = self.shared.mailbox(session) {
             self.shared.line.tell(mailbox, Signal::SentAway(Box::new(is_there)), self.shared.wheel.now_ms());
         }
     }
 
-    /// These are to hear that somebody is typing: each has a home. Whoever said it over HTTP may have gone. In a task of its own:
-    /// the home that says this may hold what it needs to take the next message.
+    /// Forwards a typing notification to the home of each recipient. It does not depend on the sender's session, which
+    /// may be a finished HTTP request. It runs in its own task, because the calling home may hold a lock that it needs
+    /// for the next message.
     fn tell_typing(&self, from: UserId, conversation: ConversationId, to: Vec<UserId>) {
         let shared = Arc::clone(&self.shared);
         (self.spawn)(Box::pin(async move {
@@ -209,9 +214,9 @@ impl Gateway {
         }));
     }
 
-    /// The homes of these ranges have a new leader, or the way to them broke and is back: sessions there subscribe
-    /// again, and unanswered commands are sent again in their order. What an older leader or link said of them may
-    /// still be delivered afterwards.
+    /// Resets these ranges after their homes have changed leader or their link has reconnected. Their sessions
+    /// subscribe again, and unanswered commands are resent in order. Messages from an older leader or link may still be
+    /// delivered afterwards.
     pub fn reset_ranges(&self, ranges: Vec<KeyRange>) {
         let users = self.shared.sessions().users_of(&ranges);
         if !ranges.is_empty() {
@@ -233,25 +238,26 @@ impl Gateway {
         }
     }
 
-    /// A range has stayed with its owner: commands that were turned away go again now.
+    /// Immediately resends the commands that were rejected as misrouted, after a range has stayed with its owner.
     pub fn ask_again(&self) {
         let turned_away = self.shared.sessions().take_turned_away();
         turned_away.into_iter().for_each(|mailbox| mailbox.push(Signal::AskAgain));
     }
 
-    /// Refuses new connections, and tells each client to come back elsewhere: it is closed (4001) at a random moment
+    /// Refuses new connections, and asks each client to reconnect elsewhere. Each is closed (4001) at a random moment
     /// within `within`.
     pub fn drain(&self, within: Duration) {
         self.shared.start_draining();
         self.shared.tell_all(|| Signal::Drain { within, why: "drain" });
     }
 
-    /// The same for those who are connected, while new ones may come.
+    /// Like [`Self::drain`] for the connected clients, but new connections are still accepted.
     pub fn send_elsewhere(&self, within: Duration) {
         self.shared.tell_all(|| Signal::Drain { within, why: "move" });
     }
 
-    /// Runs until the process ends. The sessions end at random moments, because each client then asks its identity provider.
+    /// Runs until the process exits. The sessions are closed at random moments, because each client then calls its
+    /// identity provider.
     pub async fn end_sessions_of_withdrawn_keys(self: Arc<Self>) {
         loop {
             self.shared.environment.verifier.keys().narrowed().await;
@@ -260,7 +266,7 @@ impl Gateway {
         }
     }
 
-    /// Refuses new connections and closes every session (4001) now. [`Self::emptied`] says when they are gone.
+    /// Refuses new connections and closes every session (4001) now. [`Self::wait_until_empty`] waits for them to end.
     pub fn shutdown(&self) {
         self.shared.start_draining();
         self.shared.tell_all(|| Signal::Close(CloseCode::GoAway));
@@ -282,8 +288,8 @@ impl Gateway {
         self.shared.sessions().len()
     }
 
-    /// Whether clients can be served: there is a key to sign resume tokens with, and no drain. Also while it has as many as it takes:
-    /// nothing moves out of a cell that does not serve, and none of its replicas is renewed.
+    /// Whether clients can be served: there is a key to sign resume tokens with, and no drain. A gateway at its
+    /// connection limit is still ready, because an unready cell can neither move ranges out nor get a rolling update.
     pub fn is_ready(&self) -> bool {
         self.shared.is_ready()
     }
@@ -293,7 +299,7 @@ impl Gateway {
     }
 }
 
-/// Whoever has an IPv6 address has 2^64 of them.
+/// The key for rate limiting an address. An IPv6 client controls a whole /64.
 fn network_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)).into(),
@@ -356,7 +362,7 @@ impl Shared {
         charged.is_ok().then(|| client(address))
     }
 
-    /// Takes one from a client's address rate. `Err` has the milliseconds to wait.
+    /// Takes one token from a client's address rate. `Err` has the milliseconds to wait.
     pub(crate) fn charge(&self, client: IpAddr) -> Result<(), u64> {
         self.address_rates.as_ref().map_or(Ok(()), |rates| rates.take(network_of(client), self.wheel.now_ms()))
     }
@@ -392,17 +398,18 @@ impl Shared {
         }
     }
 
-    /// A connection had so many bytes of a last answer, and has so many now. False if all together have too many.
+    /// Updates the total of unread response bytes, after one connection's share changed from `before` to `now`. Returns
+    /// false if the total exceeds the limit.
     pub(crate) fn note_unread(&self, before: usize, now: usize) -> bool {
         let change = now.wrapping_sub(before);
         self.unread_bytes.fetch_add(change, Ordering::Relaxed).wrapping_add(change) <= self.options.unread_bytes_max
     }
 
-    /// Enters a new session, which [`Self::leave`] takes out again.
+    /// Registers a new session, until [`Self::unregister`].
     pub(crate) fn enter(&self, mailbox: &Arc<Mailbox>) -> SessionId {
         let id = SessionId(self.last_session.fetch_add(1, Ordering::Relaxed) + 1);
         self.sessions().insert(id, Arc::clone(mailbox));
-        // It was admitted just before a drain, which may have told the others already.
+        // The session was admitted just before a drain, which may have notified the others already.
         if self.is_draining.load(Ordering::Relaxed) {
             mailbox.push(Signal::Drain { within: Duration::ZERO, why: "drain" });
         }

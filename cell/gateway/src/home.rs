@@ -1,4 +1,4 @@
-//! What a gateway and a session's home say to each other. Typed data: the server carries it between processes.
+//! The messages between a gateway and a session's home. The server carries them between processes.
 
 mod as_json;
 
@@ -15,18 +15,18 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionId(pub u64);
 
-/// A command of a session: grows by one with each.
+/// The sequence number of a command in its session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId(pub u64);
 
-/// Follows one command through gateway, leader and apply, in the logs of all of them (at level debug): the random
-/// number of its connection, then its request. Shown as 32 hexadecimal digits.
+/// Identifies one command in the debug logs of gateway, leader and apply. It consists of the connection's random number
+/// and the request ID, and is shown as 32 hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceId(pub u64, pub RequestId);
 
 impl TraceId {
-    /// Names a change that came without a `mid`: alike however often the gateway sends it, and like no other. No client is told the
-    /// random number, so none can take the name first.
+    /// The deduplication ID for a change that came without a `mid`. It is unique, and the same however often the
+    /// gateway resends the command. No client learns the random number, so none can use the ID first.
     pub fn as_mid(self) -> MessageId {
         MessageId::from_u128((u128::from(self.0) << 64) | u128::from(self.1.0))
     }
@@ -45,16 +45,16 @@ pub enum ToHome {
     Open(Open),
     /// The device has everything up to here.
     Acknowledge { session: SessionId, upto: Useq },
-    /// Answered by [`FromHome::Answered`] with the same request.
+    /// Answered by [`FromHome::Response`] with the same request.
     Command { session: SessionId, trace: TraceId, request: RequestId, user: UserId, command: HomeCommand },
     /// The connection ended.
     Close { session: SessionId },
-    /// The session of `by` wants to know whether this user is online; without `by`, it does not any more. Answered by
+    /// Subscribes the session of user `by` to this user's presence, or unsubscribes it if `by` is `None`. Answered by
     /// [`FromHome::Presence`].
     Watch { session: SessionId, user: UserId, by: Option<UserId> },
-    /// The user is writing there. Answered by [`FromHome::TellTyping`], if anybody is to hear of it.
+    /// The user is typing in this conversation. Answered by [`FromHome::NotifyTyping`] if there are recipients.
     Typing { session: SessionId, user: UserId, conversation: ConversationId },
-    /// For all sessions of `to`.
+    /// A typing notification for all sessions of `to`.
     TellTyping { to: UserId, conversation: ConversationId, from: UserId },
     /// Follows each `Open` of a session that wants messages along with `head`. From feature level 6 on.
     Inline { session: SessionId },
@@ -68,30 +68,31 @@ pub struct Open {
     pub session: SessionId,
     pub user: UserId,
     pub device: DeviceId,
-    /// When the gateway took the `hello`: of two sessions of one device the later wins, whoever re-subscribes last.
+    /// When the gateway received the `hello`. Of two sessions of one device the later wins, regardless of which
+    /// re-subscribes last.
     pub hello_at: Timestamp,
     /// Breaks ties of `hello_at`; random per connection.
     pub hello_nonce: u64,
-    /// Grows with each `Open` of this session; its [`Opened`] repeats it, so that a late answer to an earlier one is
-    /// known as such.
+    /// Increases with each `Open` of this session. [`Opened`] repeats it, so that a late response to an earlier attempt
+    /// is recognized.
     pub attempt: u32,
     pub stay: Stay,
     pub from: OpenFrom,
-    /// Of [`OpenFrom::Sent`]: bytes that each entry after `acked` took as a frame, 0 if the client was spared it. The mailbox cannot
-    /// tell: a body may have been deleted since.
+    /// With [`OpenFrom::Sent`], the frame size of each entry after `acked`, or 0 if it was not sent to the client. The
+    /// mailbox cannot provide this, because a body may have been deleted since.
     pub unacked: Vec<u32>,
-    /// A stream of events: its acks come by requests of their own, perhaps through another gateway.
+    /// The session is an event stream. Its acks arrive as separate requests, perhaps through another gateway.
     pub is_stream: bool,
     /// When the client's token was issued: it may have been revoked since.
     pub issued_at: Timestamp,
 }
 
-/// What a subscription is for: of each kind a device has one, and the later takes the place of the earlier.
+/// The kind of a subscription. A device has one of each kind, and a later one replaces the earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stay {
     /// A WebSocket or a stream of events.
     Connection,
-    /// One look at what is new. Its user counts as present until the next one is due.
+    /// A single poll. Its user counts as online until the next one is due.
     Poll,
 }
 
@@ -102,9 +103,9 @@ pub enum OpenFrom {
     Nothing,
     /// A new connection with the client's cursor; it acks.
     Cursor(Cursor),
-    /// A `resume.ep` that no server made.
+    /// A `resume.ep` that no server issued.
     ForeignCursor,
-    /// A connection that goes on: the client was sent everything up to `sent` and has acked up to `acked`.
+    /// An existing connection. The client was sent everything up to `sent`, and has acked up to `acked`.
     Sent { ep: HistoryEpoch, sent: Useq, acked: Useq },
 }
 
@@ -123,7 +124,7 @@ pub enum HomeCommand {
         page: HomePage,
         limit: u32,
     },
-    /// `after` is the place where the last page ended.
+    /// `after` is the position where the last page ended.
     Conversations {
         after: Option<Useq>,
         limit: u32,
@@ -149,7 +150,7 @@ pub enum HomeCommand {
         mid: MessageId,
         users: Vec<UserId>,
     },
-    /// Without a `mid` it is known by its [`TraceId::as_mid`], as is the next.
+    /// Without a `mid`, this command and the next are identified by [`TraceId::as_mid`].
     Leave {
         conversation: ConversationId,
         mid: Option<MessageId>,
@@ -160,7 +161,7 @@ pub enum HomeCommand {
         user: UserId,
         role: MemberRole,
     },
-    /// `after` is the place where the last page ended; its text is a decimal number, as that of `convs`.
+    /// `after` is the position where the last page ended. Its text form is a decimal number, as for `convs`.
     Members {
         conversation: ConversationId,
         after: Option<u64>,
@@ -186,12 +187,12 @@ pub enum HomeCommand {
         reaction: Reaction,
         on: bool,
     },
-    /// The device has everything up to here, and says so outside of the connection that it was sent on.
+    /// Acknowledges the device's events up to here, from outside the connection that delivered them.
     Acknowledge {
         device: DeviceId,
         upto: Useq,
     },
-    /// The device wants to be told by push, or no more.
+    /// Registers the device for push notifications, or unregisters it.
     RegisterPush {
         device: DeviceId,
         registration: Option<PushRegistration>,
@@ -204,13 +205,14 @@ pub enum HomeCommand {
         conversation: ConversationId,
         cseq: Cseq,
     },
-    /// What is absent stays as it is.
+    /// Absent fields stay unchanged.
     Arrange {
         conversation: ConversationId,
         mute_until: Option<Timestamp>,
         archived: Option<bool>,
     },
-    /// Whether a token still counts that a client shows for its commands alone: nobody else asks, because it opens nothing.
+    /// Checks that a token is still valid for a client that only sends commands. Such a client opens no subscription,
+    /// so there is no other check.
     Admit {
         device: DeviceId,
         issued_at: Timestamp,
@@ -222,7 +224,8 @@ pub enum HomeCommand {
     ShowPresence {
         to: Audience,
     },
-    /// From a request of a device that reads a stream: that stream's session is to watch these ([`FromHome::Watch`]).
+    /// Sent by a request of a device that reads an event stream. It makes the stream's session watch these users
+    /// ([`FromHome::Watch`]).
     WatchAs {
         device: DeviceId,
         users: Vec<UserId>,
@@ -241,8 +244,8 @@ pub enum HomeCommand {
 }
 
 impl HomeCommand {
-    /// Whose home carries it out: the conversation's, or the user's own. For the home, which has only this frame; the
-    /// gateway goes by [`Command::decided_by`].
+    /// The key whose home executes the command: the conversation's or the user's. The home uses this, because it has
+    /// only this frame. The gateway uses [`Command::decided_by`].
     pub fn placement(&self, user: &UserId) -> PlacementKey {
         self.decided_by(user).map_or_else(|| user.placement(), ConversationId::home)
     }
@@ -261,7 +264,7 @@ impl HomeCommand {
         }
     }
 
-    /// The conversation whose home answers it; `None`: the user's own does.
+    /// The conversation whose home executes the command, or `None` for the user's own home.
     pub fn decided_by(&self, user: &UserId) -> Option<ConversationId> {
         match self {
             Self::Send { to, .. } | Self::SendFiles { to, .. } => Some(to.conversation(user)),
@@ -292,12 +295,12 @@ impl HomeCommand {
     }
 }
 
-/// The text of a `convs` cursor, which is opaque to clients: the place where the last page ended.
+/// The text of a `convs` cursor, which is opaque to clients. It is the position where the last page ended.
 pub fn conversations_cursor(after: Useq) -> String {
     after.to_string()
 }
 
-/// Reads what [`conversations_cursor`] wrote; `None` for text that no server made.
+/// Parses the output of [`conversations_cursor`]. Returns `None` for any other text.
 pub fn parse_conversations_cursor(text: &str) -> Option<Useq> {
     let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     digits.then(|| text.parse().ok()).flatten().map(Useq::new)
@@ -311,7 +314,7 @@ pub enum HomeTarget {
 }
 
 impl HomeTarget {
-    /// The one that a message of this sender goes into.
+    /// The conversation that receives this sender's message.
     pub fn conversation(&self, sender: &UserId) -> ConversationId {
         match self {
             Self::User(other) => ConversationId::direct(sender, other),
@@ -352,12 +355,12 @@ pub enum FromHome {
     Trimmed {
         session: SessionId,
     },
-    /// How it is with somebody whom the session watches.
+    /// The presence of a user whom the session watches.
     Presence {
         session: SessionId,
         view: PresenceView,
     },
-    /// These are to hear that this user is writing. For the gateway: the session may be over.
+    /// The recipients of this user's typing notification. The gateway handles it, because the session may have ended.
     TellTyping {
         session: SessionId,
         from: UserId,
@@ -369,21 +372,21 @@ pub enum FromHome {
         conversation: ConversationId,
         from: UserId,
     },
-    /// The session's device said elsewhere that it has everything up to here.
+    /// The session's device has acknowledged events up to here in a separate request.
     Acknowledged {
         session: SessionId,
         upto: Useq,
     },
-    /// The session's device said elsewhere whose presence it wants to know.
+    /// The session's device has listed the users to watch in a separate request.
     Watch {
         session: SessionId,
         users: Vec<UserId>,
     },
-    /// The user has as many connections as one may have: this one is not opened.
+    /// The user is at the connection limit, so this one is not opened.
     Crowded {
         session: SessionId,
     },
-    /// The home could not open the session now; the session asks again after a short while.
+    /// The home cannot open the session now. The session retries after a short delay.
     NotNow {
         session: SessionId,
     },
@@ -391,7 +394,7 @@ pub enum FromHome {
     Revoked {
         session: SessionId,
     },
-    /// Others may see this user now, or may not any more, or the home is elsewhere: the session is to watch anew.
+    /// The user's presence audience or home has changed, so the session must watch the user again.
     AudienceChanged {
         session: SessionId,
         user: UserId,
@@ -448,25 +451,25 @@ pub struct Opened {
     pub fresh: Option<(WhyFresh, Snapshot)>,
 }
 
-/// Why a command has no answer.
+/// Why a command failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HomeError {
     pub code: ErrorCode,
     pub retry_ms: Option<u64>,
     pub message: String,
-    /// The home refused without doing anything, because it is not (or no longer) the leader or the owner: ask again
-    /// where the home is now, within the command's deadline.
+    /// The home refused without any effect, because it is not the leader or the owner. The command should be retried at
+    /// the current home, within its deadline.
     pub elsewhere: bool,
 }
 
-/// The cell that is down; none for keys whose owner is unknown, or does not serve them.
+/// The cell that is down. `None` for keys whose owner is unknown or does not serve them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Outage(pub Option<CellName>);
 
-/// The way to homes: routes by placement key to the leader of the owning cell.
+/// Routes messages by placement key to the leader of the owning cell.
 pub trait Homes: Send + Sync + 'static {
-    /// Hands a message over, in order per placement key; never blocks. A message that cannot be delivered is answered
-    /// by a reset of the session ([`crate::Gateway::reset_ranges`]) once the home is reachable again.
+    /// Sends a message, in order per placement key. Never blocks. If a message cannot be delivered, the session is
+    /// reset ([`crate::Gateway::reset_ranges`]) once the home is reachable again.
     fn send(&self, key: PlacementKey, message: ToHome);
 
     /// Set while this home's cell has answered no command for longer than a failover takes. Never blocks.

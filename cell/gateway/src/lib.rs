@@ -1,7 +1,7 @@
-//! The gateway that runs in every replica: clients' sessions, their transports, their tokens.
+//! The gateway that runs in every replica: client sessions, their transports and their tokens.
 //!
-//! A session is a sans-I/O state machine (`session`); its home (the leader of its user's cell) is reached through
-//! [`home::Homes`]; a transport feeds it from a socket; [`Gateway`] owns them all.
+//! A session is a sans-I/O state machine (`session`), which a transport feeds from a socket. It reaches its home, the
+//! leader of its user's cell, through [`home::Homes`]. [`Gateway`] owns them all.
 
 pub mod counters;
 pub mod gateway;

@@ -1,7 +1,7 @@
-//! Wakes quiet connections in batches when their home changes. Woken together, they would all run ahead of the
-//! connections that are sending. The cost is up to a second of delay for a quiet session at 50,000 connections.
+//! Wakes idle connections in batches when their home changes. Woken together, they would all run ahead of the
+//! connections that are sending. The cost is up to a second of delay for an idle session at 50,000 connections.
 //!
-//! The signal is put in every mailbox at once, so a connection that wakes for another reason sees it first.
+//! The signal is put in every inbox at once, so a connection that wakes for another reason sees it first.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -12,17 +12,17 @@ use tokio::time::sleep;
 
 use crate::mailbox::{Mailbox, Signal};
 
-/// Connections that are woken together: a millisecond or two of work.
+/// The number of connections that are woken together, which is a millisecond or two of work.
 pub(crate) const WOKEN_TOGETHER: usize = 256;
 
-/// Until the next ones are: 50,000 take about a second.
+/// The pause between batches. 50,000 connections take about a second.
 pub(crate) const PAUSE: Duration = Duration::from_millis(4);
 
-/// Mailboxes whose tasks are still to be woken. One does not enter again before its task has looked.
+/// The inboxes whose tasks are still to be woken. An inbox is not queued again until its task has drained it.
 pub(crate) struct Line(UnboundedSender<Arc<Mailbox>>);
 
 impl Line {
-    /// With the task that wakes them, which ends with the line.
+    /// Returns the queue and the task that wakes its entries. The task exits when the queue is dropped.
     pub(crate) fn new() -> (Self, impl Future<Output = ()> + Send) {
         let (line, mut waiting) = unbounded_channel::<Arc<Mailbox>>();
         let wake = async move {
@@ -35,7 +35,7 @@ impl Line {
         (Self(line), wake)
     }
 
-    /// As [`Mailbox::push`], but a connection that is quiet waits for its turn.
+    /// Like [`Inbox::push`], but an idle connection is woken only in its turn.
     pub(crate) fn tell(&self, mailbox: Arc<Mailbox>, signal: Signal, now_ms: u64) {
         let is_first = mailbox.put(signal);
         if !mailbox.is_quiet(now_ms) {

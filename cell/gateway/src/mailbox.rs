@@ -1,5 +1,4 @@
-//! What others want from a connection's task: messages from homes, resets, drains. Nothing is allocated while it is
-//! empty.
+//! The inbox of a connection's task: messages from homes, resets and drains. Nothing is allocated while it is empty.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,9 +12,9 @@ use futures_util::task::AtomicWaker;
 
 use crate::home::FromHome;
 
-/// Messages that wait for a connection's task. Homes send at most a window of events (512) and an answer to each
-/// unanswered command (64); twice that, because after a failover an old home's may still be on the way; and some for
-/// the rest. More is a fault of a home, and must not become ours.
+/// The most signals queued for one connection. Homes send at most a window of events (512) and a response to each
+/// pending command (64). The limit is twice that, because an old home's messages may still be in flight after a
+/// failover, plus a margin for the rest. More indicates a faulty home, which must not exhaust this process's memory.
 const SIGNALS_MAX: usize = 2 * (512 + 64) + 64;
 
 /// One message to a connection's task.
@@ -25,9 +24,9 @@ pub(crate) enum Signal {
     Reset(Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>),
     /// The cell that is home to these keys has no subscription of this session.
     SentAway(Box<dyn Fn(PlacementKey) -> bool + Send>),
-    /// A home may take now what it has turned away.
+    /// A home may now accept the commands that it rejected as misrouted.
     AskAgain,
-    /// A token key is gone. A session that it has admitted ends within this time.
+    /// A token key was withdrawn. A session that it admitted is closed within this time.
     KeyWithdrawn(Duration),
     Drain {
         within: Duration,
@@ -36,12 +35,13 @@ pub(crate) enum Signal {
     Close(CloseCode),
 }
 
-/// One connection's.
+/// The signals for one connection.
 #[derive(Default)]
 pub(crate) struct Mailbox {
     signals: Mutex<VecDeque<Signal>>,
     waker: AtomicWaker,
-    /// From when its session is quiet, on the wheel's clock; 0: it is not going to be, or its task is at work.
+    /// The time from which the session counts as idle, on the wheel's clock. 0 if it will not become idle, or its task
+    /// is running.
     quiet_from_ms: AtomicU64,
 }
 
@@ -51,12 +51,12 @@ impl Mailbox {
         self.wake();
     }
 
-    /// Without waking the task. True if nothing else waits.
+    /// Queues a signal without waking the task. Returns true if the inbox was empty.
     pub(crate) fn put(&self, signal: Signal) -> bool {
         let mut signals = self.signals();
         let is_first = signals.is_empty();
         if is_first && !matches!(signal, Signal::Home(_)) {
-            // All sessions get this one, and most of them nothing else.
+            // Every session gets such a signal, and most get nothing else.
             signals.reserve_exact(1);
         }
         if signals.len() >= SIGNALS_MAX {
@@ -68,7 +68,7 @@ impl Mailbox {
         is_first
     }
 
-    /// Its task has done all that there was. It counts until the next [`Self::take`].
+    /// Called when the task has no more work. The value holds until the next [`Self::take`].
     pub(crate) fn note_quiet_from(&self, at_ms: u64) {
         self.quiet_from_ms.store(at_ms, Ordering::Relaxed);
     }
@@ -77,19 +77,19 @@ impl Mailbox {
         (1..=now_ms).contains(&self.quiet_from_ms.load(Ordering::Relaxed))
     }
 
-    /// Has the connection's task look at its mailbox and its deadlines.
+    /// Wakes the connection's task, which then checks its inbox and its deadlines.
     pub(crate) fn wake(&self) {
         self.waker.wake();
     }
 
-    /// To be called before anything is looked at.
+    /// Must be called before the task checks for work.
     pub(crate) fn register(&self, waker: &Waker) {
         self.waker.register(waker);
     }
 
-    /// Everything that waits, in order.
+    /// Takes all queued signals, in order.
     pub(crate) fn take(&self) -> VecDeque<Signal> {
-        // Before the lock: whoever puts something in after it sees this.
+        // This is stored before taking the lock, so that any later sender sees it.
         self.quiet_from_ms.store(0, Ordering::Relaxed);
         std::mem::take(&mut *self.signals())
     }

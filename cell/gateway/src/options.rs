@@ -17,35 +17,36 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
 /// Limits of one gateway.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// WebSockets at a time; above, the handshake is answered 503.
+    /// The most concurrent WebSockets. Further handshakes get a 503.
     pub connections_max: usize,
-    /// Connections that are not yet WebSockets; above, a new one is dropped at once, because even an answer costs. All clients of
-    /// another replica may come at once, and whoever is dropped comes again.
+    /// The most connections that are not yet WebSockets. Further ones are dropped immediately, because even a response
+    /// has a cost. All clients of another replica may arrive at once, and a dropped client reconnects.
     pub handshakes_max: usize,
-    /// Connections of both kinds together, each of which is an open file; more are dropped.
+    /// The most connections of both kinds together, each of which is an open file. Further ones are dropped.
     pub sockets_max: usize,
-    /// Bytes of last answers that wait for their clients, of all connections together. Beyond it one with a long answer is dropped:
-    /// requests have no session by which a user's could be counted.
+    /// The most bytes of final responses that clients have not read yet, over all connections. Beyond it, a connection
+    /// with a large response is dropped. The limit is global because requests have no session by which to count per
+    /// user.
     pub unread_bytes_max: usize,
     /// What is served beside WebSockets, if anything.
     pub site: Option<Arc<dyn Site>>,
     /// Serves uploads and downloads, if the cluster has a file store.
     pub transfers: Option<Arc<dyn Transfers>>,
-    /// Whose pages may connect.
+    /// The origins whose pages may connect.
     pub origins: Origins,
     /// The key with which browsers subscribe to push notifications, for [`cell_protocol::Welcome`].
     pub vapid: Option<String>,
-    /// Commands that one user may send in a second, by all connections to this gateway; any number if none.
+    /// The commands per second that one user may send, over all connections to this gateway. Unlimited if `None`.
     pub user_rate: Option<NonZeroU32>,
-    /// Connections that may come from one address in a second; more are dropped at once. Any number if none.
+    /// The connections per second that one address may open. Further ones are dropped immediately. Unlimited if `None`.
     pub address_rate: Option<NonZeroU32>,
-    /// Peers that may name the client whose address counts.
+    /// The proxies that may state the client's address.
     pub trusted_proxies: TrustedProxies,
     /// Whether their connections may begin with a PROXY protocol header.
     pub proxy_protocol: bool,
-    /// How long an HTTP connection stays open between requests, unless a new one needs its place.
+    /// How long an HTTP connection stays open between requests, unless it is evicted for a new one.
     pub idle_timeout: Duration,
-    /// Every path is also served below this one.
+    /// Every path is also served under this prefix.
     pub path_prefix: PathPrefix,
     /// Records sampled commands.
     pub tracer: Option<Arc<dyn Tracer>>,

@@ -1,18 +1,19 @@
-//! Which sites' pages may talk to a gateway. Tokens are what protects users; this keeps strangers' pages from using one's servers.
+//! The origins whose pages may connect to a gateway. Tokens protect users. This check only keeps third-party pages from
+//! using the servers.
 
 use cell_types::Origin;
 
-/// The pages that may connect; programs that are no browsers say no origin, and may always.
+/// The origins that may connect. Clients other than browsers send no origin, and are always allowed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Origins {
     #[default]
     Any,
-    /// These, and the pages of the gateway's own address.
+    /// These origins, and the gateway's own.
     These(Vec<Origin>),
 }
 
 impl Origins {
-    /// Any if none is named.
+    /// Allows any origin if the list is empty.
     pub fn new(named: Vec<Origin>) -> Self {
         if named.is_empty() { Self::Any } else { Self::These(named) }
     }

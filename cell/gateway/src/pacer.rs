@@ -1,7 +1,8 @@
-//! Connections that may be costly work for a few milliseconds in all, and then pause for everybody else (ADR 0054).
+//! Paces potentially expensive connections: together they work for a few milliseconds, and then pause so that other
+//! tasks can run (ADR 0054).
 //!
-//! Anybody can have thousands of them speak at the same instant, and a forged token or a message of many lines takes milliseconds.
-//! Raft's heartbeats would wait behind them all.
+//! Any client can make thousands of connections send at the same instant, and a forged token or a message of many lines
+//! takes milliseconds. Raft's heartbeats would wait behind them all.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -12,25 +13,26 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 
-/// Of all together between two pauses: a hundred honest hellos or so.
+/// The total work between two pauses, which is about a hundred valid hellos.
 const SHARE: Duration = Duration::from_millis(5);
 
-/// They work so many times as long as they pause. Whatever is ready to run behind them does so then.
+/// The ratio of work to pause. Other ready tasks run during the pause.
 const WORK_PER_PAUSE: u32 = 5;
 
-/// No pause follows work that was spread over so many times its length: others have run in between.
+/// No pause follows work that was spread over this multiple of its duration, because other tasks have run in between.
 const SPREAD_MIN: u32 = 3;
 
-/// In a longer turn the process has stood still, for which nobody is to wait again.
+/// A longer turn means that the process was stalled, which must not cause a long pause as well.
 const TURN_MAX: Duration = Duration::from_millis(500);
 
-/// Of all that one connection has waited. Who is always in the line must not keep a socket for ever by that.
+/// The most waiting time that is credited to one connection. Otherwise a connection that is always queued could keep
+/// its socket indefinitely.
 const EXCUSED_MAX: Duration = Duration::from_secs(30);
 
-/// So many are woken by the end of a pause. The others wait for their places, in the order in which they came.
+/// The most connections that are woken at the end of a pause. The others wait for a permit in FIFO order.
 const PLACES: usize = 64;
 
-/// What those who take turns have in common.
+/// The state shared by the paced connections.
 pub(crate) struct Pacer {
     places: Arc<Semaphore>,
     share: Mutex<Share>,
@@ -41,24 +43,24 @@ struct Share {
     spent: Duration,
     /// When the first of these turns began.
     since: Option<Instant>,
-    /// None before the first pause.
+    /// The end of the last pause. `None` before the first one.
     begins: Option<Instant>,
 }
 
 type Place = Pin<Box<dyn Future<Output = OwnedSemaphorePermit> + Send>>;
 
-/// Of one connection.
+/// The pacing state of one connection.
 #[derive(Default)]
 pub(crate) struct Waiting {
-    /// Since when it is in the line, while it is.
+    /// While the connection is queued: since when, and its pending permit.
     line: Option<(Instant, Place)>,
     excused: Duration,
 }
 
-/// A connection may work now.
+/// The permission for a connection to work now.
 pub(crate) struct Turn {
     began: Instant,
-    /// How much of its wait is not to count against its limits of time.
+    /// The part of its wait that does not count toward its timeouts.
     pub(crate) excused: Duration,
     pacer: Arc<Pacer>,
     _place: OwnedSemaphorePermit,
@@ -69,7 +71,7 @@ impl Pacer {
         Arc::new(Self { places: Arc::new(Semaphore::new(PLACES)), share: Mutex::default() })
     }
 
-    /// At once, unless there is a pause or a line.
+    /// Ready immediately, unless there is a pause or a queue.
     pub(crate) fn poll_turn(self: &Arc<Self>, cx: &mut Context<'_>, waiting: &mut Waiting) -> Poll<Turn> {
         let began = Instant::now();
         if waiting.line.is_none()

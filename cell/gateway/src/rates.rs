@@ -1,23 +1,24 @@
-//! Token buckets, one for each key: how often somebody may do something.
+//! Rate limiting with one token bucket per key.
 //!
-//! A bucket is one number, the moment when it is full again (the "generic cell rate algorithm" of ATM, ITU-T I.371), and full ones are
-//! forgotten. The libraries for it read the machine's clock, which a simulated machine does not have.
+//! A bucket is a single number, the time at which it is full again (the "generic cell rate algorithm" of ATM, ITU-T
+//! I.371), and full buckets are dropped. Existing libraries read the system clock, which a simulated machine does not
+//! have.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::num::NonZeroU32;
 use std::sync::{Mutex, PoisonError};
 
-/// A bucket holds what comes in during this time: people and programs act in bursts.
+/// A bucket holds the tokens of this many seconds, because users and programs act in bursts.
 pub const BURST_S: u64 = 10;
 
-/// Buckets before full ones are looked for.
+/// The number of buckets from which full ones are pruned.
 const KEPT_MIN: usize = 1_024;
 
-/// So many a second for each key, on average.
+/// Limits each key to an average rate per second.
 #[derive(Debug)]
 pub struct Rates<K> {
-    /// Between two tokens, in microseconds.
+    /// The time between two tokens, in microseconds.
     interval_us: u64,
     buckets: Mutex<Buckets<K>>,
 }
@@ -25,7 +26,7 @@ pub struct Rates<K> {
 #[derive(Debug)]
 struct Buckets<K> {
     full_at_us: HashMap<K, u64>,
-    /// Full ones are thrown away when there are so many.
+    /// Full buckets are pruned when there are this many buckets.
     tidy_at: usize,
 }
 
@@ -35,17 +36,20 @@ impl<K: Eq + Hash> Rates<K> {
         Self { interval_us: (1_000_000 / u64::from(per_second.get())).max(1), buckets: Mutex::new(buckets) }
     }
 
-    /// Takes a token at a moment of a clock that never goes back.
+    /// Takes a token. `now_ms` must come from a monotonic clock.
     ///
     /// # Errors
-    /// There is none: in so many milliseconds there will be.
+    ///
+    /// If the bucket is empty, returns the milliseconds until the next token.
     pub fn take(&self, key: K, now_ms: u64) -> Result<(), u64> {
         self.take_many(key, 1, now_ms)
     }
 
-    /// The same for several, all or none. More than a bucket holds take a full one, and what is lacking is owed.
+    /// Takes several tokens, all or none. A request for more than a bucket holds needs a full bucket, and leaves it in
+    /// debt.
     ///
     /// # Errors
+    ///
     /// As for [`Self::take`].
     pub fn take_many(&self, key: K, tokens: u64, now_ms: u64) -> Result<(), u64> {
         let now = now_ms * 1_000;

@@ -1,7 +1,8 @@
-//! The sessions of a gateway, indexed by the keys that they have used, so that a range move wakes only those that it affects.
+//! The sessions of a gateway, indexed by the keys that they have used, so that a range move wakes only those that it
+//! affects.
 //!
-//! A key is recorded before a message is routed by it, and the directory changes before the index is read. So every message either
-//! goes to the new owner, or its session is found here. Finding too many sessions does no harm.
+//! A key is recorded before a message is routed by it, and the directory changes before the index is read. So every
+//! message either goes to the new owner, or its session is in the index. Returning too many sessions does no harm.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,13 +12,13 @@ use cell_types::{KeyRange, PlacementKey};
 use crate::home::SessionId;
 use crate::mailbox::Mailbox;
 
-/// Indexed slices of one session, about 30 bytes each. A session with more counts as a user of every range.
+/// The most indexed slices of one session, at about 30 bytes each. A session with more counts as a user of every range.
 const SLICES_MAX: usize = 64;
 
 /// An index entry costs about this many times as much to resolve as a session costs to list.
 const ENTRY_COST: usize = 8;
 
-/// So many index entries are read however few sessions there are.
+/// Up to this many index entries are read, however few sessions there are.
 const ENTRIES_MIN: usize = 256;
 
 /// Every list is in the order of session IDs, which keeps simulations deterministic.
@@ -25,9 +26,9 @@ const ENTRIES_MIN: usize = 256;
 pub(crate) struct Sessions {
     all: BTreeMap<SessionId, Entry>,
     by_slice: BTreeSet<(u16, SessionId)>,
-    /// Those that have used more than [`SLICES_MAX`].
+    /// The sessions that have used more than [`SLICES_MAX`] slices.
     unindexed: BTreeSet<SessionId>,
-    /// Those with a command that a cell has refused as not its own since the last [`Self::take_turned_away`].
+    /// The sessions with a command that was rejected as misrouted since the last [`Self::take_misrouted`].
     turned_away: BTreeSet<SessionId>,
 }
 
@@ -61,7 +62,7 @@ impl Sessions {
         self.all.values().map(|entry| Arc::clone(&entry.mailbox)).collect()
     }
 
-    /// The session is about to send something to the home of this key.
+    /// Records that the session is about to send to the home of this key.
     pub(crate) fn note_use(&mut self, id: SessionId, key: PlacementKey) {
         let Some(entry) = self.all.get_mut(&id).filter(|entry| !entry.slices.contains(&key.slice())) else { return };
         if entry.slices.len() < SLICES_MAX {

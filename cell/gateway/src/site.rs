@@ -1,4 +1,5 @@
-//! What a gateway answers beside WebSockets: a page, and what it asks for before it has a session.
+//! Plain HTTP resources that a gateway serves beside WebSockets: a page, and what the page requests before it has a
+//! session.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,7 +11,7 @@ pub struct Request<'a> {
     /// Without the query.
     pub path: &'a str,
     pub host: Option<&'a str>,
-    /// The site whose page asks, where a browser says so.
+    /// The origin of the requesting page, if a browser sends it.
     pub origin: Option<&'a str>,
     /// Something indicates that the request passed a proxy, so its sender may be anywhere.
     pub is_proxied: bool,
@@ -18,10 +19,10 @@ pub struct Request<'a> {
     pub body: &'a [u8],
 }
 
-/// Bytes of a request's body.
+/// The size limit of a request's body.
 pub const BODY_LEN_MAX: usize = 1 << 10;
 
-/// An answer; the connection ends with it.
+/// A response, after which the connection is closed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Response {
     pub status: u16,
@@ -31,6 +32,6 @@ pub struct Response {
 
 /// What the process serves to browsers.
 pub trait Site: fmt::Debug + Send + Sync {
-    /// `None`: there is no such page.
+    /// Returns `None` if there is no such page.
     fn answer(&self, request: &Request<'_>) -> Option<Response>;
 }

@@ -10,7 +10,7 @@ use crate::token::{GRACE_DEFAULT, JwtKey, JwtKeys, JwtRules, Keyring, SigningKey
 
 pub(crate) const START: Timestamp = Timestamp::from_millis(1_790_000_000_000);
 
-/// A good JWT's life, in milliseconds.
+/// The lifetime of a valid JWT, in milliseconds.
 pub(crate) const TOKEN_LIFE_MS: u64 = 3_600_000;
 
 const SECRET: &[u8] = b"test";
@@ -20,7 +20,7 @@ pub(crate) fn jwt(sub: &str, expires: Timestamp) -> String {
     jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(SECRET)).unwrap()
 }
 
-/// A good one that says when it was issued.
+/// A valid JWT with an `iat` claim.
 pub(crate) fn dated_jwt(sub: &str, issued_at: Timestamp) -> String {
     let expires = START.plus(Duration::from_millis(TOKEN_LIFE_MS));
     let claims = json!({"sub": sub, "exp": expires.as_millis() / 1000, "iat": issued_at.as_millis() / 1000});
@@ -31,14 +31,14 @@ pub(crate) fn good_jwt(sub: &str) -> String {
     jwt(sub, START.plus(Duration::from_millis(TOKEN_LIFE_MS)))
 }
 
-/// A keyring with a key that signs for ever.
+/// A keyring with a signing key that never expires.
 pub(crate) fn keyring() -> Keyring {
     let keyring = Keyring::new();
     give_key(&keyring);
     keyring
 }
 
-/// From here on resume tokens can be signed.
+/// Installs a signing key, so that resume tokens can be signed.
 pub(crate) fn give_key(keyring: &Keyring) {
     let secret = [1; 32];
     let public = ed25519_dalek::SigningKey::from_bytes(&secret).verifying_key().to_bytes();

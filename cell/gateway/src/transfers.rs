@@ -21,7 +21,7 @@ pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
-/// What the gateway's options mean for a request.
+/// How the gateway's options apply to a transfer request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Handover {
     /// The bytes of the request's path that precede [`FILES_PATH`].

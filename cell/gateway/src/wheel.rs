@@ -1,7 +1,7 @@
-//! One timer wheel for the process: coarse ticks, O(1) to arm, nothing to disarm.
+//! One timer wheel for the process, with coarse ticks. Arming is O(1), and there is no disarming.
 //!
-//! An entry only wakes a connection's task, which looks at its own deadlines; activity just moves those. So a busy
-//! connection arms an entry now and then, not with every frame.
+//! An entry only wakes a connection's task, which then checks its own deadlines. Activity just moves those, so a busy
+//! connection arms an entry only occasionally, not with every frame.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::mailbox::Mailbox;
 /// How late a deadline may be noticed. The shortest ones are 100 ms retries.
 const TICK_MS: u64 = 100;
 
-/// One turn of the wheel is 51 s, so the usual deadlines (25 s heartbeat, 50 s idle) need one entry; later ones are
-/// looked at once a turn.
+/// One turn of the wheel is 51 s, so the usual deadlines (25 s heartbeat, 50 s idle) need one entry. Later ones are
+/// checked once per turn.
 const SLOTS: usize = 512;
 
 pub(crate) struct Wheel {
@@ -40,18 +40,18 @@ impl Wheel {
         Self { start: Instant::now(), inner: Mutex::new(inner), changed: Notify::new() }
     }
 
-    /// Milliseconds since the wheel was made; never jumps.
+    /// Monotonic milliseconds since the wheel was created.
     pub(crate) fn now_ms(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Wakes the mailbox's task at `at_ms` or up to a tick later; not later than a turn of the wheel from now. Returns
-    /// when that will be.
+    /// Wakes the inbox's task at `at_ms` or up to a tick later, but at most one turn of the wheel from now. Returns the
+    /// wake-up time.
     pub(crate) fn arm(&self, at_ms: u64, mailbox: &Arc<Mailbox>) -> u64 {
         let now = self.now_ms() / TICK_MS;
         let mut inner = self.inner();
         if inner.waits_for == u64::MAX {
-            // Empty: the ticks that nobody waited for have passed.
+            // The wheel is empty, so the ticks that have passed can be skipped.
             inner.fired = inner.fired.max(now);
         }
         let first = inner.fired.max(now) + 1;
@@ -96,7 +96,7 @@ impl Wheel {
         let mut due = Vec::new();
         // After a long pause of the process every slot is due, once.
         for tick in inner.fired + 1..=upto.min(inner.fired + SLOTS as u64) {
-            // With its memory: after each failover another slot has all sessions.
+            // The slot's allocation is freed too, because after each failover a different slot holds all sessions.
             due.extend(std::mem::take(&mut inner.slots[slot(tick)]));
         }
         inner.fired = inner.fired.max(upto);
@@ -129,7 +129,7 @@ mod tests {
 
     use super::*;
 
-    /// Waits until the mailbox is woken.
+    /// Waits until the inbox is woken.
     async fn woken(mailbox: &Mailbox) {
         let mut is_first = true;
         poll_fn(|cx| {

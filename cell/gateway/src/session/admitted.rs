@@ -1,5 +1,5 @@
-//! Devices with a session here that is none of a WebSocket. Its home has judged their token and ends the session when it is
-//! revoked, so nobody has to be asked about the requests that bring their commands.
+//! The devices that have an event stream or poll session on this gateway. The session's home has checked the token and
+//! closes the session if it is revoked, so the device's command requests need no further check.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,7 @@ impl Admitted {
         self.devices().insert((peer.user().key(), peer.device.clone()), (session, peer.bearer.issued_at));
     }
 
-    /// A later session of the device may have taken its place.
+    /// Removes the device, unless a later session has replaced this one.
     pub(super) fn leave(&self, peer: &Peer, session: SessionId) {
         let (mut devices, device) = (self.devices(), (peer.user().key(), peer.device.clone()));
         if devices.get(&device).is_some_and(|(known, _)| *known == session) {
@@ -25,7 +25,7 @@ impl Admitted {
         }
     }
 
-    /// Whether this token is good if that of the device's session is.
+    /// Whether the device's session vouches for this token, which it does if its own token is not newer.
     pub(super) fn has(&self, peer: &Peer) -> bool {
         let devices = self.devices();
         let known = devices.get(&(peer.user().key(), peer.device.clone()));

@@ -1,4 +1,4 @@
-//! Commands: what the gateway answers itself, and what goes to a home.
+//! Handles commands: answers some in the gateway, and forwards the rest to their homes.
 
 use cell_protocol::limits::{
     CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX, INFLIGHT_MAX,
@@ -81,7 +81,7 @@ impl Session {
         }
     }
 
-    /// Adds the time of this session's token to a write.
+    /// Adds the issue time of this session's token to a write.
     pub(crate) fn dated(&self, message: ToHome, environment: &super::Environment) -> ToHome {
         let is_write = matches!(&message, ToHome::Command { command, .. } if !command.is_query());
         match self.peer.as_ref().filter(|_| is_write && (environment.level)() >= cell_types::Level::SEVENTH) {
@@ -90,7 +90,7 @@ impl Session {
         }
     }
 
-    /// Sends to homes what may be sent now.
+    /// Sends all commands that are ready to their homes.
     pub(super) fn dispatch(&mut self, turn: &mut Turn<'_>) {
         if self.is_deferred {
             return;
@@ -131,7 +131,7 @@ impl Session {
             let trace = TraceId(peer.hello_nonce, request);
             tracing::debug!(%trace, session = self.id.0, is_ok = result.is_ok(), "command answered");
         }
-        // Without its command it is late: the client was told that there is no answer.
+        // The response is late if its command is not pending: the client has already received an error.
         let Some(mut done) = self.pending.take(request) else { return };
         if let Some(span) = done.span.take() {
             span.end(result.as_ref().err().map(|error| error.code));
@@ -139,7 +139,7 @@ impl Session {
         if matches!(done.command, HomeCommand::Admit { .. }) {
             return self.admitted(turn, result);
         }
-        // Its `watch` was counted when it came.
+        // The `watch` command was already counted on arrival.
         if !matches!(done.command, HomeCommand::WatchAs { .. }) {
             turn.counters().command(done.kind, result.as_ref().err().map(|error| error.code));
         }
@@ -161,13 +161,14 @@ impl Session {
         self.dispatch(turn);
     }
 
-    /// A range that was frozen may be served again, by the same home: that has lost nothing, so only what it refused goes again.
+    /// Resends the rejected commands, because the same home may be serving a frozen range again. That home has lost
+    /// nothing, so the other commands are not resent.
     pub fn ask_again(&mut self, turn: &mut Turn<'_>) {
         self.pending.end_pauses();
         self.dispatch(turn);
     }
 
-    /// Tells the client of commands that were not answered in time.
+    /// Fails the commands that were not answered in time.
     pub(super) fn give_up(&mut self, turn: &mut Turn<'_>) {
         while let Some(pending) = self.pending.expired(turn.ms()) {
             if matches!(pending.command, HomeCommand::Admit { .. }) {
@@ -179,7 +180,8 @@ impl Session {
         }
     }
 
-    /// A cell that is down must not use up the limits of those who write to others as well (ADR 0001).
+    /// Fails excess commands for cells that are down, so that they do not use up the limits of a client that also
+    /// writes to other cells (ADR 0001).
     pub(super) fn refuse_stranded(&mut self, turn: &mut Turn<'_>) {
         for pending in self.pending.take_stranded(turn.ms(), self.manner.stranded_max(), &*turn.environment.outage) {
             if matches!(pending.command, HomeCommand::Admit { .. }) {
@@ -207,8 +209,8 @@ impl Session {
     }
 }
 
-/// The command as a home takes it, or the error that answers it. The operations of release 0.1.0 keep the frames that they had
-/// there; all later ones travel as they are.
+/// Converts a command to the form that a home accepts, or returns its error. The operations of release 0.1.0 keep their
+/// dedicated variants, and all later ones are forwarded unchanged.
 fn for_home(command: Command, device: &DeviceId) -> Result<HomeCommand, (ErrorCode, &'static str)> {
     match command {
         Command::Send { to: Target::User(user), mid, body, after, re } => {
@@ -281,7 +283,7 @@ fn known(conversation: ConversationRef) -> Result<ConversationId, (ErrorCode, &'
     conversation.map_err(|_| NO_SUCH_CONVERSATION)
 }
 
-/// Where a cursor says that the last page ended.
+/// Parses a cursor into the position where the last page ended.
 fn place(cursor: Option<String>) -> Result<Option<Useq>, (ErrorCode, &'static str)> {
     let Some(text) = cursor else { return Ok(None) };
     let place = parse_conversations_cursor(&text);

@@ -1,4 +1,4 @@
-//! The first frame of a connection: who is it, and from where does it go on?
+//! The first frame of a connection, which identifies the client and the position from which it resumes.
 
 use cell_protocol::limits::VERSION;
 use cell_protocol::{ClientFrame, ClientMessage, CloseCode, ErrorCode, Hello, LaterError, ServerFrame, parse_client};
@@ -10,7 +10,7 @@ use crate::home::OpenFrom;
 use crate::token::{Cause, Verdict};
 
 impl Session {
-    /// Takes the first line: nothing but a good `hello` keeps the connection open.
+    /// Handles the first line. Anything but a valid `hello` closes the connection.
     pub(super) fn first(&mut self, turn: &mut Turn<'_>, line: &str) {
         match parse_client(line) {
             Ok(ClientFrame { message: ClientMessage::Hello(hello), .. }) => self.hello(turn, hello),
@@ -18,7 +18,7 @@ impl Session {
                 self.say(turn, ServerFrame::Error(error.to_frame()));
                 self.close(turn, CloseCode::BadProtocol);
             }
-            // A JSON object that says something else, well or badly.
+            // Any other JSON object, whether or not it is a valid frame.
             Ok(_) | Err(_) => self.close(turn, CloseCode::NoHello),
         }
     }
@@ -47,7 +47,7 @@ impl Session {
         self.open(turn);
     }
 
-    /// Learns from a good token whose session this is; any other one ends it.
+    /// Verifies the token and records the session's user. An invalid token closes the session.
     pub(super) fn introduce(&mut self, turn: &mut Turn<'_>, token: &str, device: DeviceId) -> bool {
         match turn.environment.verifier.verify(token, &device, turn.now.wall) {
             Verdict::Expired(cause) => {
@@ -76,7 +76,7 @@ impl Session {
         self.has_good_token()
     }
 
-    /// The home knows that the token is good no more.
+    /// Closes the session after the home has reported that its token is revoked.
     pub(super) fn revoked(&mut self, turn: &mut Turn<'_>) {
         if !self.is_closed() {
             let is_undated = self.peer.as_ref().is_some_and(|peer| peer.bearer.issued_at == Timestamp::default());
@@ -86,7 +86,7 @@ impl Session {
         }
     }
 
-    /// The home knows that the user is banned.
+    /// Closes the session after the home has reported that its user is banned.
     pub(super) fn banned(&mut self, turn: &mut Turn<'_>) {
         if !self.is_closed() {
             self.error(turn, None, LaterError::Banned.nearest(), &LaterError::Banned.message("this user is banned"));

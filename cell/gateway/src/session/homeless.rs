@@ -1,4 +1,5 @@
-//! Keys that nobody serves although their cell answers: their range is frozen for a target that does not.
+//! Tracks unroutable keys. Their cell responds but does not serve them, because their range is frozen for an
+//! unavailable target.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use cell_types::PlacementKey;
 
 use super::limits::{HOMELESS_KEYS_MAX, TURNED_AWAY_KEPT_MS, TURNED_AWAY_MS};
 
-/// Of each key whose commands were turned away lately: when the first one was, and the last.
+/// For each key whose commands were recently rejected as misrouted, the times of the first and the last rejection.
 #[derive(Debug, Default)]
 pub(super) struct Homeless(BTreeMap<PlacementKey, (u64, u64)>);
 
@@ -18,14 +19,15 @@ impl Homeless {
         }
     }
 
-    /// One that is served again speaks for all: the commands of most are refused before they could find out.
+    /// One recovered key clears all of them, because most of their commands are refused before they could detect a
+    /// recovery.
     pub(super) fn note_served(&mut self, key: PlacementKey) {
         if self.0.remove(&key).is_some_and(is_long) {
             self.0.clear();
         }
     }
 
-    /// These have another home now, or another way to it.
+    /// Forgets keys whose home or route has changed.
     pub(super) fn forget(&mut self, affected: &dyn Fn(PlacementKey) -> bool) {
         self.0.retain(|key, _| !affected(*key));
     }

@@ -1,58 +1,60 @@
-//! The session's own numbers, each with its reason. Those that clients know are in [`cell_protocol::limits`].
+//! The session's internal limits, each with its reason. The limits that clients know are in [`cell_protocol::limits`].
 
-/// What `welcome` announces: a server that is idle speaks this often. Shorter than the idle time-out of usual proxies
-/// and NATs (30 s and more).
+/// The interval of an idle server's keep-alives, which `welcome` announces. It is shorter than the idle timeout of
+/// common proxies and NATs (30 s and more).
 pub const HEARTBEAT_MS: u64 = 25_000;
 
-/// A client is closed as idle when nothing came from it for this long.
+/// A connection is closed as idle when the client has sent nothing for this long.
 pub const IDLE_MS: u64 = 2 * HEARTBEAT_MS;
 
-/// From the upgrade to the `hello`.
+/// The time allowed from the upgrade to the `hello`.
 pub const HELLO_MS: u64 = 5_000;
 
-/// A client waits this long for an answer, of whatever kind, before it is told that there will be none. Failovers and
-/// moves end well within.
+/// The timeout of any command, after which the client gets an error. Failovers and moves finish well within it.
 pub const ANSWER_MS: u64 = 10_000;
 
-/// What a client that got `unavailable` should wait before it asks again: about an election.
+/// The retry delay for a client that got `unavailable`, which is about one election.
 pub const UNAVAILABLE_RETRY_MS: u64 = 500;
 
-/// What a client with too many unanswered commands should wait: a few round trips inside the cluster.
+/// The retry delay for a client with too many commands in flight, which is a few round trips inside the cluster.
 pub const INFLIGHT_RETRY_MS: u64 = 100;
 
-/// Commands of a session that may wait for one cell that is down; more are refused. A person's few outlast a restart without an error, and
-/// a program's many leave it places in flight, and pages, for all other homes.
+/// The most commands of a session that may wait for one cell that is down. More are refused. An interactive user's few
+/// commands survive a restart without an error, and a busy program keeps in-flight slots and pages for all other homes.
 pub const STRANDED_MAX: usize = 4;
 
-/// The same for all such cells together: they may all be pages, and half of those are left to the others.
+/// The same limit for all such cells together. These commands may all be pages, so it leaves half of the page slots to
+/// other cells.
 pub const STRANDED_IN_ALL_MAX: usize = PAGES_WITH_OVERDUE_MAX / 2;
 
-/// Between looks whether commands that wait are for homes that are down. A home that was down has so long to answer, too.
+/// The interval between checks for commands whose homes are down. A home that was down also gets this long to respond.
 pub const STRANDED_LOOK_MS: u64 = 250;
 
-/// A key whose commands are turned away for so long counts as if its cell were down. A hand-over is given up after a second.
+/// A key whose commands are rejected as misrouted for this long is treated as if its cell were down. A cutover times
+/// out after a second.
 pub const TURNED_AWAY_MS: u64 = 3_000;
 
-/// It counts so until this long after the last of them: then its commands try again.
+/// The key stays unroutable for this long after the last rejection. Its commands are then tried again.
 pub const TURNED_AWAY_KEPT_MS: u64 = 30_000;
 
-/// Such keys that a session remembers.
+/// The most unroutable keys that a session remembers.
 pub const HOMELESS_KEYS_MAX: usize = 256;
 
-/// How soon a home that refused is asked again, unless a reset says sooner.
+/// The delay before a refused request to a home is retried, unless a reset comes sooner.
 pub const HOME_RETRY_MS: u64 = 100;
 
-/// Pages (`hist`, `convs`) of a session that are outstanding at homes: each may be 1 MiB.
+/// The most page requests (`hist`, `convs`) of a session that are outstanding at homes. Each response may be 1 MiB.
 pub const PAGES_OUTSTANDING_MAX: usize = 2;
 
-/// A page that is outstanding for longer makes room for another: its cell may be down, and those of other cells are not to wait for that.
+/// A page that is outstanding for longer frees its slot. Its cell may be down, and pages from other cells must not wait
+/// for it.
 pub const PAGE_OVERDUE_MS: u64 = 250;
 
-/// Outstanding pages, the overdue ones included: their answers may all come at once.
+/// The most outstanding pages, including overdue ones, because their responses may all arrive at once.
 pub const PAGES_WITH_OVERDUE_MAX: usize = 16;
 
-/// Users whom one user begins to watch in a second, at one gateway: each may be two messages to a home, on a link that all sessions
-/// share. A burst has room for a hundred full lists.
+/// The new watches per second that one user may start at one gateway. Each may cost two messages to a home, on a link
+/// that all sessions share. A burst allows a hundred full lists.
 pub const WATCHED_PER_S: std::num::NonZeroU32 = std::num::NonZeroU32::new(2_000).expect("it is not zero");
 
 /// Quiet WebSocket sessions per millisecond that a gateway resubscribes at a new home, so that active senders do not
@@ -61,13 +63,14 @@ pub const WATCHED_PER_S: std::num::NonZeroU32 = std::num::NonZeroU32::new(2_000)
 /// separate requests, which trust a token while its stream is subscribed.
 pub const REOPENED_PER_MS: u64 = 4;
 
-/// They are spread over no more: their users' messages wait meanwhile, and are pushed after four seconds.
+/// The longest period over which they are spread. Their users' messages wait meanwhile, and trigger push notifications
+/// after four seconds.
 pub const REOPENED_MAX_MS: u64 = 3_000;
 
-/// A session is quiet when its client has said nothing for so long.
+/// A session is quiet when its client has sent nothing for this long.
 pub const QUIET_AFTER_MS: u64 = 2_000;
 
-/// What would be spread over less goes at once.
+/// Work that would be spread over a shorter period is done immediately.
 pub const SPREAD_MIN_MS: u64 = 100;
 
 /// Watches per millisecond that a gateway repeats for homes that have lost them. Sent all at once, they keep a new
@@ -77,45 +80,48 @@ pub const SPREAD_MIN_MS: u64 = 100;
 /// each reset.
 pub const WATCHED_AGAIN_PER_MS: u64 = 5;
 
-/// They are spread over no more: a link that nobody uses for longer is closed, and opening it has them forgotten once more.
+/// The longest period over which they are spread. A link that is unused for longer is closed, and reopening it loses
+/// the watches again.
 pub const WATCHED_AGAIN_MAX_MS: u64 = 60_000;
 
-/// How long `watch` waits for the homes of all whom it names.
+/// How long `watch` waits for the homes of all listed users.
 pub const WATCH_ANSWER_MS: u64 = 1_000;
 
-/// Frames about presence come so often while there is always somebody who comes or goes: each is a write to the client, and people
-/// look at the list of their friends now and then.
+/// The interval between presence frames under continuous changes. Each frame is a write to the client, and users check
+/// their contact list only occasionally.
 pub const PRESENCE_MS: u64 = 5_000;
 
-/// So many of them come at once after a quiet time.
+/// The number of presence frames that may be sent without delay after an idle period.
 pub const PRESENCE_BURST: u64 = 4;
 
-/// A client's `typing` sooner than this after the one before says nothing new.
+/// A client's `typing` is ignored within this time after the previous one.
 pub const TYPING_MS: u64 = 1_000;
 
-/// While more bytes than this wait for the client, typing is left out and presence waits.
+/// While the client's backlog exceeds this many bytes, typing notifications are dropped and presence is delayed.
 pub const FLEETING_BACKLOG_MAX: usize = 64 << 10;
 
-/// Until news of presence that met such a backlog are tried again.
+/// The retry delay for presence updates that were held back by such a backlog.
 pub const PRESENCE_HELD_MS: u64 = 500;
 
-/// While more bytes than this wait for the client, no further page is asked for.
+/// While the client's backlog exceeds this many bytes, no further page is requested.
 pub const PAGE_BACKLOG_MAX: usize = 256 << 10;
 
-/// While more bytes than this wait for the client, nothing is read from it: so its commands cannot make more.
+/// While the client's backlog exceeds this many bytes, nothing is read from it, so that its commands cannot add more.
 pub const BACKLOG_MAX: usize = 1 << 20;
 
-/// No more wait for a client whose acks come by requests of their own, unless it acks what it has not read.
+/// The backlog limit of a client that acks in separate requests. It is exceeded only if the client acks events that it
+/// has not read.
 pub const UNREAD_MAX: usize = 4 * cell_protocol::limits::WINDOW_BYTES_MAX;
 
-/// Bytes of frames that came together with a `hello` and wait for its `welcome`: one WebSocket message and the next.
+/// The most bytes of frames that arrive with a `hello` and wait for its `welcome`: one WebSocket message and the next.
 pub const HELD_LEN_MAX: usize = 2 * cell_protocol::limits::FRAME_LEN_MAX;
 
-/// Events of a poll's answer, after which it does not wait for more: less than a window, so that the home never stops before.
+/// A poll is answered once it has this many events. This is less than a window, so that the home never stops sending
+/// before then.
 pub const VISIT_EVENTS_MAX: usize = 384;
 
-/// Bytes of a poll's answer, likewise: clients parse it as a whole.
+/// A poll is also answered once it has this many bytes, because clients parse the response as a whole.
 pub const VISIT_BYTES_MAX: usize = 512 << 10;
 
-/// Bytes of its frames at most: what the protocol allows, less `live` and the brackets.
+/// The most bytes of frames in a poll's response: the protocol's limit, less `live` and the brackets.
 pub const ANSWER_BYTES_MAX: usize = cell_protocol::limits::SERVER_FRAME_LEN_MAX - 128;

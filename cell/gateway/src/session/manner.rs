@@ -1,4 +1,4 @@
-//! How a client is connected: by a WebSocket, by a stream of events that it only reads, or for one answer at a time.
+//! A session's transport: a WebSocket, a read-only event stream, or one HTTP request at a time.
 
 use std::io::Write as _;
 
@@ -12,22 +12,23 @@ use super::limits::{ANSWER_BYTES_MAX, STRANDED_MAX, UNAVAILABLE_RETRY_MS, VISIT_
 
 #[derive(Debug)]
 pub(super) enum Manner {
-    /// A WebSocket: it says and hears frames.
+    /// A WebSocket, which carries frames in both directions.
     Talks,
-    /// Server-sent events: its commands come as visits.
+    /// Server-sent events. The client's commands arrive as separate HTTP requests.
     Listens,
-    /// One HTTP request: everything for it goes into one answer.
+    /// One HTTP request. All its frames go into one response.
     Visits(Box<Visit>),
 }
 
 impl Manner {
-    /// Commands that may wait for a cell that is down. One of an HTTP request would hold up all answers and events that go with its own.
+    /// The most commands that may wait for a cell that is down. In an HTTP request, one would delay all other answers
+    /// and events of the same response.
     pub(super) fn stranded_max(&self) -> usize {
         if matches!(self, Self::Visits(_)) { 0 } else { STRANDED_MAX }
     }
 }
 
-/// The whole answer to an HTTP request.
+/// The complete response to an HTTP request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     pub status: u16,
@@ -35,39 +36,40 @@ pub struct Reply {
     pub body: Vec<u8>,
 }
 
-/// The answer to an HTTP request, in the making.
+/// An HTTP request whose response is being assembled.
 #[derive(Debug, Default)]
 pub(super) struct Visit {
     /// Commands that wait for `welcome`.
     pub(super) held: Vec<Posted>,
-    /// It becomes a stream of events once its `hello` is good.
+    /// The request becomes an event stream once its `hello` is accepted.
     pub(super) is_stream: bool,
-    /// For how long there may be nothing new.
+    /// The time until which the poll waits for new events.
     pub(super) until_ms: u64,
-    /// Everything up to here was in the last answer, and the next poll has not come.
+    /// Set between two polls: the position up to which the last response delivered events.
     rests_at: Option<Useq>,
     welcome: Vec<u8>,
     places: Vec<Place>,
     unanswered: usize,
-    /// `snap`, events and what nobody keeps.
+    /// The encoded `snap`, events and ephemeral frames.
     news: Vec<u8>,
-    /// Where each event begins in `news`.
+    /// The offset of each event in `updates`.
     events: Vec<usize>,
-    /// Everything up to here is there: said last of all.
+    /// The position for the `live` frame, which ends the response.
     live: Option<Useq>,
-    /// Its commands are being carried out.
+    /// The execution of its commands has begun.
     has_begun: bool,
-    /// Why there is no answer at all.
+    /// The error that fails the whole request.
     error: Option<ErrorFrame>,
     bytes: usize,
 }
 
-/// What one command is answered. Within the session, commands go by the numbers of their places: clients' own may repeat.
+/// The answer to one command. Within the session, commands are identified by the index of their slot, because the
+/// client's IDs may repeat.
 #[derive(Debug)]
 struct Place {
     id: Option<u32>,
     answer: Vec<u8>,
-    /// Nothing is said of it unless it is refused.
+    /// The command gets an answer only if it is refused.
     is_silent: bool,
 }
 
@@ -76,12 +78,12 @@ impl Visit {
         Self { is_stream: true, ..Self::default() }
     }
 
-    /// Waits until then if there is nothing new, and carries these out once it is welcome.
+    /// A poll that waits until `until_ms` for new events, and executes `held` once the session is open.
     pub(super) fn poll(held: Vec<Posted>, until_ms: u64) -> Self {
         Self { held, until_ms, ..Self::default() }
     }
 
-    /// It was answered, and what comes now is for the next poll.
+    /// Resets the exchange after its response. Later frames are collected for the next poll.
     pub(super) fn rest(&mut self, upto: Useq) {
         *self = Self { rests_at: Some(upto), live: self.live, ..Self::default() };
     }
@@ -90,12 +92,12 @@ impl Visit {
         self.rests_at
     }
 
-    /// The next poll is here.
+    /// Resumes when the next poll arrives.
     pub(super) fn goes_on(&mut self, until_ms: u64) {
         (self.rests_at, self.until_ms) = (None, until_ms);
     }
 
-    /// Notes a command; its `id` is the number of its place from here on.
+    /// Registers a command, and replaces its `id` with the index of its slot.
     pub(super) fn enters(&mut self, posted: Posted) -> Posted {
         self.has_begun = true;
         match posted {
@@ -108,7 +110,7 @@ impl Visit {
         }
     }
 
-    /// A place for what a home has to take, and the client hears nothing of: an ack, for example.
+    /// Adds a slot for a request that a home must accept but that has no answer for the client, such as an ack.
     pub(super) fn enters_silent(&mut self) -> u32 {
         self.place(None, true)
     }
@@ -119,7 +121,7 @@ impl Visit {
         u32::try_from(self.places.len() - 1).expect("a request has few commands")
     }
 
-    /// Puts a frame where it belongs.
+    /// Adds a frame to the right part of the response.
     pub(super) fn keeps(&mut self, frame: ServerFrame) {
         match frame {
             ServerFrame::Welcome(_) => self.bytes += append(&frame, &mut self.welcome),
@@ -160,7 +162,7 @@ impl Visit {
         self.unanswered == 0
     }
 
-    /// Everything there is goes along, or as much as one answer may hold.
+    /// Whether the response has all available events, or as many as it may hold.
     pub(super) fn is_up_to_date(&self) -> bool {
         self.live.is_some() || self.is_full()
     }
@@ -173,12 +175,12 @@ impl Visit {
         !self.news.is_empty() || !self.places.is_empty()
     }
 
-    /// Bytes of the answer so far.
+    /// The current size of the response.
     pub(super) fn len(&self) -> usize {
         self.bytes
     }
 
-    /// Each command gets an answer: this one if it has no other.
+    /// Fails every command that has no answer yet.
     fn give_up(&mut self) {
         std::mem::take(&mut self.held).into_iter().for_each(|posted| drop(self.enters(posted)));
         for place in self.places.iter_mut().filter(|place| place.answer.is_empty() && !place.is_silent) {
@@ -189,7 +191,7 @@ impl Visit {
         }
     }
 
-    /// Those that a page or a snapshot leaves no room for are left to the next poll, which then begins anew from its cursor.
+    /// Drops the events that do not fit beside a page or a snapshot. The next poll then starts over from its cursor.
     fn cut_events(&mut self) {
         let answers: usize = self.places.iter().map(|place| place.answer.len()).sum();
         let room = ANSWER_BYTES_MAX.saturating_sub(self.welcome.len() + answers);
@@ -200,7 +202,8 @@ impl Visit {
         }
     }
 
-    /// The answer, also when the session was closed before everything was there: the client's next request goes on.
+    /// Builds the response, even if the session was closed before it was complete. The client's next request continues
+    /// from there.
     pub(super) fn reply(&mut self, close: Option<CloseCode>) -> Reply {
         if let Some(error) = &self.error {
             return refusal(error, close);
@@ -214,7 +217,7 @@ impl Visit {
         if let Some(head) = self.live {
             append(&ServerFrame::Live { head }, &mut body);
         }
-        // Each frame ends with a comma, of which the last separates nothing.
+        // Each frame ends with a comma, so the last comma is removed.
         if body.ends_with(b",") {
             body.pop();
         }
@@ -223,7 +226,7 @@ impl Visit {
     }
 }
 
-/// An HTTP answer whose body is the `err` frame, with the code that would close a WebSocket.
+/// An HTTP response whose body is the `err` frame, with the code that would close a WebSocket.
 pub(crate) fn refusal(error: &ErrorFrame, close: Option<CloseCode>) -> Reply {
     let mut body = Vec::new();
     write_server(&ServerFrame::Error(error.clone()), &mut body);
@@ -241,7 +244,7 @@ fn append(frame: &ServerFrame, to: &mut Vec<u8>) -> usize {
     to.len() - before
 }
 
-/// Appends a frame as an event of a stream. Its `id` is the cursor of a client that has read so far.
+/// Appends a frame as a server-sent event. Its `id` is the cursor of a client that has read this far.
 pub(super) fn write_event(frame: &ServerFrame, ep: Option<HistoryEpoch>, out: &mut Vec<u8>) {
     let upto = match frame {
         ServerFrame::Event(event) => Some(event.useq),
@@ -259,7 +262,7 @@ pub(super) fn write_event(frame: &ServerFrame, ep: Option<HistoryEpoch>, out: &m
     out.extend_from_slice(b"\n\n");
 }
 
-/// Appends the verdict that a WebSocket's close frame carries.
+/// Appends the close code and reason that a WebSocket's close frame would carry.
 pub(super) fn write_close(code: CloseCode, out: &mut Vec<u8>) {
     write!(out, "event: close\ndata: {{\"code\":{},\"reason\":\"{}\"}}\n\n", code.code(), code.reason())
         .expect("writing to memory does not fail");

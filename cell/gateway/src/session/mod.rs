@@ -1,7 +1,7 @@
-//! One client's session as a sans-I/O state machine: inputs and outputs are data, time is an argument.
+//! One client's session as a sans-I/O state machine: inputs and outputs are data, and time is an argument.
 //!
-//! Every input appends frames for the client and messages for homes to [`Outputs`]; a transport feeds one and performs
-//! the other. What the session is to do later it says through [`Session::next_wake_ms`].
+//! Every input appends frames for the client and messages for homes to [`Outputs`]. A transport feeds the inputs and
+//! performs the outputs. [`Session::next_wake_ms`] returns when the session next needs to run.
 
 mod admitted;
 mod commands;
@@ -40,13 +40,13 @@ pub use turn::{Environment, Now, Outputs, Turn};
 pub use visits::Call;
 use watching::Watching;
 
-/// A session. Small while idle: there may be fifty thousand in a process.
+/// A session. It is small while idle, because a process may have fifty thousand.
 #[derive(Debug)]
 pub struct Session {
     id: SessionId,
     phase: Phase,
     manner: Manner,
-    /// Set by a good `hello`.
+    /// Set by a valid `hello`.
     peer: Option<Peer>,
     /// The last `Open` sent ([`crate::home::Open::attempt`]).
     attempt: u32,
@@ -54,39 +54,40 @@ pub struct Session {
     awaits_opened: bool,
     /// When to send `Open` (again) unless something happens before.
     open_at_ms: Option<u64>,
-    /// It did not subscribe at once after a reset, and has no answer yet. Commands wait: its token may have been revoked meanwhile.
+    /// The session deferred its resubscription after a reset, and has no response yet. Commands wait, because its token
+    /// may have been revoked meanwhile.
     is_deferred: bool,
     /// The client has sent `inline`.
     is_inline: bool,
     pending: PendingCommands,
     malformed_in_a_row: u32,
-    /// When something last came from the client.
+    /// When the client last sent something.
     heard_ms: u64,
-    /// When something was last said to the client.
+    /// When the last frame was sent to the client.
     said_ms: u64,
     /// When the close that a `goaway` announced is due.
     goaway_at_ms: Option<std::num::NonZeroU64>,
     watching: Option<Box<Watching>>,
-    /// When the client last said that its user types.
+    /// When the client last reported that its user is typing.
     typed_ms: Option<u64>,
 }
 
 #[derive(Debug)]
 enum Phase {
-    /// Nothing was said yet.
+    /// The session awaits the `hello`.
     Hello {
         deadline_ms: u64,
     },
-    /// The token is good; the home is asked.
+    /// The token is valid, and the session awaits its home's response.
     Opening(Box<Opening>),
-    /// Welcomed.
+    /// The session is subscribed.
     Open(Subscription),
-    /// Here for its commands alone: nothing is subscribed to.
+    /// The session only executes commands, and has no subscription.
     Passing,
     Closed,
 }
 
-/// Who is at the other end.
+/// The authenticated client.
 #[derive(Debug)]
 struct Peer {
     bearer: Bearer,
@@ -128,18 +129,18 @@ impl Session {
 
     /// Whether the transport should read from the client, given how many bytes wait to be written to it.
     ///
-    /// Not before the `welcome`, so that it is the first answer; and not while the client does not take what it asked
-    /// for.
+    /// It does not read between `hello` and `welcome`, so that `welcome` is the first response, nor while the client is
+    /// not reading its responses.
     pub fn wants_input(&self, backlog: usize) -> bool {
         matches!(self.phase, Phase::Hello { .. } | Phase::Open(_)) && backlog <= BACKLOG_MAX
     }
 
-    /// Whether its `hello` was good and its home has not answered yet.
+    /// Whether its `hello` was valid and its home has not responded yet.
     pub fn is_opening(&self) -> bool {
         matches!(self.phase, Phase::Opening(_))
     }
 
-    /// False until one was shown, and for ever after a forged one.
+    /// False until a valid token is presented, and permanently after an invalid one.
     pub(crate) fn has_good_token(&self) -> bool {
         self.peer.is_some()
     }
@@ -148,7 +149,7 @@ impl Session {
         matches!(self.phase, Phase::Closed)
     }
 
-    /// A text message: one or more JSON objects, one a line.
+    /// Handles a text message: one or more JSON objects, one per line.
     pub fn text(&mut self, turn: &mut Turn<'_>, message: &str) {
         self.heard_ms = turn.ms();
         let mut lines = split_lines(message).peekable();
@@ -158,7 +159,8 @@ impl Session {
         self.lines(turn, lines);
     }
 
-    /// Nothing can hold a client back between lines that have come together, and an error is much longer than a bad line.
+    /// Bounds the output of one message, because there is no backpressure between its lines, and an error is much
+    /// longer than a bad line.
     fn lines(&mut self, turn: &mut Turn<'_>, lines: impl IntoIterator<Item = impl AsRef<str>>) {
         let len_max = turn.out.frames.len() + limits::BACKLOG_MAX;
         for line in lines {
@@ -169,7 +171,7 @@ impl Session {
         }
     }
 
-    /// A binary message: malformed.
+    /// Handles a binary message, which counts as malformed.
     pub fn binary(&mut self, turn: &mut Turn<'_>) {
         self.heard_ms = turn.ms();
         self.malformed(turn, "binary messages are not supported: send text");
@@ -180,7 +182,7 @@ impl Session {
         self.close(turn, CloseCode::NotUtf8);
     }
 
-    /// A message past [`cell_protocol::limits::FRAME_LEN_MAX`].
+    /// Handles a message larger than [`cell_protocol::limits::FRAME_LEN_MAX`].
     pub fn oversize(&mut self, turn: &mut Turn<'_>) {
         self.close(turn, CloseCode::FrameTooLarge);
     }
@@ -197,7 +199,7 @@ impl Session {
         }
     }
 
-    /// The client took some of what waits for it. While it is not read from, that is its sign of life.
+    /// The client has read part of its backlog. While reading from it is paused, this counts as activity.
     pub fn wrote(&mut self, turn: &mut Turn<'_>, backlog: usize) {
         if !self.wants_input(backlog) {
             self.heard_ms = turn.ms();
@@ -216,7 +218,7 @@ impl Session {
             FromHome::Trimmed { .. } => self.close(turn, CloseCode::CursorTrimmed),
             FromHome::NotNow { .. } => self.not_now(turn),
             FromHome::Presence { view, .. } => self.presence(turn, view),
-            // Passed on by the gateway, also for sessions that are over.
+            // The gateway forwards this itself, even for sessions that have ended.
             FromHome::TellTyping { .. } => {}
             FromHome::Typing { conversation, from, .. } => self.typing(turn, conversation, from),
             FromHome::Acknowledged { upto, .. } => self.acknowledged(turn, upto),
@@ -225,7 +227,7 @@ impl Session {
             FromHome::AudienceChanged { user, .. } => self.audience_changed(turn, user),
             FromHome::Revoked { .. } => self.revoked(turn),
             FromHome::Banned { .. } => self.banned(turn),
-            // It concerns the link.
+            // This concerns only the link.
             FromHome::Working { .. } => {}
         }
         self.conclude(turn);
@@ -239,7 +241,7 @@ impl Session {
         match &mut self.manner {
             Manner::Talks => {}
             Manner::Listens => write_close(code, &mut turn.out.frames),
-            // Nobody has asked.
+            // No poll is waiting for a response.
             Manner::Visits(visit) if visit.rests_at().is_some() => {}
             Manner::Visits(visit) => turn.out.reply = Some(visit.reply(Some(code))),
         }
@@ -304,7 +306,7 @@ impl Session {
         }
     }
 
-    /// A line that is no good frame: it is answered, and the session goes on.
+    /// Answers an invalid line with an error. The session continues.
     fn refused(&mut self, turn: &mut Turn<'_>, error: &ParseError) {
         let is_malformed = error.kind == ParseErrorKind::Malformed;
         if !is_malformed
@@ -363,7 +365,7 @@ impl Session {
         }
     }
 
-    /// Bytes that the client was not given yet.
+    /// The bytes that have not been written to the client yet.
     fn backlog(&self, turn: &Turn<'_>) -> usize {
         if let Manner::Visits(visit) = &self.manner { visit.len() } else { turn.out.frames.len() }
     }

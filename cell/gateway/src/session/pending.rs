@@ -1,11 +1,13 @@
-//! Commands without an answer yet, in the order in which they came.
+//! The unanswered commands of a session, in arrival order.
 //!
-//! **Invariant:** sends to one conversation take effect in the order in which they came, however often they are sent. So does any other
-//! change, among all changes and sends of its placement key; only what concerns another conversation may pass a `set`.
+//! **Invariant:** sends to one conversation take effect in arrival order, however often they are resent. So does any
+//! other change, relative to all changes and sends of its placement key. Only a command for another conversation may
+//! pass a `set`.
 //!
-//! The way to a home can change between two commands, and a home can refuse one and take the next. So order does not rely on the way:
-//! a send names the unanswered one before it, and the replicated state takes it only after that one. Other changes can name nothing:
-//! they wait for the answers to those before them, and are waited for (ADR 0027).
+//! The route to a home can change between two commands, and a home can refuse one and accept the next. So the order
+//! does not depend on the route: a send names its unanswered predecessor, and the replicated state accepts it only
+//! after that one. Other changes cannot name a predecessor, so they wait for the answers to earlier commands, and later
+//! ones wait for theirs (ADR 0027).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -22,19 +24,19 @@ use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
 use crate::traces::CommandSpan;
 
-/// In the number of a request that asks about a `set`, instead of being one.
+/// Set in the ID of a request that checks membership for a `set`, as opposed to the `set` itself.
 const IN_DOUBT: u64 = 1 << 63;
 
-/// By how much a home's clock may be behind this gateway's.
+/// How far a home's clock may be behind this gateway's.
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(50);
 
-/// A command that is to go to a home.
+/// A validated command that is to be sent to a home.
 pub(super) struct Accepted {
-    /// The client's.
+    /// The client's ID for the command.
     pub(super) id: u32,
     pub(super) kind: CommandKind,
     pub(super) weight: u64,
-    /// The one whose home answers it; `None`: the user's own does.
+    /// The conversation whose home answers it, or `None` for the user's own home.
     pub(super) conversation: Option<ConversationId>,
     pub(super) command: HomeCommand,
 }
@@ -49,26 +51,27 @@ impl Accepted {
 /// A command that waits for its answer.
 #[derive(Debug)]
 pub(super) struct Pending {
-    /// The client's.
+    /// The client's ID for the command.
     pub(super) id: u32,
     pub(super) request: RequestId,
     key: PlacementKey,
     pub(super) kind: CommandKind,
-    /// What it has taken of its user's rate limit.
+    /// The tokens that it has taken from its user's rate limit.
     pub(super) weight: u64,
     pub(super) command: HomeCommand,
     pub(super) deadline_ms: u64,
-    /// The one whose home answers it.
+    /// The conversation whose home answers it.
     conversation: Option<ConversationId>,
-    /// How often it has reached its home before the one that it comes after.
+    /// How often it has reached its home before its predecessor.
     times_early: u8,
-    /// Of a `set` whose conversation the user's home does not know: that one's home is asked whether it is on its way.
+    /// This is a `set` for a conversation that the user's home does not know, so the conversation's home is asked
+    /// whether the user is a member.
     is_in_doubt: bool,
-    /// Of a page that was sent, until it is overdue.
+    /// For a page request that was sent, the time at which it becomes overdue. Cleared once it is.
     overdue_at_ms: Option<u64>,
-    /// Of a send that this session has not seen before: when it came, by the cell's clock.
+    /// For a send that this session has not seen before, its arrival time by the cell's clock.
     new_at: Option<Timestamp>,
-    /// It has gone to its home more than once, so an earlier attempt may have taken effect.
+    /// How often it was sent to its home. If more than once, an earlier attempt may have taken effect.
     times_sent: u8,
     state: State,
     pub(super) span: Option<Box<dyn CommandSpan>>,
@@ -76,17 +79,17 @@ pub(super) struct Pending {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Not at its home.
+    /// Not sent to its home yet.
     Waiting,
-    /// At its home, as far as is known.
+    /// Sent to its home, and not known to be lost.
     Sent,
-    /// Its home refused it; to be sent again then.
+    /// Refused by its home, and to be resent at this time.
     Refused { again_at_ms: u64 },
 }
 
 impl Pending {
-    /// The answer as its client must see it. A message that was stored after this command came, and that the gateway itself has
-    /// sent again, is no duplicate of the client's.
+    /// Adjusts the answer for the client. A message that was stored after this command arrived, and that only the
+    /// gateway has resent, is not reported as a duplicate.
     pub(super) fn for_client(&self, mut answer: Answer) -> Answer {
         if let Answer::Sent { ts, again, .. } = &mut answer {
             *again &= self.times_sent < 2 || self.new_at.is_none_or(|new_at| ts.plus(CLOCK_TOLERANCE) < new_at);
@@ -94,12 +97,12 @@ impl Pending {
         answer
     }
 
-    /// Where it goes next.
+    /// The key of the home that it is sent to next.
     pub(super) fn home(&self) -> PlacementKey {
         self.doubted().map_or(self.key, ConversationId::home)
     }
 
-    /// The number under which it goes there.
+    /// The request ID under which it is sent.
     pub(super) fn asked_as(&self) -> RequestId {
         RequestId(self.request.0 | if self.is_in_doubt { IN_DOUBT } else { 0 })
     }
@@ -111,7 +114,7 @@ impl Pending {
         }
     }
 
-    /// What the client said that this send comes after.
+    /// The predecessor that the client named for this send.
     fn after(&self) -> Option<MessageId> {
         match self.command {
             HomeCommand::Send { after, .. } | HomeCommand::SendFiles { after, .. } => after,
@@ -119,7 +122,8 @@ impl Pending {
         }
     }
 
-    /// As its home gets it: a send comes after `before`, unless its client has said that.
+    /// The command as it is sent to its home. A send names `before` as its predecessor, unless the client has named
+    /// one.
     fn command_after(&self, before: Option<MessageId>) -> HomeCommand {
         if let Some(conversation) = self.doubted() {
             return HomeCommand::History { conversation, page: HomePage::Newest, limit: 1 };
@@ -131,14 +135,16 @@ impl Pending {
         command
     }
 
-    /// Whether this send may go while that one has no answer. It can name only one; and where one after the other is refused, all
-    /// behind would go again each time. Not those whose client has named it: they are refused with it, and must not take a round trip
-    /// each for that.
+    /// Whether this send may be dispatched while `before` is unanswered.
+    ///
+    /// A send can name only one predecessor. A send that arrived early twice waits, because otherwise each refusal in a
+    /// row would resend all that follow. That does not apply if the client named `before`: such sends are refused
+    /// together with it, and must not take a round trip each.
     fn may_follow(&self, before: MessageId) -> bool {
         self.after().map_or(self.times_early < 2, |after| after == before)
     }
 
-    /// Of a send: where it goes, and its `mid`.
+    /// For a send, its conversation and its `mid`.
     fn message(&self) -> Option<(ConversationId, MessageId)> {
         self.conversation.zip(self.command.sent_mid())
     }
@@ -151,17 +157,19 @@ impl Pending {
         self.kind.order() == Order::Query
     }
 
-    /// Whether its effect depends on its place among the others. Reading is a maximum and so is an ack, which comes to the same.
+    /// Whether its effect depends on its order among the others. Read receipts and acks take a maximum, so theirs does
+    /// not.
     fn is_ordered(&self) -> bool {
         matches!(self.kind.order(), Order::Message | Order::Change)
     }
 
-    /// Whether it may not go to its home yet, because of this command that came before it and has no answer.
+    /// Whether it must wait for this earlier, unanswered command.
     fn waits_for(&self, earlier: &Self) -> bool {
         if self.key != earlier.key || !self.is_ordered() || earlier.is_page() {
             return false;
         }
-        // A `set` has the user's key, but may wait for its conversation's home: that must not hold up other conversations.
+        // A `set` has the user's key, but may wait for its conversation's home. That must not delay other
+        // conversations.
         if let (Some(own), HomeCommand::Arrange { conversation, .. }) = (self.conversation, &earlier.command)
             && own != *conversation
         {
@@ -172,17 +180,17 @@ impl Pending {
     }
 }
 
-/// At most [`cell_protocol::limits::INFLIGHT_MAX`] of them; the session sees to that.
+/// The unanswered commands. The session keeps their number within [`cell_protocol::limits::INFLIGHT_MAX`].
 #[derive(Debug, Default)]
 pub(super) struct PendingCommands {
-    /// Requests and deadlines ascend.
+    /// Sorted by request ID and by deadline.
     commands: VecDeque<Pending>,
     requests: u64,
-    /// How many are not `Sent`: nothing is looked through while there are none.
+    /// How many are not `Sent`. While there are none, the queue is not scanned.
     unsent: u32,
-    /// Of the next [`Self::take_stranded`], while there are more than may be stranded.
+    /// The time of the next [`Self::take_stranded`] scan, while there are more commands than may be stranded.
     look_at_ms: u64,
-    /// The low bits of the `mid` of the newest send. The whole of it would make every idle session larger.
+    /// The low bits of the `mid` of the newest send. The full value would make every idle session larger.
     last_mid: u32,
     homeless: Homeless,
 }
@@ -224,7 +232,7 @@ impl PendingCommands {
         self.commands.back_mut().expect("it was just added")
     }
 
-    /// Marks as sent, and gives to `send`, whatever may go to its home now, in order.
+    /// Passes each command that is ready to `send`, in order, and marks it as sent.
     pub(super) fn dispatch(&mut self, now_ms: u64, may_page: bool, mut send: impl FnMut(&Pending, HomeCommand)) {
         if self.unsent == 0 {
             return;
@@ -245,7 +253,7 @@ impl PendingCommands {
                 || self.commands.range(..at).any(|earlier| this.waits_for(earlier));
             let this = &mut self.commands[at];
             if is_held {
-                // Time alone will not change that any more: it goes when what it waits for has gone.
+                // The command needs no timer from here on: it is sent once the commands that it waits for are done.
                 this.state = State::Waiting;
                 continue;
             }
@@ -258,7 +266,7 @@ impl PendingCommands {
         }
     }
 
-    /// How many more may be asked for; takes note of those that are overdue.
+    /// How many more pages may be requested. Also marks the overdue ones.
     fn room_for_pages(&mut self, now_ms: u64) -> usize {
         let (mut recent, mut all) = (0, 0);
         for page in self.commands.iter_mut().filter(|pending| pending.is_page() && pending.state == State::Sent) {
@@ -269,21 +277,22 @@ impl PendingCommands {
         PAGES_OUTSTANDING_MAX.saturating_sub(recent).min(PAGES_WITH_OVERDUE_MAX.saturating_sub(all))
     }
 
-    /// Of a send: the last one before it into the same conversation that has no answer yet.
+    /// For a send, the last earlier unanswered send to the same conversation.
     fn send_before(&self, at: usize) -> Option<(MessageId, State)> {
         let (conversation, _) = self.commands[at].message()?;
         let earlier = self.commands.range(..at).rfind(|earlier| earlier.is_send_to(conversation))?;
         earlier.message().map(|(_, mid)| (mid, earlier.state))
     }
 
-    /// Of a send: a later one into its conversation is at the home. What becomes of that is waited for.
+    /// For a send, whether a later send to its conversation is in flight. It then waits for that one's outcome.
     fn is_followed(&self, at: usize) -> bool {
         let Some((conversation, _)) = self.commands[at].message() else { return false };
         self.commands.range(at + 1..).any(|later| later.state == State::Sent && later.is_send_to(conversation))
     }
 
-    /// A refused send that `stored` has overtaken, which order forbids to send again. That takes a repeat between the two: naming a
-    /// message that is there already holds nothing back.
+    /// Removes a refused send that `stored` has overtaken, which cannot be resent without breaking the order. This can
+    /// happen only with a duplicate between the two, because naming an already stored message as predecessor holds
+    /// nothing back.
     pub(super) fn take_overtaken(&mut self, stored: &Pending) -> Option<Pending> {
         let (conversation, _) = stored.message().filter(|_| self.unsent > 0)?;
         let mut earlier = self.commands.iter().take_while(|pending| pending.request < stored.request);
@@ -292,7 +301,7 @@ impl PendingCommands {
         self.commands.remove(at)
     }
 
-    /// The command of an answer, which is pending no more; `None` when its answer came before, or too late.
+    /// Removes and returns the command for a response. `None` if the response is a duplicate or too late.
     pub(super) fn take(&mut self, request: RequestId) -> Option<Pending> {
         let at = self.position(request)?;
         let pending = self.commands.remove(at)?;
@@ -300,28 +309,28 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// It was asked at a place that is not its home now.
+    /// Schedules a retry for a command that was sent to the wrong home.
     pub(super) fn turn_away(&mut self, request: RequestId, now_ms: u64) {
         let Some(at) = self.position(request) else { return };
         self.homeless.note_turned_away(self.commands[at].home(), now_ms);
         self.refuse(request, now_ms + HOME_RETRY_MS);
     }
 
-    /// Those that were refused need not wait for their time.
+    /// Lets refused commands be resent without waiting for their retry time.
     pub(super) fn end_pauses(&mut self) {
         for pending in self.commands.iter_mut().filter(|pending| matches!(pending.state, State::Refused { .. })) {
             pending.state = State::Waiting;
         }
     }
 
-    /// It was asked at its home, whatever that says.
+    /// Records that the command reached its home, whatever the result.
     pub(super) fn note_served(&mut self, request: RequestId) {
         if let Some(at) = self.position(request) {
             self.homeless.note_served(self.commands[at].home());
         }
     }
 
-    /// Its home refused it without doing anything.
+    /// Schedules a retry for a command that its home refused without any effect.
     fn refuse(&mut self, request: RequestId, again_at_ms: u64) {
         let Some(at) = self.position(request) else { return };
         let pending = &mut self.commands[at];
@@ -331,29 +340,31 @@ impl PendingCommands {
         pending.state = State::Refused { again_at_ms };
     }
 
-    /// A send reached its home without the one that it comes after. True if it goes again; false if the one that its client has named
-    /// is not here, so that only the client can send it.
+    /// Handles a send that reached its home before its predecessor. Returns true if it will be resent. Returns false if
+    /// the client named a predecessor that is not pending here, which only the client can send.
     pub(super) fn refuse_as_early(&mut self, request: RequestId, now_ms: u64) -> bool {
         let Some(at) = self.position(request) else { return false };
         let (before, state) = self.send_before(at).unzip();
         if self.commands[at].after().is_some_and(|after| Some(after) != before) {
             return false;
         }
-        // What became of that one is not known yet: going at once would end the same way.
+        // The predecessor's outcome is not known yet, so an immediate retry would fail the same way.
         let pause_ms = if state == Some(State::Sent) { HOME_RETRY_MS } else { 0 };
         self.commands[at].times_early = self.commands[at].times_early.saturating_add(1);
         self.refuse(request, now_ms + pause_ms);
         true
     }
 
-    /// The command that an answer is for. `None` if it is in doubt since it was sent, or no longer: the answer is to another question.
+    /// The command that a response belongs to. `None` if the command has entered or left the in-doubt state since the
+    /// request, which makes the response stale.
     pub(super) fn answered_by(&self, asked_as: RequestId) -> Option<RequestId> {
         let request = RequestId(asked_as.0 & !IN_DOUBT);
         self.position(request).is_none_or(|at| self.commands[at].asked_as() == asked_as).then_some(request)
     }
 
-    /// True if this answer is not the last word on a `set`. The user's home hears of a new conversation after its `ok`, so only the
-    /// conversation's home can say that the user is no member; while that shows them a page, the `set` goes again.
+    /// Returns true if this result is not final for a `set`. The user's home learns of a new conversation only after
+    /// its `ok`, so only the conversation's home can determine that the user is not a member. While that home returns a
+    /// page to the user, the `set` is retried.
     pub(super) fn doubt(&mut self, request: RequestId, result: &Result<Answer, HomeError>, now_ms: u64) -> bool {
         let pending = self.position(request).map(|at| &mut self.commands[at]);
         let Some(pending) = pending.filter(|pending| matches!(pending.command, HomeCommand::Arrange { .. })) else {
@@ -369,7 +380,7 @@ impl PendingCommands {
         true
     }
 
-    /// What was sent to these homes may be lost.
+    /// Marks the commands for these homes as unsent, because they may have been lost.
     pub(super) fn forget_sent(&mut self, affected: &dyn Fn(PlacementKey) -> bool) {
         for pending in self.commands.iter_mut().filter(|pending| affected(pending.home())) {
             if pending.state == State::Sent {
@@ -380,7 +391,7 @@ impl PendingCommands {
         self.homeless.forget(affected);
     }
 
-    /// A page that its home was not asked for yet.
+    /// Removes a page request that has not been sent to its home.
     pub(super) fn take_waiting_page(&mut self) -> Option<Pending> {
         let at = self.commands.iter().position(|pending| pending.is_page() && pending.state != State::Sent)?;
         let pending = self.commands.remove(at)?;
@@ -388,22 +399,24 @@ impl PendingCommands {
         Some(pending)
     }
 
-    /// The oldest command, if its time is over.
+    /// Removes the oldest command if its deadline has passed.
     pub(super) fn expired(&mut self, now_ms: u64) -> Option<Pending> {
         let pending = self.commands.pop_front_if(|pending| pending.deadline_ms <= now_ms)?;
         self.note_gone(&pending);
         Some(pending)
     }
 
-    /// Those for cells that are down, but for the oldest `kept` of each and [`STRANDED_IN_ALL_MAX`] in all; keys that nobody serves
-    /// count as one more cell. They are looked for now and then, and at once when the newest is one of them.
+    /// Removes the commands for cells that are down, except the oldest `kept` of each cell and at most
+    /// [`STRANDED_TOTAL_MAX`] in all. Unroutable keys count as one more cell. The scan runs periodically, and
+    /// immediately if the newest command is stranded.
     pub(super) fn take_stranded(
         &mut self,
         now_ms: u64,
         kept: usize,
         outage: &dyn Fn(PlacementKey) -> Option<Outage>,
     ) -> Vec<Pending> {
-        // A source that only turns commands away looks down, too: its other ranges need places of their own to show that it is not.
+        // A source that rejects every command also appears down. Its other ranges need their own slots to show that it
+        // is not.
         let outage = |key| if self.homeless.contains(key, now_ms) { Some(Outage(None)) } else { outage(key) };
         let is_stranded = |pending: &Pending| outage(pending.home()).is_some();
         if self.len() <= kept || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
@@ -414,9 +427,10 @@ impl PendingCommands {
         for (cell, pending) in self.commands.iter().filter_map(|pending| Some((outage(pending.home())?, pending))) {
             by_cell.entry(cell).or_default().push(pending);
         }
-        // It may be back: only an answer shows that.
+        // The cell may have recovered, which only a response can show.
         by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
-        // Cells get their places in turns: one that keeps none would be given its moment again and again.
+        // Slots are assigned to cells round-robin, because a cell that keeps no command would get its grace period
+        // again and again.
         let ranked = by_cell.values().flat_map(|all| all.iter().map(|pending| pending.request).enumerate());
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_unstable();
@@ -441,7 +455,7 @@ impl PendingCommands {
         Some(again.fold(deadline, u64::min))
     }
 
-    /// Gives memory back that an idle session does not need.
+    /// Releases memory that an idle session does not need.
     pub(super) fn shrink(&mut self) {
         if self.commands.is_empty() {
             self.commands.shrink_to_fit();

@@ -1,4 +1,4 @@
-//! The session and its home: opening, events, acks, and going on at another home without the client's noticing.
+//! A session's subscription at its home: opening, events, acks, and moving to another home transparently to the client.
 
 use std::iter::repeat_n;
 
@@ -16,14 +16,14 @@ use super::{Phase, Session, Turn};
 use crate::counters::{CommandKind, count, read};
 use crate::home::{HomeCommand, Open, OpenFrom, Opened, RequestId, SessionId, Stay, ToHome, TraceId};
 
-/// What is kept from the `hello` to the `welcome`.
+/// The state that is kept from the `hello` to the `welcome`.
 #[derive(Debug)]
 pub(super) struct Opening {
     pub(super) from: OpenFrom,
-    /// The one of the `hello`.
+    /// The token of the `hello`.
     token: String,
     pub(super) deadline_ms: u64,
-    /// Lines that came with the `hello`: they wait, so that `welcome` is the first answer.
+    /// Lines that arrived with the `hello`. They wait, so that `welcome` is the first response.
     held: Vec<Box<str>>,
     held_len: usize,
 }
@@ -33,7 +33,7 @@ impl Opening {
         Self { from, token, deadline_ms: now_ms + ANSWER_MS, held: Vec::new(), held_len: 0 }
     }
 
-    /// Keeps a line for later; false when there are too many.
+    /// Keeps a line for later. Returns false if there are too many bytes.
     pub(super) fn hold(&mut self, line: &str) -> bool {
         self.held_len += line.len();
         if self.held_len > HELD_LEN_MAX {
@@ -44,7 +44,7 @@ impl Opening {
     }
 }
 
-/// A welcomed client's place in its mailbox.
+/// An open session's position in its mailbox.
 #[derive(Debug)]
 pub(super) struct Subscription {
     pub(super) ep: HistoryEpoch,
@@ -52,11 +52,11 @@ pub(super) struct Subscription {
     pub(super) sent: Useq,
     /// The client has everything up to here.
     pub(super) acked: Useq,
-    /// `None` while all is acked: an idle session holds no memory for it.
+    /// `None` while everything is acked, so that an idle session holds no memory for it.
     unacked: Option<Box<Window>>,
-    /// What the home was told of `acked`.
+    /// The last value of `acked` that was reported to the home.
     told: Useq,
-    /// `live` comes once `sent` is here.
+    /// `live` is sent once `sent` reaches this position.
     head: Useq,
     is_live: bool,
 }
@@ -64,7 +64,7 @@ pub(super) struct Subscription {
 /// What was sent after the last ack.
 #[derive(Debug, Default)]
 struct Window {
-    /// Bytes that each entry took, for the next home.
+    /// The frame size of each entry, which a new home needs.
     lens: Vec<u32>,
     /// See [`Subscription::stuck_at_ms`].
     stuck_at_ms: Option<u64>,
@@ -78,8 +78,11 @@ impl Window {
 }
 
 impl Subscription {
-    /// A stream's acks go another way than its events. One that was answered may be lost with its home, and behind a full window no
-    /// event would come that makes the client ack again. If none has come by then, the client is made to resume, which says the same.
+    /// The time at which a stream with a full window is closed.
+    ///
+    /// A stream's acks travel separately from its events. An ack that was answered may still be lost with its home, and
+    /// with a full window no event would arrive to make the client ack again. If no ack arrives by this time, the
+    /// client is made to resume, which conveys the same position.
     pub(super) fn stuck_at_ms(&self) -> Option<u64> {
         self.unacked.as_ref()?.stuck_at_ms
     }
@@ -94,7 +97,7 @@ impl Subscription {
         }
     }
 
-    /// The client was sent a frame of so many bytes for all entries up to this one.
+    /// Records that a frame of `len` bytes was sent, which covers all entries up to `useq`.
     fn note_sent(&mut self, useq: Useq, len: usize) {
         let spared = usize::try_from(useq.get() - self.sent.get() - 1).expect("a home reads few entries at once");
         self.unacked
@@ -106,7 +109,7 @@ impl Subscription {
 }
 
 impl Session {
-    /// Asks the home for the subscription, from where the client is.
+    /// Subscribes at the home, from the client's current position.
     pub(super) fn open(&mut self, turn: &mut Turn<'_>) {
         let Some(peer) = &self.peer else { return };
         let (from, unacked) = match &mut self.phase {
@@ -122,7 +125,7 @@ impl Session {
         };
         self.attempt = self.attempt.wrapping_add(1);
         self.awaits_opened = true;
-        // In case that the home neither answers nor resets us.
+        // Retries in case the home neither responds nor resets the session.
         self.open_at_ms = Some(turn.ms() + ANSWER_MS);
         let open = Open {
             session: self.id,
@@ -150,7 +153,8 @@ impl Session {
         }
     }
 
-    /// Homes whose keys are `affected` have a new leader, or the way to them broke: what they were told may be lost.
+    /// Resubscribes and resends after the homes of the `affected` keys changed leader or their link broke. Earlier
+    /// messages to them may be lost.
     pub fn reset(&mut self, turn: &mut Turn<'_>, affected: &dyn Fn(PlacementKey) -> bool) {
         if self.peer.as_ref().is_some_and(|peer| affected(peer.key)) {
             if matches!(self.phase, Phase::Open(_)) {
@@ -167,14 +171,14 @@ impl Session {
         self.id
     }
 
-    /// From when nobody waits for this session, unless its client speaks. Only of a WebSocket: requests of other transports do not come
-    /// by their session.
+    /// The time from which the session is quiet, unless its client sends something. Only a WebSocket can be quiet,
+    /// because the requests of other transports do not go through their session.
     pub fn quiet_from_ms(&self) -> Option<u64> {
         let can_wait = matches!((&self.manner, &self.phase), (Manner::Talks, Phase::Open(_)));
         (can_wait && self.pending.len() == 0).then_some(self.heard_ms + QUIET_AFTER_MS)
     }
 
-    /// At once, unless it is one of many that are quiet.
+    /// Resubscribes immediately, or after a random delay if this is one of many quiet sessions.
     fn open_in_turn(&mut self, turn: &mut Turn<'_>) {
         let within_ms = (read(&turn.counters().connections) / REOPENED_PER_MS).min(REOPENED_MAX_MS);
         if within_ms < SPREAD_MIN_MS || self.quiet_from_ms().is_none_or(|at| at > turn.ms()) {
@@ -189,16 +193,17 @@ impl Session {
         self.is_deferred && !self.awaits_opened
     }
 
-    /// The home has no subscription of ours. An open session believes it, too: if it is an earlier home's news, asking
-    /// once more changes nothing, and silence would last.
+    /// Schedules a retry because the home has no subscription for this session. An open session retries too: if the
+    /// message came from an earlier home, one more `Open` is harmless, whereas ignoring it could leave the session
+    /// silent indefinitely.
     pub(super) fn not_now(&mut self, turn: &mut Turn<'_>) {
         if matches!(self.phase, Phase::Opening(_) | Phase::Open(_)) && !self.waits_for_turn() {
             self.open_at_ms = Some(turn.ms() + HOME_RETRY_MS);
         }
     }
 
-    /// The same from a cell that may be its home no more. That one lets go of a range some moments after its sessions have subscribed at
-    /// the new owner, where all would do so once more.
+    /// As [`Self::retry_open`], but only if the reporting cell is still the session's home. A source releases a range
+    /// shortly after its sessions have subscribed at the new owner, and they would otherwise all subscribe again.
     pub fn sent_away(&mut self, turn: &mut Turn<'_>, is_there: &dyn Fn(PlacementKey) -> bool) {
         if self.peer.as_ref().is_some_and(|peer| is_there(peer.key)) {
             self.not_now(turn);
@@ -214,7 +219,7 @@ impl Session {
         match &mut self.phase {
             Phase::Opening(_) => self.welcome(turn, opened, unread, extras),
             Phase::Open(at) if opened.fresh.is_some() || opened.ep != at.ep => {
-                // What this client was told does not go on: it has to start from a snapshot.
+                // The client's history cannot be continued, so it must start from a snapshot.
                 self.close(turn, CloseCode::CursorTrimmed);
             }
             Phase::Open(at) => {
@@ -232,7 +237,7 @@ impl Session {
     }
 
     fn welcome(&mut self, turn: &mut Turn<'_>, opened: Opened, unread: Option<Unread>, extras: Extras) {
-        // Whoever polls on knows all that it would say, and a token takes time to sign.
+        // A resuming poll needs nothing from `welcome`, and signing a token takes time.
         let polls_on = matches!(self.manner, Manner::Visits(_)) && opened.fresh.is_none();
         let greeting = if polls_on { None } else { self.greeting(turn, &opened) };
         if greeting.is_none() && !polls_on {
@@ -269,7 +274,7 @@ impl Session {
         self.carry_out_held(turn);
     }
 
-    /// `None` while there is no key to sign its token with.
+    /// Builds the `welcome`. Returns `None` while there is no key to sign its token with.
     fn greeting(&self, turn: &Turn<'_>, opened: &Opened) -> Option<Welcome> {
         let (Some(peer), Phase::Opening(opening)) = (&self.peer, &self.phase) else { return None };
         let verifier = &turn.environment.verifier;
@@ -288,7 +293,7 @@ impl Session {
         })
     }
 
-    /// The cursor that a resumed session goes on from.
+    /// The position from which a resumed session continues.
     fn resumed_at(&self) -> Useq {
         match &self.phase {
             Phase::Opening(opening) => match opening.from {
@@ -303,24 +308,25 @@ impl Session {
         }
     }
 
-    /// A home, old or new, may repeat events but never leave one out.
+    /// Forwards events to the client. A home, old or new, may repeat events but never omit one.
     pub(super) fn events(&mut self, turn: &mut Turn<'_>, events: Vec<Event>) {
         for mut event in events {
             let Phase::Open(at) = &mut self.phase else { return };
             if event.useq <= at.sent {
-                // A new home takes no ack of what it has not sent, and the client may have had this from the old one.
+                // A new home ignores acks of events that it has not sent, and the client may have received this one
+                // from the old home.
                 at.told = at.told.min(Useq::new(event.useq.get().saturating_sub(1)));
                 continue;
             }
             let next = event.useq.get() - at.sent.get();
             if event.covers < next {
-                // Something got lost on the way: ask anew for what comes after `sent`.
+                // Events were lost in transit, so the session subscribes again from `sent`.
                 if !self.awaits_opened {
                     self.open_at_ms.get_or_insert(turn.ms() + HOME_RETRY_MS);
                 }
                 return;
             }
-            // It may reach back before what was sent: the numbers in between are void either way.
+            // The event may cover numbers before `sent`. The numbers in between are void either way.
             event.covers = next;
             let (useq, before) = (event.useq, self.backlog(turn));
             self.say(turn, ServerFrame::Event(event));
@@ -339,12 +345,12 @@ impl Session {
             at.is_live = true;
             let head = at.sent;
             self.say(turn, ServerFrame::Live { head });
-            // Those who come back together would be spoken to together at every heartbeat from now on, and answer so.
+            // Adds jitter, or clients that reconnect together would get and answer every heartbeat together.
             self.said_ms = self.said_ms.saturating_sub(turn.random() % (HEARTBEAT_MS / 2));
         }
     }
 
-    /// Takes an ack; false when it is for something that was not sent on this connection.
+    /// Handles an ack. Returns false if it covers events that were not sent on this connection.
     pub(super) fn acknowledge(&mut self, turn: &mut Turn<'_>, upto: Useq) -> bool {
         if matches!(self.phase, Phase::Passing) {
             self.ask_for_connection(turn, CommandKind::Acknowledge, |device| HomeCommand::Acknowledge { device, upto });
@@ -359,7 +365,8 @@ impl Session {
         true
     }
 
-    /// A home has it from another request of this device. That may be the home before, so the present one is told all the same.
+    /// Handles an ack that a home received in another request of this device. That may have been the previous home, so
+    /// the ack is still reported to the current one.
     pub(super) fn acknowledged(&mut self, turn: &mut Turn<'_>, upto: Useq) {
         if self.backlog(turn) > UNREAD_MAX {
             return self.close(turn, CloseCode::Overload);
@@ -378,19 +385,19 @@ impl Session {
         }
     }
 
-    /// The client leaves before its new home has its subscription: what it has acked goes there by itself, once. While a cell has no
-    /// leader it is lost, until the device comes back.
+    /// The final ack of a client that disconnects before its new home has the subscription. It is sent once, as a
+    /// separate command. While the cell has no leader it is lost, until the device reconnects.
     pub(super) fn last_ack(&self) -> Option<(PlacementKey, ToHome)> {
         let (Phase::Open(at), Some(peer)) = (&self.phase, &self.peer) else { return None };
         self.open_at_ms?;
         let command = HomeCommand::Acknowledge { device: peer.device.clone(), upto: at.acked };
-        // No command has this number, and nobody hears the answer.
+        // No command has this ID, so the response is ignored.
         let request = RequestId(0);
         let trace = TraceId(peer.hello_nonce, request);
         Some((peer.key, ToHome::Command { session: self.id, trace, request, user: peer.user().clone(), command }))
     }
 
-    /// The user has too many connections.
+    /// Closes the session because the user has too many connections.
     pub(super) fn crowded(&mut self, turn: &mut Turn<'_>) {
         self.error(
             turn,
@@ -401,14 +408,14 @@ impl Session {
         self.close(turn, CloseCode::Overload);
     }
 
-    /// There is no `welcome` to be had now.
+    /// Closes the session because it cannot be opened now.
     pub(super) fn unavailable(&mut self, turn: &mut Turn<'_>) {
         self.error(turn, None, ErrorCode::Unavailable, "failed to open the session; retry later");
         self.close(turn, CloseCode::Overload);
     }
 }
 
-/// What `welcome` announces.
+/// The limits that `welcome` announces.
 const LIMITS: Limits = Limits {
     frame: FRAME_LEN_MAX as u64,
     body: BODY_LEN_MAX as u64,

@@ -1,4 +1,4 @@
-//! What a session does when time passes.
+//! A session's timers.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::manner::Manner;
 use super::{Now, Phase, Session, Turn};
 
 impl Session {
-    /// Time has passed, perhaps less than [`Self::next_wake_ms`] said.
+    /// Handles all timers that are due. It may be called earlier than [`Self::next_wake_ms`] requested.
     pub fn wake(&mut self, turn: &mut Turn<'_>) {
         let now = turn.ms();
         if self.is_closed() {
@@ -40,14 +40,14 @@ impl Session {
             if turn.out.frames.is_empty() {
                 self.say(turn, ServerFrame::KeepAlive);
             } else {
-                // The client has more than this to read; another line would not reach it sooner.
+                // The client still has output to read, so a keep-alive would not reach it sooner.
                 self.said_ms = now;
             }
         }
         self.conclude(turn);
     }
 
-    /// Only who can speak is expected to, and whose ack may be lost.
+    /// The idle deadline. It applies to a WebSocket, and to a stream whose ack may be lost.
     fn idle_at_ms(&self) -> u64 {
         match (&self.manner, &self.phase) {
             (Manner::Talks, _) => self.heard_ms + IDLE_MS,
@@ -87,15 +87,15 @@ impl Session {
         Some(others.into_iter().flatten().fold(phase, u64::min))
     }
 
-    /// Ends the session within this time, unless the key that admitted it is still valid.
+    /// Closes the session within this time, unless the key that admitted it is still valid.
     pub fn check_key(&mut self, turn: &mut Turn<'_>, within: Duration) {
         if self.peer.as_ref().is_some_and(|peer| !turn.environment.verifier.honours(&peer.bearer)) {
             self.drain(turn, within, "move");
         }
     }
 
-    /// Announces a planned end at a moment within `within`, at random so that not all clients come back at once, and
-    /// closes then.
+    /// Announces a planned close, and closes at a random moment within `within`, so that clients do not all reconnect
+    /// at once.
     pub fn drain(&mut self, turn: &mut Turn<'_>, within: Duration, why: &'static str) {
         if self.is_closed() || self.goaway_at_ms.is_some() {
             return;

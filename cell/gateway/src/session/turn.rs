@@ -1,4 +1,4 @@
-//! What one step of a session is given, and what it leaves behind.
+//! The inputs and outputs of one step of a session.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::traces::Tracer;
 /// What all sessions of a process share.
 pub struct Environment {
     pub verifier: Verifier,
-    /// Random numbers, good enough for names that must not be guessed.
+    /// Random numbers, suitable for IDs that must be unguessable.
     pub entropy: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// See [`crate::home::Homes::outage`].
     pub outage: Arc<dyn Fn(PlacementKey) -> Option<Outage> + Send + Sync>,
@@ -55,24 +55,24 @@ impl fmt::Debug for Environment {
 pub struct Now {
     /// Milliseconds since the process started; never jumps.
     pub monotonic_ms: u64,
-    /// What the protocol calls time; may jump.
+    /// The wall-clock time that the protocol uses. It may jump.
     pub wall: Timestamp,
 }
 
-/// What a session wants done. The transport appends nothing, and takes things out from the front.
+/// A session's outputs. The transport only removes items, from the front.
 #[derive(Debug, Default)]
 pub struct Outputs {
-    /// Frames for the client, each ended by a line feed. What is not yet taken is the session's backlog.
+    /// Frames for the client, each ending with a line feed. Those not taken yet are the session's backlog.
     pub frames: Vec<u8>,
     /// In order per key.
     pub to_home: Vec<(PlacementKey, ToHome)>,
-    /// Set once, when the session is over: what is in `frames` goes out first.
+    /// Set once, when the session ends. The contents of `frames` are written first.
     pub close: Option<CloseCode>,
-    /// Of a client that came with one HTTP request: the session is over.
+    /// The response for a client that sent one HTTP request.
     pub reply: Option<Reply>,
 }
 
-/// One step: its time, its surroundings, its outputs.
+/// One step of a session: its time, environment and outputs.
 #[derive(Debug)]
 pub struct Turn<'a> {
     pub now: Now,
@@ -99,7 +99,7 @@ impl Turn<'_> {
     }
 
     pub(super) fn home(&mut self, key: PlacementKey, message: ToHome) {
-        // Acks are cumulative: of several in one step the last says it all.
+        // Acks are cumulative, so only the last one of a step is needed.
         if let ToHome::Acknowledge { upto, .. } = &message
             && let Some((_, ToHome::Acknowledge { upto: last, .. })) = self.out.to_home.last_mut()
         {

@@ -1,4 +1,4 @@
-//! Clients without a WebSocket: the same session, begun by an HTTP request instead of a `hello` frame.
+//! Sessions of clients without a WebSocket. They begin with an HTTP request instead of a `hello` frame.
 
 use cell_protocol::limits::POLL_WAIT_MS_MAX;
 use cell_protocol::{Answer, ErrorCode, Hello, Poll, Posted, Resume};
@@ -26,8 +26,8 @@ pub enum Call {
 }
 
 impl Session {
-    /// A session of a client that has asked this. Unless it is over at once, its [`reply`](super::Outputs::reply) comes later; one
-    /// that listens has none, and is sent events.
+    /// Creates a session for an HTTP request. Unless it ends immediately, its [`reply`](super::Outputs::reply) comes
+    /// later. An event stream has no reply, and is sent events instead.
     pub fn called(id: SessionId, turn: &mut Turn<'_>, call: Call) -> Self {
         let mut session = Self { manner: Manner::Visits(Box::default()), ..Self::new(id, turn.now) };
         match call {
@@ -54,10 +54,12 @@ impl Session {
         session
     }
 
-    /// The next poll over the same connection: if it goes on where the last answer ended, so does the session.
+    /// Handles the next poll on the same connection. The session continues if the poll resumes where the last response
+    /// ended.
     ///
     /// # Errors
-    /// It is for another session.
+    ///
+    /// Returns the poll if it needs another session.
     pub fn polls_on(&mut self, turn: &mut Turn<'_>, poll: Poll) -> Result<(), Poll> {
         let (Manner::Visits(visit), Phase::Open(at), Some(peer)) = (&mut self.manner, &self.phase, &mut self.peer)
         else {
@@ -71,7 +73,7 @@ impl Session {
             return Err(poll);
         };
         match turn.environment.verifier.verify(token, device, turn.now.wall) {
-            // The home judges by the first token whether the session's was revoked.
+            // The home checks revocation against the session's first token.
             Verdict::Valid(bearer) if bearer.user == peer.bearer.user && bearer.issued_at >= peer.bearer.issued_at => {
                 (peer.bearer.ends_at, peer.bearer.key) = (bearer.ends_at, bearer.key);
             }
@@ -84,7 +86,8 @@ impl Session {
         Ok(())
     }
 
-    /// Whoever opens a session is judged by its home; without one it has to be asked. The commands wait for its answer.
+    /// Asks the home whether the token is still valid, which it otherwise checks when a session subscribes. The
+    /// commands wait for the response.
     fn ask_to_admit(&mut self, turn: &mut Turn<'_>) {
         let Some(peer) = &self.peer else { return };
         if turn.environment.admitted.has(peer) {
@@ -123,7 +126,7 @@ impl Session {
         }
     }
 
-    /// This request says something about its device's connection, which only the home knows.
+    /// Sends a command about the device's other connection, which only the home can locate.
     pub(super) fn ask_for_connection(
         &mut self,
         turn: &mut Turn<'_>,
@@ -136,7 +139,7 @@ impl Session {
         self.dispatch(turn);
     }
 
-    /// An answer that is long enough already takes no more pages.
+    /// Refuses further pages once the response is large enough.
     pub(super) fn refuse_pages(&mut self, turn: &mut Turn<'_>) {
         if !matches!(self.manner, Manner::Visits(_)) {
             return;
@@ -147,13 +150,13 @@ impl Session {
         }
     }
 
-    /// Answers a visit once everything is there that it came for.
+    /// Completes an HTTP request once its response has everything that it waits for.
     pub(super) fn conclude(&mut self, turn: &mut Turn<'_>) {
         let now = turn.ms();
         let is_over = self.visit_deadline_ms().is_some_and(|at| at <= now);
         let Manner::Visits(visit) = &mut self.manner else { return };
         if visit.rests_at().is_some() {
-            // More than one answer may hold: the next poll begins anew, from its cursor.
+            // There is more than one response may hold, so the next poll starts over from its cursor.
             if visit.is_full() && !self.is_closed() {
                 self.end(turn);
             }
@@ -173,7 +176,7 @@ impl Session {
         }
     }
 
-    /// When a poll is answered with what there is. Its commands have deadlines of their own.
+    /// The time at which a poll is answered with what is available. Its commands have their own deadlines.
     pub(super) fn visit_deadline_ms(&self) -> Option<u64> {
         match (&self.manner, &self.phase) {
             (Manner::Visits(visit), Phase::Open(_)) if visit.rests_at().is_some() => None,
@@ -185,7 +188,7 @@ impl Session {
     }
 }
 
-/// With commands it does not wait.
+/// A poll with commands does not wait for events.
 fn wait_ms(poll: &Poll) -> u64 {
     if poll.commands.is_empty() { poll.wait_ms.min(POLL_WAIT_MS_MAX) } else { 0 }
 }

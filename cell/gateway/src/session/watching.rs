@@ -1,5 +1,5 @@
-//! Whose presence this session wants to know, and who is typing: news that nobody keeps. A slow client is not told who types, and later
-//! who is online.
+//! Presence and typing notifications, which are ephemeral. For a slow client, typing notifications are dropped and
+//! presence is delayed.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,32 +16,32 @@ use super::{Phase, Session, Turn};
 use crate::counters::{CommandKind, read};
 use crate::home::{HomeCommand, ToHome};
 
-/// Those who are watched, each at their own home. Taken only by sessions that watch somebody.
+/// The users that a session watches, each at their own home. It is allocated only while there are any.
 #[derive(Debug, Default)]
 pub(super) struct Watching {
     users: BTreeMap<UserId, Watched>,
-    /// The command that waits for the homes' first answers, and until when.
+    /// The ID and deadline of the `watch` command that waits for the homes' first responses.
     asked: Option<(u32, u64)>,
-    /// The client may not be right about somebody.
+    /// The client's view of some user may be out of date.
     has_news: bool,
-    /// Up to here the time for frames about presence is used up.
+    /// The time until which the rate limit for presence frames is used up.
     spent_until_ms: u64,
-    /// The client had much to read: it is not told before this.
+    /// Presence is held back until this time, because the client had a large backlog.
     held_until_ms: u64,
-    /// When homes are asked again for those whom they have forgotten.
+    /// When the lost watches are sent to their homes again.
     again_at_ms: Option<u64>,
 }
 
-/// Small, because most sessions have some twenty of them.
+/// One watched user. This is small, because most sessions have about twenty.
 #[derive(Debug, Default)]
 struct Watched {
-    /// `None`: their home has not said yet.
+    /// `None` until the user's home has responded.
     online: Option<bool>,
-    /// What the client was told.
+    /// The state that was last sent to the client.
     told: Option<bool>,
-    /// Their home does not know of this watch any more. Nothing counts that is said of them until it is asked again.
+    /// The user's home has lost this watch. Updates are ignored until it is sent again.
     is_forgotten: bool,
-    /// Zero: that is not known.
+    /// The last-seen time, or zero if it is unknown.
     seen: Timestamp,
 }
 
@@ -53,7 +53,7 @@ impl Watched {
 }
 
 impl Watching {
-    /// Tells the client what it does not know.
+    /// Returns the changes that the client has not received, and marks them as sent.
     fn take_news(&mut self) -> Vec<PresenceView> {
         self.has_news = false;
         let news = self.users.iter_mut().filter_map(|(user, watched)| {
@@ -69,7 +69,7 @@ impl Watching {
         self.users.iter().filter_map(|(user, watched)| watched.view(user)).collect()
     }
 
-    /// When the client may be told.
+    /// When the next presence frame may be sent.
     fn news_at_ms(&self) -> Option<u64> {
         let waits = self.has_news && self.asked.is_none();
         waits.then_some(self.spent_until_ms.saturating_sub((PRESENCE_BURST - 1) * PRESENCE_MS).max(self.held_until_ms))
@@ -77,10 +77,11 @@ impl Watching {
 }
 
 impl Session {
-    /// Replaces the watched set. Answered once all homes have said how it is, or with what is known after a moment.
+    /// Replaces the watched set. The command is answered once all homes have responded, or with the known states after
+    /// a timeout.
     pub(super) fn watch(&mut self, turn: &mut Turn<'_>, id: u32, users: Vec<UserId>) {
         if matches!(self.phase, Phase::Passing) {
-            // What changes later is for the stream that this device reads.
+            // Later changes go to the event stream that this device reads.
             self.ask_for_connection(turn, CommandKind::Client(Operation::Watch), |device| HomeCommand::WatchAs {
                 device,
                 users: users.clone(),
@@ -95,9 +96,9 @@ impl Session {
         users.iter().filter(|user| !is_watched(*user)).count() as u64
     }
 
-    /// Without an `id` nothing is answered: all that is heard is news.
+    /// Without an `id` there is no answer, and all states are sent as updates.
     pub(super) fn watch_these(&mut self, turn: &mut Turn<'_>, users: Vec<UserId>, id: Option<u32>) {
-        // Its home may have said this just before: nobody would end these watches.
+        // The home may have sent this just before the session closed, and nothing would remove these watches.
         if self.is_closed() {
             return;
         }
@@ -121,19 +122,20 @@ impl Session {
         self.answer_watch_if_known(turn);
     }
 
-    /// Homes of these keys have a new leader, who does not know who watches. The sessions of a full gateway tell it one after the other.
+    /// Repeats the watches whose homes have a new leader, which does not know them. On a busy gateway the sessions
+    /// spread this over time.
     pub(super) fn watch_again(&mut self, turn: &mut Turn<'_>, affected: &dyn Fn(PlacementKey) -> bool) {
         let Some(watching) = &mut self.watching else { return };
         let (mut is_affected, mut is_awaited) = (false, false);
         for (_, watched) in watching.users.iter_mut().filter(|(user, _)| affected(user.placement())) {
             (watched.is_forgotten, is_affected) = (true, true);
-            // Perhaps the way to their home opens only now.
+            // The link to the user's home may only now be opening.
             is_awaited |= watched.online.is_none();
         }
         if !is_affected {
             return;
         }
-        // By all whom it watches: where few of them are affected, the home is that of as many more gateways.
+        // All watches count, because if only a few are affected, their home serves correspondingly more gateways.
         let watches = read(&turn.counters().connections) * watching.users.len() as u64;
         let within_ms = (watches / WATCHED_AGAIN_PER_MS).min(WATCHED_AGAIN_MAX_MS);
         if within_ms < SPREAD_MIN_MS || is_awaited {
@@ -164,7 +166,7 @@ impl Session {
         turn.home(user.placement(), ToHome::Watch { session: self.id, user, by });
     }
 
-    /// Who may see a user has changed; their home may have another answer for this one now.
+    /// Repeats a watch because the user's presence audience has changed, which may change the result.
     pub(super) fn audience_changed(&self, turn: &mut Turn<'_>, user: UserId) {
         let watched = self.watching.as_ref().and_then(|watching| watching.users.get(&user));
         if watched.is_some_and(|watched| !watched.is_forgotten) {
@@ -172,7 +174,7 @@ impl Session {
         }
     }
 
-    /// A home says how it is with somebody.
+    /// Handles a presence update from a home.
     pub(super) fn presence(&mut self, turn: &mut Turn<'_>, view: PresenceView) {
         let Some(watching) = &mut self.watching else { return };
         let Some(known) = watching.users.get_mut(&view.user).filter(|known| !known.is_forgotten) else { return };
@@ -185,7 +187,7 @@ impl Session {
         }
     }
 
-    /// What has changed goes together if the last changes were a moment ago.
+    /// Sends pending presence changes. They are batched if the last frame was recent.
     fn say_presence(&mut self, turn: &mut Turn<'_>) {
         let has_much_to_read = self.backlog(turn) > FLEETING_BACKLOG_MAX;
         let Some(watching) = &mut self.watching else { return };
@@ -193,7 +195,7 @@ impl Session {
             return;
         }
         if has_much_to_read {
-            // If it were dropped, nothing would set the client right.
+            // The update is held back instead of dropped, because nothing else would correct the client's view.
             watching.held_until_ms = turn.ms() + PRESENCE_HELD_MS;
             return;
         }
@@ -214,7 +216,7 @@ impl Session {
         }
     }
 
-    /// With what is known; the rest follows as news.
+    /// Answers `watch` with the known states. The rest follow as updates.
     fn answer_watch(&mut self, turn: &mut Turn<'_>) {
         let Some(watching) = &mut self.watching else { return };
         let Some((id, _)) = watching.asked.take() else { return };
@@ -242,7 +244,7 @@ impl Session {
         told_at_ms.into_iter().chain(watching.again_at_ms).min()
     }
 
-    /// The client types. Its conversation's home knows who is to hear of it.
+    /// Forwards the client's typing notification to the conversation's home, which knows the recipients.
     pub(super) fn types(&mut self, turn: &mut Turn<'_>, conversation: ConversationRef) {
         let (Some(peer), Ok(conversation)) = (&self.peer, conversation) else { return };
         if self.typed_ms.is_some_and(|last| turn.ms() < last + TYPING_MS) {
@@ -253,7 +255,7 @@ impl Session {
         turn.home(conversation.home(), message);
     }
 
-    /// Somebody else types.
+    /// Sends another user's typing notification to the client.
     pub(super) fn typing(&mut self, turn: &mut Turn<'_>, conversation: ConversationId, from: UserId) {
         self.say_fleeting(turn, ServerFrame::Typing { conversation, from });
     }

@@ -15,7 +15,8 @@ use super::{Bearer, CLOCK_SKEW_MAX};
 /// A later `iat` is in milliseconds or from a wrong clock. It counts as absent, or no revocation would reach its token.
 const ISSUED_AHEAD_MAX: Duration = Duration::from_hours(1);
 
-/// Keycloak puts this audience into the access tokens of every application, so it does not say whom a token is for.
+/// Keycloak puts this audience into the access tokens of every application, so it does not identify a token's
+/// recipient.
 const KEYCLOAK_DEFAULT_AUDIENCE: &str = "account";
 
 /// The claims that name the application that a token was issued to (OpenID Connect Core and RFC 9068).
@@ -41,7 +42,7 @@ impl Default for ClaimRules {
 }
 
 impl ClaimRules {
-    /// Expiry is checked last, because it tells the client that a new token of the same kind will work.
+    /// Expiry is checked last, because that error signals to the client that a new token of the same kind will work.
     pub(super) fn check(&self, claims: &Fields, now: Timestamp, grace: Duration) -> Result<Bearer, Cause> {
         self.check_issuer(claims)?;
         self.check_audience(claims)?;

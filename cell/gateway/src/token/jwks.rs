@@ -1,5 +1,5 @@
-//! The keys of the operator's identity provider: a secret that it shares, or public keys that it publishes as a JSON Web Key Set
-//! (RFC 7517) and replaces now and then.
+//! The keys of the identity provider: a shared secret, or public keys that it publishes as a JSON Web Key Set (RFC
+//! 7517) and rotates.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -15,19 +15,21 @@ use tokio::sync::Notify;
 
 use super::cause::{KeyName, Quoted};
 
-/// A set may be this old when a token names a key that is not in it: such tokens are free to make, and asking is not.
+/// A token with an unknown key triggers a fetch only if the set is older than this. Such tokens are free to create, and
+/// fetching is not.
 const FRESH_FOR: Duration = Duration::from_secs(10);
 
-/// A token that names no key is tried with each of them.
+/// The most keys in a set, because a token that names no key is tried with each of them.
 const KEYS_MAX: usize = 64;
 
-/// Characters of a modulus of 2,048 bits in base64url; what is shorter can be broken (RFC 7518, 3.3).
+/// The base64url length of a 2,048-bit modulus. Shorter keys can be broken (RFC 7518, 3.3).
 const RSA_MODULUS_LEN_MIN: usize = 342;
 
-/// Characters of 32 bytes in base64url. The library takes a shorter key, and panics when it is used.
+/// The base64url length of 32 bytes. The library accepts a shorter key, and panics when it is used.
 const ED25519_KEY_LEN: usize = 43;
 
-/// Withdrawn keys that are remembered. A token of an earlier one is refused only after the key set has been fetched again.
+/// The most withdrawn keys that are remembered. A token of an earlier one is refused only after the key set has been
+/// fetched again.
 const WITHDRAWN_MAX: usize = 256;
 
 /// Identifies a key by its material, so that a provider may rename it. Resume tokens carry it.
@@ -110,7 +112,7 @@ impl JwtKey {
     }
 }
 
-/// Why a text is no set of keys.
+/// Why a text is not a usable key set.
 #[derive(Debug, thiserror::Error)]
 pub enum JwksError {
     #[error("invalid JSON Web Key Set: {0}")]
@@ -126,10 +128,11 @@ pub enum JwksError {
     Smuggles,
 }
 
-/// Reads a JSON Web Key Set. Keys for other purposes are left out.
+/// Parses a JSON Web Key Set. Keys for other purposes are skipped.
 ///
 /// # Errors
-/// When no key is left, or the text is something else.
+///
+/// Fails if the text is not a key set, or no usable key remains.
 pub fn read_jwks(text: &[u8]) -> Result<Vec<JwtKey>, JwksError> {
     #[derive(Deserialize)]
     struct Set {
@@ -143,7 +146,7 @@ pub fn read_jwks(text: &[u8]) -> Result<Vec<JwtKey>, JwksError> {
         return Err(JwksError::TooMany(keys.len()));
     }
     let count = keys.len();
-    // A key of a kind that nobody here has heard of is no reason to do without the others.
+    // A key of an unknown type is skipped, so that the others can still be used.
     let keys = keys.into_iter().filter_map(|key| JwtKey::published(&serde_json::from_value(key).ok()?));
     let keys: Vec<JwtKey> = keys.collect();
     if keys.is_empty() { Err(JwksError::Useless(count)) } else { Ok(keys) }
@@ -160,17 +163,17 @@ pub struct JwtKeys {
 #[derive(Debug)]
 pub(super) struct Known {
     pub(super) keys: Vec<JwtKey>,
-    /// From here on a key that is not among these may have been published since.
+    /// From this time on, an unknown key may have been published since the fetch.
     doubtful_from: Timestamp,
-    /// Grows whenever a shared key is revoked. Resume tokens of an earlier generation are not accepted.
+    /// Increases whenever a shared key is revoked. Resume tokens of an earlier generation are not accepted.
     pub(super) generation: u64,
-    /// The keys that this process has seen go, oldest first. `None` until it has loaded any.
+    /// The keys whose withdrawal this process has observed, oldest first. `None` until it has loaded any keys.
     withdrawn: Option<VecDeque<KeyTag>>,
 }
 
 impl Known {
-    /// Whether what this key has admitted may go on. It may while the keys could not be fetched yet. A resume token of release
-    /// 0.2.0 names no key, so any withdrawal ends it.
+    /// Whether sessions that this key admitted may continue. They may as long as no keys have been fetched. A resume
+    /// token of release 0.2.0 names no key, so any withdrawal invalidates it.
     pub(super) fn honours(&self, key: Option<KeyTag>) -> bool {
         let is_here = |tag| self.keys.iter().any(|key| key.tag == tag);
         self.withdrawn.as_ref().is_none_or(|withdrawn| key.map_or(withdrawn.is_empty(), is_here))
@@ -187,7 +190,7 @@ impl JwtKeys {
         Self::with(vec![key], Timestamp::from_millis(u64::MAX))
     }
 
-    /// None yet: until [`Self::replace`] no token can be judged.
+    /// Starts without keys. No token can be verified until [`Self::replace`].
     pub fn published() -> Self {
         Self::with(Vec::new(), Timestamp::from_millis(0))
     }
@@ -212,35 +215,35 @@ impl JwtKeys {
         }
     }
 
-    /// Returns when a key that may have admitted sessions is gone. For one caller.
+    /// Returns when a key that may have admitted sessions is withdrawn. Supports only one caller.
     pub(crate) async fn narrowed(&self) {
         self.narrowed.notified().await;
     }
 
-    /// What the identity provider has published, as of `now`.
+    /// Installs the keys that the identity provider has published, as of `now`.
     pub fn replace(&self, keys: Vec<JwtKey>, now: Timestamp) {
         self.set(keys, now.plus(FRESH_FOR), 0);
     }
 
     /// Accepts exactly these shared secrets. A higher `generation` invalidates the resume tokens issued so far, because
-    /// whoever had a leaked key could obtain one for any user.
+    /// the holder of a leaked key could obtain one for any user.
     pub fn replace_shared<'a>(&self, secrets: impl IntoIterator<Item = &'a str>, generation: u64) {
         let keys = secrets.into_iter().map(|secret| JwtKey::shared_secret(secret.as_bytes())).collect();
         self.set(keys, Timestamp::MAX, generation);
     }
 
-    /// The identity provider has published no key that is of use. Tokens cannot be judged until it does, as at the beginning: it may
-    /// be a slip, for which no client should give up.
+    /// Removes all keys, because the identity provider has published no usable one. As at startup, tokens are
+    /// unverifiable instead of refused, because this may be a mistake that should not make clients stop retrying.
     pub fn withdraw(&self) {
         self.set(Vec::new(), Timestamp::default(), 0);
     }
 
-    /// Returns when a token came whose key may have been published since the last [`Self::replace`].
+    /// Returns when a token has arrived whose key may have been published since the last [`Self::replace`].
     pub async fn missed(&self) {
         self.missed.notified().await;
     }
 
-    /// No token can be judged.
+    /// Whether there are no keys, so that no token can be verified.
     pub fn is_empty(&self) -> bool {
         self.known().keys.is_empty()
     }
@@ -249,7 +252,7 @@ impl JwtKeys {
         Arc::clone(&self.known.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Whether a key that is not known may exist all the same; then somebody goes to look.
+    /// Whether an unknown key may have been published since the last fetch. If so, this triggers a fetch.
     pub(super) fn may_miss_one(&self, known: &Known, now: Timestamp) -> bool {
         let is_doubtful = now >= known.doubtful_from;
         if is_doubtful {
@@ -269,7 +272,8 @@ mod tests {
     const NOW: Timestamp = Timestamp::from_millis(1_700_000_000_000);
     const GRACE: Duration = Duration::from_secs(60);
 
-    /// A set and tokens signed with its keys, made with another library (Node's `crypto`); the secret keys were thrown away.
+    /// A key set and tokens signed with its keys, created with another library (Node's `crypto`). The private keys were
+    /// discarded.
     fn published() -> (Vec<u8>, Value) {
         let made: Value = serde_json::from_str(include_str!("published.json")).unwrap();
         (made["jwks"].to_string().into_bytes(), made["tokens"].clone())

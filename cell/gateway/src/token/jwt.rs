@@ -15,7 +15,7 @@ use super::claims::{ClaimRules, Fields};
 use super::jwks::{JwtKey, JwtKeys};
 use super::{Bearer, KeyTag};
 
-/// Which JWTs are good.
+/// The rules for a valid JWT.
 #[derive(Debug)]
 pub struct JwtRules {
     keys: JwtKeys,
@@ -23,7 +23,7 @@ pub struct JwtRules {
 }
 
 impl JwtRules {
-    /// Those that signatures are checked with.
+    /// The keys that signatures are checked with.
     pub fn keys(&self) -> &JwtKeys {
         &self.keys
     }

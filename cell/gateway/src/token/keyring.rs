@@ -1,4 +1,4 @@
-//! The keys of resume tokens, as the cluster's replicated state has them.
+//! The keys of resume tokens, from the cluster's replicated state.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use ed25519_dalek::{Signature, Signer};
 pub struct VerifyingKey {
     pub id: u32,
     pub public: [u8; 32],
-    /// Verifies until here.
+    /// The time until which the key verifies tokens.
     pub until: Timestamp,
 }
 
@@ -30,8 +30,8 @@ impl fmt::Debug for SigningKey {
     }
 }
 
-/// A handle to this process's keys; clones share them. Empty at first: until there is a signing key, no session can
-/// be welcomed.
+/// A handle to this process's keys, which clones share. It is empty at first, and no session can be opened until there
+/// is a signing key.
 #[derive(Debug, Clone, Default)]
 pub struct Keyring {
     keys: Arc<RwLock<Arc<Keys>>>,
@@ -50,7 +50,7 @@ impl Keyring {
         Self::default()
     }
 
-    /// Replaces all keys at once. A key whose bytes are no point of the curve verifies nothing.
+    /// Replaces all keys at once. A key that is not a point on the curve verifies nothing.
     pub fn replace(&self, keys: impl IntoIterator<Item = VerifyingKey>, signing: Option<SigningKey>) {
         let mut verifying = BTreeMap::<_, Vec<_>>::new();
         for key in keys {
@@ -63,7 +63,8 @@ impl Keyring {
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
     }
 
-    /// The keys of all cells have had the time to arrive: one that is unknown from here on is of a cell that has ended.
+    /// Declares that the keys of all cells have had time to arrive. From now on, an unknown key belongs to a
+    /// decommissioned cell.
     pub fn complete(&self) {
         self.is_complete.store(true, Ordering::Relaxed);
     }

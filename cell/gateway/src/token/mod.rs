@@ -1,6 +1,7 @@
-//! Who a client is: JWTs made by the operator's identity provider, and resume tokens made by the cluster.
+//! Client authentication: JWTs issued by the identity provider, and resume tokens issued by the cluster.
 //!
-//! Pure: the time is an argument. A token is judged at `hello`, and its session ends when the key behind it is withdrawn.
+//! Pure: the time is an argument. A token is verified at `hello`, and its session is closed when the key behind it is
+//! withdrawn.
 
 mod cause;
 mod claims;
@@ -22,41 +23,42 @@ pub use jwt::JwtRules;
 pub use keyring::{Keyring, SigningKey, VerifyingKey};
 use log_limit::LogLimit;
 
-/// How far the clock of whoever made a token may be off.
+/// How far the clock of a token's issuer may be off.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(5);
 
 /// A resume token outlives its JWT by this much unless configured otherwise.
 pub const GRACE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
-/// Bytes of a token: what identity providers make stays far below; hashing more is work for an attacker.
+/// The size limit of a token. Identity providers stay far below it, and it bounds the hashing that an attacker can
+/// cause.
 const TOKEN_LEN_MAX: usize = 16 * 1024;
 
-/// What a token says about its bearer.
+/// The result of verifying a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     Valid(Bearer),
-    /// Properly signed, but its time is over, or its key is gone: `err 401`, close 4201.
+    /// Properly signed, but expired, or its key was withdrawn: `err 401`, close 4201.
     Expired(Cause),
-    /// It may be good: its key is not known here yet. `err 503`, and the client comes back or goes elsewhere.
+    /// The token may be valid, but its key is not known here yet: `err 503`. The client retries here or elsewhere.
     Unsure(Cause),
     /// Anything else: `err 401`, close 4403.
     Refused(Cause),
 }
 
-/// Who presented a valid token.
+/// The holder of a valid token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bearer {
     pub user: UserId,
-    /// A session of this bearer, and every resume token it is given, ends here.
+    /// The time at which this bearer's sessions and resume tokens expire.
     pub ends_at: Timestamp,
-    /// When the identity provider made the first token of this chain: its `iat`, corrected for backdating, or the
-    /// beginning of time without one. What was revoked later than this is refused.
+    /// When the identity provider issued the first token of this chain: its `iat`, corrected for backdating, or zero
+    /// without one. A revocation after this time rejects the token.
     pub issued_at: Timestamp,
     /// The key that signed that token. A resume token of release 0.2.0 does not name it.
     pub key: Option<KeyTag>,
 }
 
-/// Judges tokens and makes resume tokens.
+/// Verifies tokens and issues resume tokens.
 #[derive(Debug)]
 pub struct Verifier {
     jwt: JwtRules,
@@ -66,12 +68,12 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// `grace` is how long a session may go on by resuming after its JWT's `exp`.
+    /// `grace` is how long a session may keep resuming after its JWT's `exp`.
     pub fn new(jwt: JwtRules, keyring: Keyring, grace: Duration) -> Self {
         Self { jwt, keyring, grace, log_limit: Mutex::default() }
     }
 
-    /// Judges the token of a `hello` from this device.
+    /// Verifies the token of a `hello` from this device.
     pub fn verify(&self, token: &str, device: &DeviceId, now: Timestamp) -> Verdict {
         if token.len() > TOKEN_LEN_MAX {
             return Verdict::Refused(Cause::TooLong);
@@ -99,8 +101,8 @@ impl Verifier {
         }
     }
 
-    /// A resume token for a bearer who has shown this token, and gets it back if it is as good as a new one; `None` while there is
-    /// no signing key.
+    /// Issues a resume token for a bearer who presented this token. The presented token is returned if a new one would
+    /// be identical. `None` while there is no signing key.
     pub fn renew(&self, shown: &str, bearer: &Bearer, device: &DeviceId, ep: HistoryEpoch) -> Option<String> {
         let grant = resume::Grant { bearer, device, ep, generation: self.generation_of(shown) };
         if resume::is_current(shown, grant, &self.keyring) {
@@ -109,7 +111,8 @@ impl Verifier {
         resume::issue(grant, &self.keyring)
     }
 
-    /// A key may have been revoked since `shown` was verified. Its bearer then gets a resume token that is revoked too.
+    /// A key may have been revoked since `presented` was verified. Its bearer then gets a resume token that is revoked
+    /// too.
     fn generation_of(&self, shown: &str) -> u64 {
         let known = self.jwt.keys().known();
         if known.generation == 0 {

@@ -1,5 +1,5 @@
-//! Resume tokens: `rt1.<payload>.<signature>`, both base64url. Signed by the cluster, so that a storm of reconnects
-//! asks no outside service.
+//! Resume tokens: `rt1.<payload>.<signature>`, both base64url. The cluster signs them, so that a reconnect storm needs
+//! no external service.
 
 use std::num::NonZeroU64;
 
@@ -14,14 +14,15 @@ use super::{JwtKeys, KeyTag};
 /// How a resume token starts. No JWT does: its first characters are base64 of `{"`.
 pub(super) const PREFIX: &str = "rt1.";
 
-/// What is signed. Names are short because every client stores it.
+/// The signed contents. Field names are short because every client stores the token.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Payload {
     #[serde(rename = "u")]
     user: UserId,
     #[serde(rename = "d")]
     device: DeviceId,
-    /// The history that the token was given for; resuming is decided by the cursor, not by this.
+    /// The history version that the token was issued for. The cursor, not this field, decides whether a session
+    /// resumes.
     #[serde(rename = "e")]
     ep: HistoryEpoch,
     #[serde(rename = "x")]
@@ -31,7 +32,7 @@ struct Payload {
     /// When the JWT behind it was issued.
     #[serde(rename = "i")]
     issued_at: Timestamp,
-    /// Of the shared key, when the JWT behind it was verified.
+    /// The generation of the shared key when the JWT behind it was verified.
     #[serde(rename = "g", default, skip_serializing_if = "Option::is_none")]
     generation: Option<NonZeroU64>,
     /// The key that signed the JWT.
@@ -81,7 +82,8 @@ pub(super) fn issue(grant: Grant<'_>, keyring: &Keyring) -> Option<String> {
     Some(token)
 }
 
-/// Whether [`issue`] would make this very token, which was verified: a signature takes as long as the rest of an opening.
+/// Whether [`issue`] would produce exactly this verified token. That saves a signature, which takes as long as the rest
+/// of opening a session.
 pub(super) fn is_current(token: &str, grant: Grant<'_>, keyring: &Keyring) -> bool {
     let (Some((_, payload, _)), Some(key)) = (parse(token), keyring.signs_with()) else { return false };
     payload == Payload::new(grant, key)
@@ -98,12 +100,12 @@ pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &K
     };
     if !keyring.knows(payload.key) {
         if keyring.is_complete() {
-            // Whoever made it asks the identity provider for another one. To wait for the key would be to wait for ever.
+            // The key will never arrive, so the client must get a new token from the identity provider.
             return Verdict::Expired(Cause::ResumeUnknownKey(payload.key));
         }
         return Verdict::Unsure(Cause::ResumeUnknownKey(payload.key));
     }
-    // Before the time, so that a forged token is never called expired.
+    // The signature is checked before the time, so that a forged token is never reported as expired.
     if !keyring.verifies(payload.key, now, signed, &signature) {
         return Verdict::Refused(Cause::ResumeSignature(payload.key));
     }
@@ -114,7 +116,7 @@ pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &K
         return Verdict::Expired(Cause::ResumeExpired);
     }
     let known = keys.known();
-    // A later one comes from a replica that has loaded a revocation sooner.
+    // A later generation comes from a replica that has loaded a revocation sooner.
     if payload.generation() < known.generation {
         return Verdict::Expired(Cause::ResumeKeyRevoked);
     }
@@ -233,7 +235,7 @@ mod tests {
         assert!(matches!(verify_at(&forged, &device("phone"), BEFORE, &ours), Verdict::Refused(_)));
         let late = Timestamp::from_millis(2_000_000);
         assert!(matches!(verify_at(&forged, &device("phone"), late, &ours), Verdict::Refused(_)));
-        // Another cell may have made that key a moment ago.
+        // Another cell may have created that key a moment ago.
         assert!(matches!(verify_at(&forged, &device("phone"), BEFORE, &keyring(1)), Verdict::Unsure(_)));
         forged.truncate(forged.len() - 2);
         assert!(matches!(verify_at(&forged, &device("phone"), BEFORE, &keyring(2)), Verdict::Refused(_)));

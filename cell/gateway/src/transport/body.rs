@@ -5,14 +5,14 @@
 
 use std::borrow::Cow;
 
-/// Bytes of chunk sizes, extensions and trailers in one body: enough for 26,000 small chunks.
+/// The most bytes of chunk sizes, extensions and trailers in one body, which is enough for 26,000 small chunks.
 pub(super) const FRAMING_LEN_MAX: usize = 128 << 10;
 
 /// A complete body.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Body<'a> {
     pub(super) bytes: Cow<'a, [u8]>,
-    /// Bytes that it took on the connection.
+    /// The bytes that it occupied on the connection.
     pub(super) wire_len: usize,
 }
 

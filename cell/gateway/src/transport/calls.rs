@@ -1,4 +1,4 @@
-//! The protocol without a WebSocket: requests that begin a session, and their answers as HTTP. Pure.
+//! The client protocol over plain HTTP: parses the requests that begin a session, and writes their responses. Pure.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -14,42 +14,42 @@ use super::outgoing::Framing;
 use super::request::Request;
 use crate::session::{Call, Reply, refusal};
 
-/// What browsers ask before a page of another site may send a request with a token: good for a day.
+/// The response headers for a CORS preflight request. Browsers cache them for a day.
 const PREFLIGHT: &str = "Access-Control-Allow-Methods: GET, POST\r\n\
      Access-Control-Allow-Headers: Authorization, Content-Type, Last-Event-ID\r\n\
      Access-Control-Max-Age: 86400\r\n";
 
-/// Said to proxies too, which would otherwise gather events.
+/// The headers of an event stream. They also stop proxies from buffering the events.
 const STREAM: &str = "Content-Type: text/event-stream\r\nCache-Control: no-store\r\nX-Accel-Buffering: no\r\n";
 
-/// How a request is to be answered, whatever the answer is.
+/// Writes the response to a request, with the headers that depend only on the request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Manners {
     pub(super) keeps_alive: bool,
-    /// A second less than the idle timeout: a request that crosses the close is lost.
+    /// A second less than the idle timeout, because a request that crosses the close is lost.
     keep_alive_s: u64,
-    /// The page of another site asks, and may read the answer.
+    /// The origin of a cross-origin request, which is allowed to read the response.
     origin: Option<Box<str>>,
-    /// Of a stream.
+    /// The framing of an event stream.
     pub(super) framing: Framing,
 }
 
-/// What a request of the protocol comes to.
+/// A parsed request of the client protocol.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Asked {
-    /// A session begins with it.
+    /// The request begins a session.
     Call(Call),
-    /// It is answered at once.
+    /// The request is answered immediately.
     Reply(Reply),
     Preflight,
 }
 
-/// Whether requests to this path are the protocol's.
+/// Whether this path belongs to the client protocol.
 pub(super) fn is_path(path: &str) -> bool {
     [POLL_PATH, STREAM_PATH, COMMANDS_PATH].contains(&path)
 }
 
-/// Reads a request whose path is the protocol's.
+/// Parses a request for one of the protocol's paths.
 pub(super) fn read(request: &Request<'_>, body: &[u8]) -> Asked {
     let asked = match (request.method, request.path) {
         ("OPTIONS", _) => Ok(Asked::Preflight),
@@ -70,7 +70,7 @@ pub(super) fn read(request: &Request<'_>, body: &[u8]) -> Asked {
 fn listen(request: &Request<'_>) -> Result<Call, ErrorFrame> {
     let resume = request.header("last-event-id").filter(|id| !id.is_empty()).map(|id| {
         let cursor = id.rsplit_once(':').and_then(|(ep, useq)| Some((ep, useq.parse().ok()?)));
-        // What no server made is no cursor of this history.
+        // An ID that no server issued is treated as a cursor of another history.
         let (ep, useq) = cursor.unwrap_or((id, 0));
         Resume { ep: ep.to_owned(), useq: Useq::new(useq) }
     });
@@ -111,7 +111,7 @@ impl Manners {
         }
     }
 
-    /// The whole answer.
+    /// Encodes a complete response.
     pub(super) fn write(&self, reply: &Reply) -> Vec<u8> {
         let mut head = self.head(reply.status);
         write!(
@@ -123,26 +123,26 @@ impl Manners {
         [head.as_bytes(), &reply.body].concat()
     }
 
-    /// The answer of a gateway that takes nobody now.
+    /// The response of a gateway that is not accepting clients.
     pub(super) fn write_unavailable(&self) -> Vec<u8> {
         let message = "this replica is not accepting connections".to_owned();
         let error = ErrorFrame { retry_ms: Some(1_000), ..error(ErrorCode::Unavailable, message) };
         self.closing().write(&refusal(&error, None))
     }
 
-    /// The last answer on a connection whose next request cannot be found.
+    /// The last response on a connection where the start of the next request cannot be determined.
     pub(super) fn write_unreadable(&self, why: body::Error) -> Vec<u8> {
         let code = if why.is_about_size() { ErrorCode::TooLarge } else { ErrorCode::BadRequest };
         self.closing().write(&refusal(&error(code, why.to_string()), None))
     }
 
-    /// The answer to a client that is over the address rate.
+    /// The response to a client that is over the address rate.
     pub(super) fn write_slow_down(&self, retry_ms: u64) -> Vec<u8> {
         let message = "too many requests from this address".to_owned();
         self.write(&refusal(&ErrorFrame { retry_ms: Some(retry_ms), ..error(ErrorCode::SlowDown, message) }, None))
     }
 
-    /// What precedes a stream of events, which ends with its connection.
+    /// The head of an event stream, which lasts as long as its connection.
     pub(super) fn write_stream_head(&self) -> Vec<u8> {
         let coding = if self.framing == Framing::Chunks { "Transfer-Encoding: chunked\r\n" } else { "" };
         (self.closing().head(200) + STREAM + coding + "\r\n").into_bytes()

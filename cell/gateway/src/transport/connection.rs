@@ -1,7 +1,7 @@
-//! One client's connection: reads, feeds the session, writes everything that is ready in one go.
+//! One client's connection. It reads, feeds the session, and writes everything that is ready at once.
 //!
-//! A hand-written future: nothing is held across a wait but the session and what is half read or half written, so an
-//! idle connection takes about a kilobyte. Bytes are read into one buffer per thread.
+//! This is a hand-written future. It holds nothing across a wait except the session and partly read or written data, so
+//! an idle connection takes about a kilobyte. Bytes are read into one buffer per thread.
 
 mod requests;
 
@@ -26,20 +26,22 @@ use crate::pacer::{self, Waiting};
 use crate::session::{Now, Turn};
 use crate::transfers::{Handover, Stream};
 
-/// From the TCP connection to the end of its first request, and from the beginning of a later one to its end.
+/// The time allowed for a request: from the TCP connection for the first one, and from the first byte for a later one.
 const HANDSHAKE_MS: u64 = 5_000;
 
-/// From the decision to close to the end of the connection: for the last bytes to go out and for the client's own
-/// close to come in. Closing a socket on unread bytes would destroy what is on its way to the client.
+/// The time allowed for closing, in which the last bytes are written and the client's own close arrives. Closing a
+/// socket with unread bytes would discard data that is still in flight to the client.
 const CLOSING_MS: u64 = 3_000;
 
-/// Bytes that are read and thrown away while closing: what a client had sent before it knew, a few messages.
+/// The most bytes that are read and discarded while closing. They are the few messages that a client sent before it saw
+/// the close.
 const DISCARDED_MAX: usize = 4 * cell_protocol::limits::FRAME_LEN_MAX;
 
-/// An answer of up to so many bytes is kept whatever others wait: [`crate::Options::handshakes_max`] of them are 160 MiB.
+/// A response of up to this size is kept regardless of the global limit. [`crate::Options::handshakes_max`] of them are
+/// 160 MiB.
 const SHORT_ANSWER_MAX: usize = 16 << 10;
 
-/// Reads in a row before other connections get their turn.
+/// The most consecutive reads before the task yields to other connections.
 const READS_MAX: u32 = 8;
 
 /// RFC 6455: protocol error.
@@ -49,19 +51,19 @@ const PROTOCOL_ERROR: (u16, &str) = (1002, "protocol error");
 pub(crate) struct Connection<S> {
     stream: S,
     peer: Peer,
-    /// A request was served on it.
+    /// At least one request was served on it.
     has_served: bool,
     stage: Stage,
     outgoing: Outgoing,
     shared: Arc<Shared>,
     mailbox: Arc<Mailbox>,
-    /// Set while there is a session; without one this counts as a handshake.
+    /// Set while there is a session. Without one, the connection counts as a handshake.
     session: Option<SessionId>,
-    /// The session of a client that polls, while its next request has not come.
+    /// The session of a polling client, between two requests.
     resting: Option<Box<Talk>>,
-    /// When the wheel wakes this task; `u64::MAX`: not at all.
+    /// When the wheel wakes this task, or `u64::MAX` if no timer is armed.
     armed_ms: u64,
-    /// What it counts for in [`crate::Options::unread_bytes_max`].
+    /// This connection's share of [`crate::Options::unread_bytes_max`].
     unread: usize,
     waiting: Waiting,
 }
@@ -71,9 +73,9 @@ enum Stage {
     Handshake {
         received: Vec<u8>,
         deadline_ms: u64,
-        /// Set while a request that is in order waits for this replica to be able to serve it.
+        /// Set while a valid request waits until this replica can serve it.
         looks_again_ms: Option<u64>,
-        /// Nothing was answered on this connection yet. Later on there may be no further request.
+        /// Nothing has been answered on this connection yet. After the first request, there may be no further one.
         is_first: bool,
     },
     /// Between requests, with nothing left to write.
@@ -83,7 +85,7 @@ enum Stage {
         entry: Option<idle::Entry>,
     },
     Open(Box<Talk>),
-    /// What is in `outgoing` goes out; what comes in is thrown away.
+    /// The contents of `outgoing` are written, and input is discarded.
     Closing {
         deadline_ms: u64,
         is_shut: bool,
@@ -131,7 +133,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
     }
 
-    /// Bytes that have come at once; none unless a good token counts.
+    /// The size of the client's current burst, or `None` if it is not authenticated.
     fn sent_with_token(&self) -> Option<usize> {
         match &self.stage {
             Stage::Handshake { received, .. } if self.resting.is_some() => Some(received.len()),
@@ -148,14 +150,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             None => &self.shared.strangers,
         };
         let turn = ready!(pacer.poll_turn(cx, &mut self.waiting));
-        // The line is not the client's fault, and TLS has not even begun before the first turn.
+        // The time in the pacer's queue is not the client's fault, and TLS has not even begun before the first turn.
         if let Stage::Handshake { deadline_ms, looks_again_ms: None, .. } = &mut self.stage {
             *deadline_ms += turn.excused.as_millis() as u64;
         }
         Poll::Ready(Some(turn))
     }
 
-    /// One pass over everything that may have happened. True: there is more to do at once.
+    /// One pass over all possible events. Returns true if there is more to do immediately.
     fn step(&mut self, cx: &mut Context<'_>, now: Now, has_turn: bool) -> bool {
         match &self.stage {
             Stage::Handshake { .. } => self.shake_hands(cx, now),
@@ -166,7 +168,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
     }
 
-    /// Gives the connection up if its long answer is one too many. What waits while it talks is bounded by its session.
+    /// Drops the connection if its large response exceeds the global limit. An open session bounds its own backlog.
     fn count_unread(&mut self) {
         let is_talk = matches!(self.stage, Stage::Open(_) | Stage::Closing { .. } if self.session.is_some());
         let unread = if is_talk { 0 } else { self.outgoing.held() };
@@ -181,7 +183,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         false
     }
 
-    /// No session comes of the connection.
+    /// Refuses the connection without starting a session.
     fn refused(&mut self, refusal: Refusal) -> bool {
         self.shared.counters().refusal(refusal);
         tracing::debug!(peer = ?self.peer, ?refusal, "handshake refused");
@@ -214,11 +216,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return self.end_talk(now, None, false);
         }
         talk.tell_homes(shared);
-        // More to read, perhaps because what was written made room for it.
+        // There may be more to read, perhaps because the write has reduced the backlog.
         matches!(input, Input::Some) || (!wanted && talk.session.wants_input(talk.backlog(&self.outgoing)))
     }
 
-    /// The session is over; its client is told by a close frame if it can still be reached.
+    /// Ends the session, and sends a close frame if the client is still reachable.
     fn end_talk(&mut self, now: Now, code: Option<(u16, &str)>, is_reachable: bool) -> bool {
         let Stage::Open(talk) = &mut self.stage else { return false };
         let turn = &mut Turn { now, environment: &self.shared.environment, out: &mut talk.outputs };
@@ -242,7 +244,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if !*is_shut {
             let mut written = 0;
             let result = self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written);
-            // The answer to a request is of no use in part. A session's client resumes.
+            // A partial HTTP response is useless, so progress extends the deadline. A session's client can resume
+            // instead.
             if written > 0 && self.session.is_none() {
                 *deadline_ms = now.monotonic_ms + CLOSING_MS + self.outgoing.excused_ms(&result);
             }
@@ -277,7 +280,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         has_more && !is_over
     }
 
-    /// Sees to it that this task is polled at its next deadline, and says whether news can wait.
+    /// Arms the timer for the task's next deadline, and records from when the session is quiet.
     fn arm(&mut self, now: Now) {
         let wakes_at = self.resting.as_ref().and_then(|talk| talk.session.next_wake_ms(now)).unwrap_or(u64::MAX);
         let next = match &self.stage {
@@ -285,7 +288,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 Some(looks_again_ms.unwrap_or(*deadline_ms).min(wakes_at))
             }
             Stage::Idle { since_ms, .. } => {
-                // Also without a session: the wheel keeps each entry until it fires, and busy connections arm many.
+                // This applies even without a session: the wheel keeps each entry until it fires, and busy connections
+                // arm many.
                 let rest_ends = Some(since_ms + REST_MS).filter(|at| *at > now.monotonic_ms).unwrap_or(u64::MAX);
                 Some((since_ms + self.shared.idle_timeout_ms()).min(rest_ends).min(wakes_at))
             }
@@ -312,7 +316,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         self.mailbox.register(cx.waker());
-        // Before waiting for a turn: a new connection has already taken its place.
+        // This is checked before waiting for a turn, because a new connection has already taken this one's place.
         if matches!(&self.stage, Stage::Idle { entry: Some(entry), .. } if entry.is_evicted()) {
             return Poll::Ready(());
         }

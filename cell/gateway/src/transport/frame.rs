@@ -1,7 +1,7 @@
-//! WebSocket frames (RFC 6455) of a client: from bytes to messages. Pure.
+//! Decodes a client's WebSocket frames (RFC 6455) into messages. Pure.
 //!
-//! Our own rather than the library's, because it keeps no buffer between messages: an idle connection holds nothing,
-//! and one that was sent something large once does not hold on to it. The library still reads the headers.
+//! Unlike the library's decoder, it keeps no buffer between messages, so an idle connection holds no memory, even after
+//! a large message. The library still parses the headers.
 
 use std::io::Cursor;
 
@@ -22,7 +22,7 @@ pub(super) enum Incoming {
     Close,
 }
 
-/// Why the connection cannot go on.
+/// Why the connection must be closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Violation {
     #[error("message exceeds the size limit")]
@@ -33,10 +33,10 @@ pub(super) enum Violation {
     Protocol,
 }
 
-/// Puts messages together. Holds at most one message's bytes and what was pushed since.
+/// Reassembles messages. It holds at most one message and the bytes that were pushed since.
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
-    /// Bytes from `consumed` on are not yet looked at.
+    /// The bytes from `consumed` on are not parsed yet.
     buffer: Vec<u8>,
     consumed: usize,
     /// The fragments so far of a message that is not complete.
@@ -54,7 +54,7 @@ impl Decoder {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// Bytes that have not come out yet.
+    /// The bytes that are buffered and have not been returned yet.
     pub(super) fn held(&self) -> usize {
         self.buffer.len() - self.consumed + self.message.as_ref().map_or(0, |message| message.payload.len())
     }
@@ -76,7 +76,7 @@ impl Decoder {
                 return Ok(incoming);
             }
         }
-        // What is left is the start of a frame; an idle connection has none, and keeps no memory.
+        // The remainder is the start of a frame. An idle connection has none, and keeps no memory.
         self.buffer.drain(..self.consumed);
         self.consumed = 0;
         if self.buffer.is_empty() {
@@ -114,7 +114,7 @@ impl Decoder {
         };
         let FrameHeader { is_final, opcode, mask, rsv1, rsv2, rsv3 } = header;
         let is_control = matches!(opcode, OpCode::Control(_));
-        // Refused by its header: what it announces is never waited for.
+        // The frame is refused by its header, without waiting for the payload.
         if rsv1 || rsv2 || rsv3 || is_control && (!is_final || len > CONTROL_LEN_MAX as u64) {
             return Err(Violation::Protocol);
         }
@@ -205,7 +205,7 @@ mod tests {
 
         let over = [frame(TEXT, false, &most), frame(CONTINUE, true, b"x")].concat();
         assert_eq!(decode(&over).1, Some(Violation::TooLarge));
-        // Only the header has come.
+        // Only the header has arrived.
         assert_eq!(decode(&frame(TEXT, true, &[b'x'; FRAME_LEN_MAX + 1])[..14]).1, Some(Violation::TooLarge));
         assert_eq!(decode(&frame(BINARY, true, &[b'x'; FRAME_LEN_MAX + 1])[..14]).1, Some(Violation::TooLarge));
     }

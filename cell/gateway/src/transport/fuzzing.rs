@@ -9,7 +9,7 @@ use super::proxy_protocol::{self, HEADER_LEN_MAX, Parsed};
 use crate::Options;
 use crate::site::{Request, Response, Site};
 
-/// Places at which an input is cut, so that the time for one input stays linear in its length.
+/// The most points at which an input is cut, so that the time for one input stays linear in its length.
 const CUTS_MAX: usize = 32;
 
 /// Reads the input as a trusted proxy's connection: an optional PROXY protocol header, then an HTTP request with its body.

@@ -1,4 +1,5 @@
-//! The HTTP request that every connection begins with: it opens a WebSocket, asks for a page, or is the protocol's without one. Pure.
+//! Routes the HTTP request that every connection begins with: a WebSocket upgrade, a page, or a call of the protocol
+//! over HTTP. Pure.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
@@ -20,10 +21,10 @@ use crate::session::Call;
 use crate::site::{self, BODY_LEN_MAX};
 use crate::transfers::{Admission, FILES_PATH, Handover};
 
-/// Bytes of a request's head: the longest token, and 8 KiB for cookies and what proxies add.
+/// The size limit of a request's head: the longest token, and 8 KiB for cookies and proxy headers.
 pub(super) const HEAD_LEN_MAX: usize = 24 << 10;
 
-/// A head and its body. Any more bytes get an answer.
+/// The size limit of a head and its body. Any longer input gets a response.
 pub(super) const REQUEST_LEN_MAX: usize = HEAD_LEN_MAX + FRAME_LEN_MAX + FRAMING_LEN_MAX;
 
 /// For the health checks of load balancers, which often cannot use another port.
@@ -38,31 +39,31 @@ pub(super) struct Reply {
     /// Bytes to write.
     pub(super) bytes: Vec<u8>,
     pub(super) next: Next,
-    /// Length of the request; what follows it belongs to what comes next.
+    /// The length of the request. The bytes after it belong to the next stage.
     pub(super) len: usize,
 }
 
-/// What the connection is after its request.
+/// The connection's next stage after a request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Next {
     WebSocket,
-    /// A session that this begins.
+    /// The request begins a session.
     Call(Box<Call>, Manners),
     /// An upload or a download, of which nothing is consumed yet.
     Transfer(Handover),
-    /// Another request, perhaps.
+    /// Another request may follow.
     Request,
-    /// The answer is all that was wanted.
+    /// The connection closes after the response.
     Served,
     Refused(Refusal),
 }
 
-/// What a gateway has to offer, and to whom.
+/// The gateway's configuration and the peer, for handling one request.
 #[derive(Clone, Copy)]
 pub(super) struct Offer<'a> {
     pub(super) options: &'a Options,
     pub(super) peer: Peer,
-    /// `Err` says why this replica is not ready.
+    /// `Err` is the reason why this replica is not ready.
     pub(super) readiness: &'a dyn Fn() -> Result<(), String>,
     /// Counts a trusted proxy's request against its client's address rate. `Err` has the milliseconds to wait.
     pub(super) charge: &'a dyn Fn(IpAddr) -> Result<(), u64>,
@@ -74,23 +75,23 @@ impl Offer<'_> {
     }
 }
 
-/// Answers the request whose bytes so far these are; `None` while it is not complete. `admit` is asked last, for a request that is
-/// in order.
+/// Answers the request in the bytes received so far, or returns `None` while it is incomplete. `admit` is called last,
+/// and only for a valid request.
 pub(super) fn answer(received: &[u8], offer: Offer<'_>, admit: impl FnOnce() -> Result<(), Refusal>) -> Option<Reply> {
     let mut reply = answer_with_body(received, offer, admit)?;
-    // A body would be taken for the beginning of the next answer.
+    // A body would be mistaken for the beginning of the next response.
     if received.starts_with(b"HEAD ") {
         reply.bytes.truncate(head_len(&reply.bytes).unwrap_or(0));
     }
     Some(reply)
 }
 
-/// Whether this is just a head whose sender waits for a word before it sends the body (RFC 9110, 10.1.1).
+/// Whether this is only a head whose sender waits for `100 Continue` before it sends the body (RFC 9110, 10.1.1).
 pub(super) fn awaits_continue(received: &[u8]) -> bool {
     let expects = |request: Request<'_>| {
         request.is_recent && request.header("expect").is_some_and(|what| what.eq_ignore_ascii_case("100-continue"))
     };
-    // First what costs nothing: this is asked after every read of a body.
+    // The cheapest check comes first, because this is called after every read of a body.
     received.ends_with(b"\r\n\r\n")
         && head_len(received) == Some(received.len())
         && Request::parse(received).is_some_and(expects)
@@ -233,7 +234,7 @@ fn served(status: u16, headers: &[(&str, &str)], body: &[u8]) -> Reply {
     Reply { bytes: [head.as_bytes(), body].concat(), next: Next::Served, len: 0 }
 }
 
-/// An answer other than the upgrade.
+/// A response other than the upgrade.
 struct Status {
     code: u16,
     reason: &'static str,
@@ -288,7 +289,7 @@ impl From<Status> for Reply {
     }
 }
 
-/// The response that makes a WebSocket of the connection, if the request asks well.
+/// The response that upgrades the connection to a WebSocket, if the request is valid.
 fn upgrade(head: &[u8]) -> Result<Vec<u8>, Status> {
     let Ok(Some((_, request))) = server::Request::try_parse(head) else { return Err(BAD_REQUEST) };
     let mut response = create_response(&request).map_err(|error| match error {
@@ -304,7 +305,7 @@ fn upgrade(head: &[u8]) -> Result<Vec<u8>, Status> {
             response.headers_mut().insert("Sec-WebSocket-Protocol", HeaderValue::from_static(SUBPROTOCOL));
         }
         Some(false) => return Err(BAD_SUBPROTOCOL),
-        // A client that names none gets none named, and is served all the same.
+        // A client that names no subprotocol is served without one.
         None => {}
     }
     let mut bytes = Vec::new();
@@ -312,7 +313,7 @@ fn upgrade(head: &[u8]) -> Result<Vec<u8>, Status> {
     Ok(bytes)
 }
 
-/// Whether our subprotocol is among those offered; `None` when none is.
+/// Whether the client offers this protocol's subprotocol, or `None` if it offers none.
 fn offers_subprotocol(request: &server::Request) -> Option<bool> {
     let mut offers = request.headers().get_all("Sec-WebSocket-Protocol").iter().peekable();
     offers.peek()?;

@@ -30,7 +30,7 @@ impl IdleConnections {
         self.mailboxes().len()
     }
 
-    /// Makes the oldest connection close. False if there is none.
+    /// Makes the oldest connection close. Returns false if there is none.
     pub(crate) fn evict_oldest(&self) -> bool {
         let oldest = self.mailboxes().pop_first();
         oldest.inspect(|(_, mailbox)| mailbox.wake()).is_some()

@@ -1,4 +1,4 @@
-//! How clients' bytes come in and go out: by WebSocket, as server-sent events, or an answer at a time.
+//! The transports of clients: WebSocket, server-sent events, and single HTTP requests.
 
 mod body;
 mod calls;

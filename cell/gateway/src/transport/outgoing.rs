@@ -1,4 +1,4 @@
-//! Bytes on their way to a client, many to a write: of a WebSocket, JSON lines joined into messages.
+//! Buffers and frames the output for a client, in large writes. On a WebSocket, JSON lines are joined into messages.
 
 use std::io::{self, Write as _};
 use std::pin::Pin;
@@ -14,32 +14,33 @@ const MESSAGE_LEN_MAX: usize = 64 << 10;
 /// Bytes that are framed ahead of the socket: enough for one write to fill any send buffer.
 const WIRE_LEN_MAX: usize = 256 << 10;
 
-/// A buffer that is empty and larger than this is given back; a heartbeat fits.
+/// An empty buffer that is larger than this is freed. A heartbeat fits.
 const IDLE_CAPACITY_MAX: usize = 128;
 
-/// For what TLS has taken and not sent yet: rustls keeps up to 64 KiB, and does not say how they go. Enough at 32 kbit/s.
+/// The time allowed for data that TLS has accepted but not sent. rustls buffers up to 64 KiB and does not report its
+/// progress. This is enough at 32 kbit/s.
 const UNSENT_MS: u64 = 16_000;
 
-/// How a session's bytes go out.
+/// How a session's output is framed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Framing {
     /// As text messages of a WebSocket.
     #[default]
     Messages,
-    /// As chunks of HTTP/1.1. Some clients hold an answer without any length back until a buffer is full.
+    /// As chunks of HTTP/1.1. Some clients buffer a response that has no length until the buffer is full.
     Chunks,
-    /// As they are.
+    /// Without framing.
     Plain,
 }
 
-/// The framed bytes, and a pong that waits for its turn.
+/// The framed bytes, and a pending pong.
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
     pub(super) framing: Framing,
     wire: Vec<u8>,
     /// Bytes of `wire` before this are written.
     written: usize,
-    /// Only the answer to the latest ping is owed (RFC 6455, 5.5.3), so a flood of pings costs nothing.
+    /// Only the latest ping must be answered (RFC 6455, 5.5.3), so a flood of pings costs nothing.
     pong: Option<Vec<u8>>,
 }
 
@@ -58,12 +59,12 @@ impl Outgoing {
         self.pong = Some(payload);
     }
 
-    /// Bytes as they are, before anything is framed.
+    /// Appends unframed bytes, before anything is framed.
     pub(super) fn push_raw(&mut self, bytes: &[u8]) {
         self.wire.extend_from_slice(bytes);
     }
 
-    /// Frames all that is left of `lines`, then a close frame: nothing comes after it.
+    /// Frames the rest of `lines`, and then the final close frame.
     pub(super) fn push_close(&mut self, lines: &mut Vec<u8>, code: Option<(u16, &str)>) {
         while self.push_message(lines) {}
         match self.framing {
@@ -80,8 +81,8 @@ impl Outgoing {
         self.push_frame(OpCode::Control(Control::Close), &payload);
     }
 
-    /// Writes until the socket takes no more (`Pending`) or there is nothing left (`Ready`). `lines` are framed as
-    /// they are due; those that stay are the session's to count. Adds to `count` what was written.
+    /// Writes until the socket is full (`Pending`) or nothing is left (`Ready`). `lines` are framed only as needed, and
+    /// the rest stay in the session's backlog. Adds the bytes written to `count`.
     pub(super) fn poll_write<S: AsyncWrite + Unpin>(
         &mut self,
         cx: &mut Context<'_>,
@@ -105,7 +106,7 @@ impl Outgoing {
         }
     }
 
-    /// How much longer than usual a reader may seem to take nothing, after [`Self::poll_write`] has said this.
+    /// The extra time for which a reader may appear stalled, after [`Self::poll_write`] has returned this result.
     pub(super) fn excused_ms(&self, result: &Poll<io::Result<()>>) -> u64 {
         if result.is_pending() && self.len() == 0 { UNSENT_MS } else { 0 }
     }
@@ -135,7 +136,7 @@ impl Outgoing {
         true
     }
 
-    /// An empty one is the last.
+    /// An empty chunk ends the body.
     fn push_chunk(&mut self, bytes: &[u8]) {
         write!(self.wire, "{:x}\r\n", bytes.len()).expect("writing to memory does not fail");
         self.push_raw(bytes);
@@ -144,7 +145,7 @@ impl Outgoing {
 
     fn push_text(&mut self, lines: &mut Vec<u8>) {
         let end = message_end(lines);
-        // The last line feed separates nothing.
+        // The last line feed is omitted.
         self.push_frame(OpCode::Data(Data::Text), &lines[..end - 1]);
         if end < lines.len() {
             lines.drain(..end);
@@ -162,7 +163,7 @@ impl Outgoing {
     }
 }
 
-/// Where the lines end that fit into one message; at least one line does, however long it is.
+/// The end of the lines that fit into one message. The first line always fits, however long it is.
 fn message_end(lines: &[u8]) -> usize {
     let is_end = |byte: &u8| *byte == b'\n';
     if lines.len() <= MESSAGE_LEN_MAX {

@@ -1,4 +1,4 @@
-//! Who is at the other end of a connection, and for which client a proxy sends a request. Pure.
+//! Identifies the peer of a connection, and the client for which a proxy sends a request. Pure.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -6,7 +6,7 @@ use cell_types::TrustedProxies;
 
 use super::request::Request;
 
-/// Headers that proxies and CDNs add, by how their names begin.
+/// The name prefixes of headers that proxies and CDNs add.
 const PROXY_HEADERS: [&str; 15] = [
     "forwarded",
     "x-forwarded",

@@ -1,8 +1,8 @@
-//! One HTTP request as it comes in. Pure.
+//! An incoming HTTP request. Pure.
 
 use super::body::{self, Body};
 
-/// Browsers send about twenty, and each proxy adds some. As many as the WebSocket's library takes.
+/// Browsers send about twenty headers, and each proxy adds some. This matches the WebSocket library's limit.
 const HEADERS_MAX: usize = 124;
 
 /// The head of a request.
@@ -13,12 +13,12 @@ pub(super) struct Request<'a> {
     pub(super) path: &'a str,
     pub(super) query: &'a str,
     headers: Vec<(&'a str, &'a [u8])>,
-    /// HTTP/1.1, whose connections go on unless somebody says otherwise.
+    /// The request uses HTTP/1.1, whose connections are persistent by default.
     pub(super) is_recent: bool,
 }
 
 impl<'a> Request<'a> {
-    /// Reads the head; `None` when it is none of HTTP.
+    /// Parses the head. Returns `None` if it is not valid HTTP.
     pub(super) fn parse(head: &'a [u8]) -> Option<Self> {
         let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
         let mut request = httparse::Request::new(&mut headers);
@@ -30,7 +30,7 @@ impl<'a> Request<'a> {
         Some(Self { method, path, query, headers, is_recent })
     }
 
-    /// Takes the body from what follows the head; `None` while it is not all here.
+    /// Takes the body from the bytes after the head. Returns `None` while it is incomplete.
     pub(super) fn body<'b>(&self, rest: &'b [u8], len_max: usize) -> Result<Option<Body<'b>>, body::Error> {
         let lengths: Vec<_> = self.headers("content-length").collect();
         let codings: Vec<_> = self.headers("transfer-encoding").collect();
@@ -73,7 +73,7 @@ impl<'a> Request<'a> {
         scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
     }
 
-    /// Whether the connection may be used again after the answer.
+    /// Whether the connection may be reused after the response.
     pub(super) fn keeps_alive(&self) -> bool {
         self.is_recent && !self.header("connection").is_some_and(|value| value.to_ascii_lowercase().contains("close"))
     }

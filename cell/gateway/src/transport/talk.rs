@@ -1,4 +1,4 @@
-//! An open session: between its messages and the bytes of its socket.
+//! Drives an open session: converts between its messages and the bytes of its socket.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -21,7 +21,8 @@ use crate::session::{Call, Now, Outputs, Session, Turn};
 /// Bytes read at a time, per thread.
 const SCRATCH_LEN: usize = 16 << 10;
 
-/// So many bytes of a signed-in client are looked at without a turn: a few short frames, or 0.2 ms of the costliest (ADR 0054).
+/// Up to this many bytes of an authenticated client are processed without pacing: a few short frames, or 0.2 ms of the
+/// most expensive input (ADR 0054).
 pub(super) const UNPACED_MAX: usize = 1 << 10;
 
 thread_local! {
@@ -33,25 +34,26 @@ pub(super) struct Talk {
     pub(super) session: Session,
     incoming: Source,
     pub(super) outputs: Outputs,
-    /// Bytes of its WebSocket since there last was nothing to read, with those of a message that was not complete then.
+    /// The WebSocket bytes received since the socket was last empty, including those of a message that was incomplete
+    /// then.
     pub(super) at_once: usize,
 }
 
 enum Source {
     WebSocket(Decoder),
-    /// A request of the session's has come. Bytes of the next one wait.
+    /// An HTTP request is in progress. The bytes of the next one are buffered.
     Http(Manners, Vec<u8>),
-    /// Its last request was answered.
+    /// The last request was answered.
     Rest,
 }
 
-/// What reading came to.
+/// The result of a read.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Input {
-    /// Nothing to read, or nothing wanted.
+    /// There is nothing to read, or the session wants no input.
     None,
     Some,
-    /// More than [`UNPACED_MAX`]: it is left for the next step, which has a turn.
+    /// The input exceeds [`UNPACED_MAX`], and is left for the next step, which has a turn.
     Deferred,
     /// The connection broke.
     Gone,
@@ -61,7 +63,7 @@ pub(super) enum Input {
 }
 
 impl Talk {
-    /// `early` came right behind the handshake.
+    /// `early` holds the bytes that directly followed the handshake.
     pub(super) fn new(id: SessionId, now: Now, early: &[u8]) -> Self {
         let mut decoder = Decoder::default();
         decoder.push(early);
@@ -69,14 +71,14 @@ impl Talk {
         Self { session: Session::new(id, now), incoming, outputs, at_once: early.len() }
     }
 
-    /// Of a client that has asked this over HTTP; `early` came right behind it.
+    /// Creates the driver for an HTTP request. `early` holds the bytes that directly followed it.
     pub(super) fn called(id: SessionId, call: Call, manners: Manners, early: &[u8], shared: &Shared, now: Now) -> Self {
         let mut outputs = Outputs::default();
         let session = Session::called(id, &mut Turn { now, environment: &shared.environment, out: &mut outputs }, call);
         Self { session, incoming: Source::Http(manners, early.to_vec()), outputs, at_once: 0 }
     }
 
-    /// How the request is to be answered, and what came after it.
+    /// Takes the current request's responder, and the bytes that followed the request.
     pub(super) fn take_request(&mut self) -> Option<(Manners, Vec<u8>)> {
         match std::mem::replace(&mut self.incoming, Source::Rest) {
             Source::Http(manners, early) => Some((manners, early)),
@@ -84,7 +86,7 @@ impl Talk {
         }
     }
 
-    /// Takes the next request, if the session that rests is the one that it is for.
+    /// Accepts the next request, if it continues this suspended session.
     pub(super) fn goes_on(
         &mut self,
         call: Call,
@@ -100,13 +102,13 @@ impl Talk {
         Ok(())
     }
 
-    /// The client will not go on.
+    /// Ends the session, because the client will not continue it.
     pub(super) fn leave(&mut self, shared: &Shared, now: Now) {
         self.session.gone(&mut Turn { now, environment: &shared.environment, out: &mut self.outputs });
         self.tell_homes(shared);
     }
 
-    /// Tells the session what others want from it.
+    /// Delivers the signals from the inbox to the session.
     pub(super) fn hear(&mut self, signals: VecDeque<Signal>, shared: &Shared, now: Now) {
         let Self { session, outputs, .. } = self;
         let turn = &mut Turn { now, environment: &shared.environment, out: outputs };
@@ -123,8 +125,8 @@ impl Talk {
         }
     }
 
-    /// Tells the session what time it is, after it has read what there is: a client that spoke in time is not to pay for
-    /// this process having slept.
+    /// Runs the session's timers. This is called after reading, so that a client that sent in time is not penalized if
+    /// this process has stalled.
     pub(super) fn wake(&mut self, shared: &Shared, now: Now) {
         if self.session.next_wake_ms(now).is_some_and(|at| at <= now.monotonic_ms) {
             let turn = &mut Turn { now, environment: &shared.environment, out: &mut self.outputs };
@@ -132,15 +134,15 @@ impl Talk {
         }
     }
 
-    /// Hands over what the session has for homes.
+    /// Sends the session's pending messages to their homes.
     pub(super) fn tell_homes(&mut self, shared: &Shared) {
-        // Taken, so that an idle connection keeps no room for messages.
+        // The vector is taken, so that an idle connection keeps no allocation.
         for (key, message) in std::mem::take(&mut self.outputs.to_home) {
             shared.send_home(self.session.id(), key, self.session.dated(message, &shared.environment));
         }
     }
 
-    /// Reads once, if the session wants anything, and feeds it. Also says whether it wanted.
+    /// Reads once, if the session wants input, and feeds it. Also returns whether it wanted input.
     pub(super) fn read<S: AsyncRead + Unpin>(
         &mut self,
         cx: &mut Context<'_>,
@@ -160,7 +162,7 @@ impl Talk {
                 Poll::Ready(_) => (Input::Gone, true),
             };
         }
-        // What was read before may be waiting for the session to want it.
+        // Earlier input may be buffered until the session wants it.
         let before = self.feed(outgoing, shared, now);
         if !matches!(before, Input::None) {
             return (before, true);
@@ -182,14 +184,15 @@ impl Talk {
         }
         let input = self.feed(outgoing, shared, now);
         if self.session.is_opening() && self.is_gone(cx, stream) {
-            // The home never hears of it: another connection of this device may be open there.
+            // The `Open` is not sent, because another connection of this device may be open at the home.
             self.outputs.to_home.clear();
             return (Input::Gone, true);
         }
         (if matches!(input, Input::None) { Input::Some } else { input }, true)
     }
 
-    /// Whether a client that has just said hello is gone already: it may have given up while this process slept.
+    /// Whether a client that has just sent `hello` has already disconnected. It may have timed out while this process
+    /// was stalled.
     fn is_gone<S: AsyncRead + Unpin>(&mut self, cx: &mut Context<'_>, stream: &mut S) -> bool {
         matches!(self.fill(cx, stream), Poll::Ready(Ok(0) | Err(_)))
     }
@@ -205,7 +208,7 @@ impl Talk {
         })
     }
 
-    /// Gives the session the messages that are complete, as long as it wants them.
+    /// Feeds complete messages to the session for as long as it wants them.
     fn feed(&mut self, outgoing: &mut Outgoing, shared: &Shared, now: Now) -> Input {
         let mut input = Input::None;
         let Source::WebSocket(decoder) = &mut self.incoming else { return input };
@@ -227,7 +230,7 @@ impl Talk {
         input
     }
 
-    /// Writes what can be written; false when the connection broke.
+    /// Writes as much as possible. Returns false if the connection broke.
     pub(super) fn write<S: AsyncWrite + Unpin>(
         &mut self,
         cx: &mut Context<'_>,

@@ -1,4 +1,4 @@
-//! Whatever comes, a session neither panics nor grows without bound; and an idle one is small.
+//! No input makes a session panic or grow without bound, and an idle session is small.
 
 use proptest::prelude::*;
 
@@ -105,7 +105,7 @@ proptest! {
             }
         }
         prop_assert!(answers < 5_000);
-        // A session that is over wants nothing more.
+        // A closed session needs no further wake-up.
         if rig.session.is_closed() {
             prop_assert_eq!(rig.session.next_wake_ms(rig.now()), None);
         }
@@ -145,7 +145,7 @@ fn a_change_of_many_members_counts_as_many_commands_and_still_gets_through() {
 #[test]
 fn a_message_of_many_short_bad_lines_gets_no_more_errors_than_may_wait() {
     let mut rig = Rig::live_at(0);
-    // The good line begins the count of malformed ones anew.
+    // The valid line resets the count of malformed ones.
     rig.text(&"1\n1\n1\n1\n1\n1\n1\n1\n1\n{}\n".repeat(6_000));
     assert_eq!(rig.closed(), Some(CloseCode::Overload));
     assert!(rig.raw_frames().len() < 10_000);

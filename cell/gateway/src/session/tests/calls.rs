@@ -1,4 +1,4 @@
-//! Clients without a WebSocket: polls, streams of events, and commands by themselves.
+//! Clients without a WebSocket: polls, event streams, and standalone commands.
 
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{Hello, Poll, parse_commands, parse_poll};
@@ -21,7 +21,7 @@ impl Rig {
         Self::called(Call::Poll(poll(&good_token(), useq, commands, wait_ms)))
     }
 
-    /// And once more over the same connection. Whether the session takes it.
+    /// Polls again over the same connection. Returns whether the session accepts the poll.
     fn polls_on(&mut self, poll: Poll) -> bool {
         let mut taken = false;
         self.act(|session, turn| taken = session.polls_on(turn, poll).is_ok());
@@ -32,7 +32,7 @@ impl Rig {
         matches!(&self.session.manner, Manner::Visits(visit) if visit.rests_at().is_some())
     }
 
-    /// The same, and its token is good.
+    /// Like [`Self::posting`], after the home has accepted the token.
     fn admitted(commands: &str) -> Self {
         let mut rig = Self::visiting(commands);
         assert_eq!(rig.requests(), [1]);
@@ -40,13 +40,13 @@ impl Rig {
         rig
     }
 
-    /// Alice's phone has commands for its connection's user.
+    /// Alice's phone posts commands without a subscription.
     fn visiting(commands: &str) -> Self {
         let commands = parse_commands(&format!("{{\"cmds\":{commands}}}")).unwrap();
         Self::called(Call::Commands { token: good_token(), device: "phone".parse().unwrap(), commands })
     }
 
-    /// The HTTP answer, if it is due.
+    /// The HTTP response, if it is ready.
     fn reply(&mut self) -> Option<(u16, Vec<String>)> {
         let reply = self.outputs.reply.take()?;
         assert!(self.session.is_closed() || self.rests());

@@ -1,4 +1,4 @@
-//! Commands: to which home they go, what is answered here, and how many there may be.
+//! Commands: their routing, which ones the gateway answers itself, and their limits.
 
 use cell_protocol::limits::INFLIGHT_MAX;
 use cell_types::{Body, Eseq, Level, MessageId, Ttl};

@@ -1,4 +1,4 @@
-//! Frames that are not as they should be.
+//! Malformed and unexpected frames.
 
 use super::*;
 

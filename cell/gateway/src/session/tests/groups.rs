@@ -1,4 +1,4 @@
-//! Groups: to which home their commands go, in which order, and what is answered here.
+//! Group commands: their routing, their order, and which ones the gateway answers itself.
 
 use cell_protocol::MemberView;
 use cell_types::{GroupHistory, MemberRole, MessageId};
@@ -9,7 +9,7 @@ fn mid(number: u128) -> MessageId {
     MessageId::from_u128(number)
 }
 
-/// The group that alice makes with her first `mid`.
+/// The group that alice creates with her first `mid`.
 fn group() -> ConversationId {
     ConversationId::group(&user("alice"), mid(1))
 }

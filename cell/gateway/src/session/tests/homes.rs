@@ -1,4 +1,4 @@
-//! A home that moves, fails or comes back, without the client's noticing.
+//! A home that moves, fails or recovers, transparently to the client.
 
 use super::*;
 
@@ -100,7 +100,7 @@ fn an_answer_to_an_earlier_open_is_ignored() {
 fn events_that_come_twice_are_sent_once() {
     let mut rig = Rig::live_at(5);
     rig.reset(&[key("alice")]);
-    // The old home's, still on the way.
+    // This event is from the old home, and was still in flight.
     rig.home(events([6]));
     rig.home(resumed(2, 7));
     rig.home(events([6, 7]));

@@ -1,4 +1,5 @@
-//! The session as data: arrange, one input, exact outputs. A file per part of the protocol.
+//! Tests of the session as data: arrange, apply one input, and assert the exact outputs. Each file covers one part of
+//! the protocol.
 
 mod acks;
 mod bounds;
@@ -38,7 +39,7 @@ fn key(id: &str) -> PlacementKey {
     user(id).placement()
 }
 
-/// The conversation of alice, whose session it is, and bob.
+/// The conversation between alice, who owns the session, and bob.
 fn with_bob() -> ConversationId {
     ConversationId::direct(&user("alice"), &user("bob"))
 }
@@ -63,7 +64,7 @@ fn environment(keyring: Keyring) -> Environment {
     }
 }
 
-/// A session with everything around it in the test's hands.
+/// A session whose whole environment the test controls.
 struct Rig {
     session: Session,
     environment: Environment,
@@ -72,7 +73,7 @@ struct Rig {
 }
 
 impl Rig {
-    /// A connection on which nothing was said.
+    /// A connection on which nothing was sent.
     fn connected() -> Self {
         Self {
             session: Session::new(ID, Now { monotonic_ms: 0, wall: START }),
@@ -82,7 +83,7 @@ impl Rig {
         }
     }
 
-    /// A session of alice's phone whose home has been asked.
+    /// A session of alice's phone that awaits its home's response.
     fn opening() -> Self {
         let mut rig = Self::connected();
         rig.text(&hello(&good_token(), None));
@@ -120,7 +121,7 @@ impl Rig {
         self.act(|session, turn| session.reset(turn, &|key| affected.contains(&key)));
     }
 
-    /// Lets time pass, waking the session when it wants to be woken.
+    /// Advances time, and wakes the session whenever it has asked for it.
     fn pass(&mut self, ms: u64) {
         let end = self.now_ms + ms;
         while let Some(next) = self.session.next_wake_ms(self.now()).filter(|next| *next <= end) {
@@ -132,7 +133,7 @@ impl Rig {
         self.now_ms = end;
     }
 
-    /// What was said to the client since the last look, in short.
+    /// Summaries of the frames sent to the client since the last call.
     fn frames(&mut self) -> Vec<String> {
         self.raw_frames().iter().map(short).collect()
     }
@@ -147,7 +148,7 @@ impl Rig {
         std::mem::take(&mut self.outputs.to_home)
     }
 
-    /// The numbers of the commands that went to homes since the last look.
+    /// The request IDs of the commands sent to homes since the last call.
     fn requests(&mut self) -> Vec<u64> {
         let commands = self.home_messages().into_iter().filter_map(|(_, message)| match message {
             ToHome::Command { request, .. } => Some(request.0),

@@ -1,4 +1,4 @@
-//! Sends keep their order, and their client hears nothing of it, whichever of them a home gets or takes first.
+//! Sends keep their order, transparently to the client, whichever of them a home receives or accepts first.
 
 use super::*;
 
@@ -10,13 +10,13 @@ fn send_after(id: u32, after: u32) -> String {
     json!({"t": "send", "id": id, "to": {"user": "bob"}, "mid": mid(id), "after": mid(after), "body": id}).to_string()
 }
 
-/// The sends that went to homes since the last look, each with the one that it names.
+/// The sends dispatched since the last call, each with the predecessor that it names.
 fn sends(rig: &mut Rig) -> Vec<(u64, Option<u32>)> {
     let sends = rig.home_messages().into_iter().filter_map(|(_, message)| match message {
         ToHome::Command { request, command: HomeCommand::Send { after, .. }, .. } => {
             Some((request.0, after.map(|after| (0..100).find(|id| mid(*id) == after.to_string()).unwrap())))
         }
-        // Alice lives where her chat with Bob does: a new way opens her mailbox again.
+        // Alice has the same home as her chat with Bob, so a reset also reopens her mailbox.
         ToHome::Open { .. } => None,
         other => panic!("{other:?}"),
     });

@@ -1,4 +1,4 @@
-//! What a user changes for themselves alone: the conversation's home decides, or the user's own.
+//! User settings, which are decided by either the conversation's home or the user's own.
 
 use cell_protocol::PageMore;
 

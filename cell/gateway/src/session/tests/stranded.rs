@@ -1,4 +1,4 @@
-//! Commands for homes that are down leave the session's limits to the others.
+//! Commands for homes that are down do not use up the session's limits.
 
 use std::num::NonZeroU32;
 
@@ -12,7 +12,7 @@ pub(super) fn lose_bobs_conversation(rig: &mut Rig) {
     rig.environment.outage = Arc::new(|key| (key == with_bob().home()).then_some(Outage(None)));
 }
 
-/// Whose conversation with alice has another home than bob's.
+/// A user whose conversation with alice has a different home from bob's.
 fn somebody_else() -> String {
     let is_elsewhere = |name: &String| ConversationId::direct(&user("alice"), &user(name)).home() != with_bob().home();
     (0..).map(|number| format!("u{number}")).find(is_elsewhere).unwrap()
@@ -94,7 +94,7 @@ fn history_of_group(id: u32, number: u32) -> String {
     json!({"t": "hist", "id": id, "conv": group(number).to_string()}).to_string()
 }
 
-/// Each of so many groups has a cell of its own, which is down, and `KEPT` pages were asked of it.
+/// Each of `cells` groups has its own cell, which is down, and `KEPT` pages were requested from each.
 fn with_pages_for_lost_cells(cells: u32) -> Rig {
     let mut rig = Rig::live_at(0);
     rig.environment.outage = Arc::new(move |key| {
@@ -132,7 +132,7 @@ fn many_cells_share_the_places_and_one_more_has_its_moment_too() {
     assert_eq!((rig.frames().len(), rig.requests().len()), (0, 10));
 }
 
-/// As the source does whose range is frozen.
+/// Rejects all commands as misrouted, as a source with a frozen range does.
 fn turn_all_away(rig: &mut Rig, for_ms: u64) {
     for _ in 0..for_ms.div_ceil(HOME_RETRY_MS) {
         rig.requests().into_iter().for_each(|request| rig.home(failed(request, ErrorCode::Unavailable, true)));

@@ -1,4 +1,4 @@
-//! What happens by itself.
+//! Timeouts, heartbeats and drains.
 
 use super::*;
 use crate::session::limits::{HEARTBEAT_MS, IDLE_MS};

@@ -9,7 +9,7 @@ use crate::home::TraceId;
 use crate::session::limits::ANSWER_MS;
 use crate::traces::{CommandSpan, Tracer};
 
-/// Is its own span.
+/// A tracer that also serves as its own span.
 #[derive(Debug, Clone, Default)]
 struct Recorder(Arc<Mutex<Vec<String>>>);
 

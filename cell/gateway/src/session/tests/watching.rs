@@ -1,4 +1,4 @@
-//! Presence and typing: asked at the homes of those whom they concern, and never worth waiting for.
+//! Presence and typing: their routing to homes, and that a session never blocks on them.
 
 use cell_protocol::PresenceView;
 
@@ -12,7 +12,7 @@ fn presence(id: &str, online: bool) -> FromHome {
     FromHome::Presence { session: ID, view: PresenceView { user: user(id), online, seen: None } }
 }
 
-/// Whose homes were asked, and for what.
+/// The watches sent since the last call: the user, and whether the watch was added or removed.
 fn asked(rig: &mut Rig) -> Vec<(String, bool)> {
     let asked = rig.home_messages().into_iter().filter_map(|(to, message)| match message {
         ToHome::Watch { session: ID, user, by } if to == user.placement() => Some((user.to_string(), by.is_some())),

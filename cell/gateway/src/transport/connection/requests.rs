@@ -1,4 +1,4 @@
-//! A connection while it has no request in progress: it waits for one, reads it, and starts what it asks for.
+//! A connection with no request in progress. It waits for a request, reads it, and dispatches it.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -14,13 +14,15 @@ use crate::transport::calls::Manners;
 use crate::transport::http::{self, Next, Offer, REQUEST_LEN_MAX};
 use crate::transport::talk::{Talk, poll_read};
 
-/// A request has a millisecond more for so many bytes: 32 kbit/s are enough for any. It cannot save them up.
+/// A request earns a millisecond of extra time for this many bytes, so 32 kbit/s are enough for any request. The time
+/// cannot be accumulated.
 const REQUEST_BYTES_PER_MS: u64 = 4;
 
-/// How often a client's request is looked at again that came before this replica had its keys.
+/// The retry interval for a request that arrived before this replica had its keys.
 const LOOK_AGAIN_MS: u64 = 50;
 
-/// How long it waits for them at a replica that is joining. Not less: a founder that is late seems so for a moment.
+/// How long a request waits for the keys at a replica that is joining. It cannot be shorter, because a late initial
+/// member briefly appears to be joining.
 const JOINING_WAIT_MS: u64 = 500;
 
 /// How long a poll's session waits for the next poll. The connection may stay open for longer.
@@ -44,7 +46,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if now.monotonic_ms >= since_ms + REST_MS {
             self.end_rest(cx, now);
         }
-        // A session that waits is as good as open, so its connection is not evicted.
+        // A suspended session counts as open, so its connection is not evicted.
         if let (Stage::Idle { entry: entry @ None, .. }, None) = (&mut self.stage, &self.resting) {
             self.shared.trim_idle();
             *entry = Some(self.shared.idle.enter(&self.mailbox));
@@ -52,7 +54,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         false
     }
 
-    /// Passes messages and time on to the session that waits for another request.
+    /// Delivers messages and timers to the session that is waiting for the next request.
     fn tend_rest(&mut self, cx: &mut Context<'_>, now: Now) {
         let Some(talk) = &mut self.resting else { return };
         talk.hear(self.mailbox.take(), &self.shared, now);
@@ -69,7 +71,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return false;
         };
         let is_late = *deadline_ms <= now.monotonic_ms;
-        // Also when all is written: TLS may still hold the end of it.
+        // This runs even if everything is written, because TLS may still buffer the end of it.
         if !*is_first {
             let mut written = 0;
             let result = self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written);
@@ -87,7 +89,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 Poll::Pending | Poll::Ready(Err(_)) => return self.done(),
             }
         }
-        // Requests that are here are answered before more are read.
+        // Buffered requests are answered before more are read.
         let looks_again = looks_again_ms.is_some_and(|at| at <= now.monotonic_ms);
         let read = if looks_again || received.len() > REQUEST_LEN_MAX {
             Poll::Pending
@@ -96,7 +98,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         };
         match read {
             Poll::Pending if looks_again => {}
-            // What came in time counts, though this process may have slept since.
+            // Data that arrived in time is accepted, even if this process has stalled since.
             Poll::Pending if !is_late => return false,
             Poll::Ready(Ok(read)) if read > 0 => {
                 count(&self.shared.counters().bytes_in, read as u64);
@@ -127,7 +129,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             shared.counters().refusal(Refusal::AddressRate);
         }
         let charged = charged.get().and_then(Result::ok);
-        // A cell that has just been founded: better late than sent away, perhaps with nowhere to go.
+        // A newly bootstrapped cell delays the request instead of refusing it, because the client may have no other
+        // replica to go to.
         let waited_ms = (now.monotonic_ms + HANDSHAKE_MS).saturating_sub(*deadline_ms);
         let is_worth_waiting = || !is_late && (waited_ms < JOINING_WAIT_MS || !(self.shared.is_joining)());
         if reply.next == Next::Refused(Refusal::NotReady) && is_worth_waiting() {
@@ -203,7 +206,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.stage = Stage::Open(Box::new(talk));
     }
 
-    /// This answers the session's request. Another one may follow, and a poll's session waits for it.
+    /// Writes the response to the session's request. Another request may follow, and a poll's session waits for it.
     pub(super) fn answered(&mut self, cx: &mut Context<'_>, now: Now, reply: &Reply) -> bool {
         let Stage::Open(talk) = &mut self.stage else { return false };
         talk.tell_homes(&self.shared);
@@ -222,7 +225,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         true
     }
 
-    /// The session that waited for another request ends without one.
+    /// Ends the session that was waiting for another request.
     pub(super) fn end_rest(&mut self, cx: &mut Context<'_>, now: Now) {
         let Some(mut talk) = self.resting.take() else { return };
         talk.leave(&self.shared, now);
@@ -232,7 +235,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             discount(&counters.connections);
             count(&counters.handshakes, 1);
         }
-        // What homes still say to that session is not for the next one.
+        // Late messages for that session must not reach the next one.
         (self.mailbox, self.armed_ms) = (Arc::default(), u64::MAX);
         self.mailbox.register(cx.waker());
     }

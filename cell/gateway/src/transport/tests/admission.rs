@@ -1,4 +1,4 @@
-//! Who becomes a WebSocket, and what the others are told.
+//! Which connections become WebSockets, and how the others are refused.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_tungstenite::tungstenite::Error;

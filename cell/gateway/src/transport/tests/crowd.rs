@@ -11,7 +11,7 @@ use crate::test_support::send;
 
 const CROWD: usize = 3 * WOKEN_TOGETHER;
 
-/// In which all that is woken runs, and nobody else is.
+/// Long enough for all woken tasks to run, but too short for the next batch.
 const MOMENT: Duration = Duration::from_millis(1);
 
 async fn quiet_crowd(world: &World) -> Vec<Client> {
@@ -23,7 +23,7 @@ async fn quiet_crowd(world: &World) -> Vec<Client> {
     crowd
 }
 
-/// All have another home. Counts those who have heard so.
+/// Resets all sessions. Returns a function that counts those that have seen the reset.
 fn reset(world: &World) -> impl Fn() -> usize + use<> {
     let asked = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&asked);
@@ -80,7 +80,7 @@ async fn those_whom_a_former_home_sends_away_hear_it_in_turn() {
     assert_eq!(asked.load(Ordering::Relaxed), CROWD);
 }
 
-/// With a real clock, since the work is what takes the time; and with the scheduler of a replica on two cores.
+/// This uses a real clock, because the work itself takes the time, and the scheduler of a replica on two cores.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn others_run_while_a_crowd_shows_forged_tokens_and_each_is_answered() {
     use base64::Engine;
@@ -99,7 +99,7 @@ async fn others_run_while_a_crowd_shows_forged_tokens_and_each_is_answered() {
             client.say(&forged).await;
         }
         let behind_them = tokio::spawn(async move { seen.gateway.counters().frames_in });
-        // The last one that is spawned goes first.
+        // The task that is spawned last runs first.
         tokio::spawn(async {});
         (crowd, behind_them)
     }));
@@ -111,7 +111,7 @@ async fn others_run_while_a_crowd_shows_forged_tokens_and_each_is_answered() {
     assert_eq!(world.gateway.counters().frames_in, FORGERS);
 }
 
-/// Set up as the one before. The second time, the last few bytes of each message come by themselves.
+/// The setup is that of the previous test. In the second round, the last few bytes of each message arrive separately.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn others_run_while_a_signed_in_crowd_sends_thousands_of_lines_and_each_is_answered() {
     use tokio_tungstenite::tungstenite::protocol::frame::Frame;
@@ -130,7 +130,7 @@ async fn others_run_while_a_signed_in_crowd_sends_thousands_of_lines_and_each_is
         if begins_early {
             for client in &mut crowd {
                 client.socket.send(part(&lines, Data::Text, false)).await.unwrap();
-                // Its answer shows that all has been read.
+                // The pong shows that everything has been read.
                 client.socket.send(Message::Ping(Vec::new().into())).await.unwrap();
                 assert!(client.socket.next().await.unwrap().unwrap().is_pong());
             }
@@ -151,7 +151,7 @@ async fn others_run_while_a_signed_in_crowd_sends_thousands_of_lines_and_each_is
             assert_eq!(tokio::time::timeout(Duration::from_secs(60), client.hear()).await.unwrap()[0]["id"], 7);
         }
         assert_eq!(world.gateway.counters().frames_in, SENDERS * (LINES + 2));
-        // Their home is told that they have gone, and must outlive that.
+        // The home is notified of the disconnects, so it must outlive them.
         drop(crowd);
         while world.gateway.counters().connections > 0 {
             sleep(MOMENT).await;

@@ -1,4 +1,4 @@
-//! Clients that do not behave.
+//! Misbehaving clients.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};

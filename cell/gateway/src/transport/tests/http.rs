@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 use super::*;
 use crate::test_support::send;
 
-/// A connection on which requests follow each other.
+/// A connection that carries consecutive requests.
 pub(super) struct Browser {
     socket: DuplexStream,
     pub(super) received: Vec<u8>,
@@ -32,7 +32,7 @@ impl Browser {
         self.answer().await
     }
 
-    /// Everything up to this text, which goes too.
+    /// Consumes and returns everything up to and including this text.
     pub(super) async fn until(&mut self, end: &str) -> String {
         loop {
             let found = self.received.windows(end.len()).position(|bytes| bytes == end.as_bytes());
@@ -188,7 +188,7 @@ async fn a_client_that_goes_while_it_polls_leaves_nothing_behind() {
     assert_eq!(world.home.heard(|message| matches!(message, ToHome::Close { .. })), 1);
 }
 
-/// Asks for a page of history.
+/// A request for a page of history.
 fn page_request(header: &str) -> String {
     let body = json!({"cmds": [{"t": "hist", "id": 1, "conv": conversation().to_string()}]}).to_string();
     let (token, len) = (good_jwt("alice"), body.len());
@@ -250,7 +250,7 @@ async fn long_answers_that_nobody_reads_do_not_pile_up() {
         let mut other = Browser { socket: world.dial(16), received: Vec::new() };
         let (_, answer) = other.post("/v1/cmd?dev=phone", &json!({"cmds": [{"t": "ping", "id": 3}]})).await;
         assert_eq!(answer["frames"][0]["t"], "pong");
-        // One is read and the others go: both make room.
+        // One response is read and the other clients disconnect. Both free their share of the limit.
         assert_eq!(kinds(&browsers[0].answer().await), ["page"]);
     }
     assert!(world.gateway.counters().refusals.contains(&("unread", 14)));
@@ -262,7 +262,7 @@ async fn requests_are_read_no_faster_than_they_are_answered() {
     let world = World::new();
     let mut browser = Browser { socket: world.dial(1 << 20), received: Vec::new() };
     browser.write(&REQUEST.repeat(30_000)).await;
-    // No more answers fit: a few thousand.
+    // The pipe fills up after a few thousand responses.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let read = world.gateway.counters().bytes_in;
     assert!(read < 400_000, "{read} bytes were read");

@@ -138,7 +138,7 @@ impl World {
         Self { gateway, home, is_joining }
     }
 
-    /// A connection on which nothing was said, with so many bytes of room in each direction.
+    /// Opens a connection on which nothing was sent, with a buffer of this size in each direction.
     fn dial(&self, room: usize) -> DuplexStream {
         let (client, server) = tokio::io::duplex(room);
         self.gateway.serve(server, "192.0.2.1:5000".parse().unwrap());

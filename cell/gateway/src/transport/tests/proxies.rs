@@ -11,7 +11,7 @@ use crate::rates::BURST_S;
 
 const PREFLIGHT: &str = "OPTIONS /v1/cmd HTTP/1.1\r\n";
 
-/// One connection a second per address. [`World::dial`] connects from 192.0.2.1.
+/// Allows one connection per second and address. [`Fixture::dial`] connects from 192.0.2.1.
 fn limited(trusted: &str) -> World {
     let trusted_proxies = trusted.parse().unwrap();
     let options =

@@ -1,4 +1,4 @@
-//! Clients that behave.
+//! WebSocket clients that follow the protocol.
 
 use super::*;
 use crate::test_support::send;
