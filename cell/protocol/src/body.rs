@@ -1,4 +1,4 @@
-//! The check of a message's body, which is otherwise opaque and kept byte for byte.
+//! Validates a message's body, which is otherwise opaque and kept byte for byte.
 
 use cell_types::Body;
 use serde_json::value::RawValue;
@@ -29,7 +29,7 @@ pub fn check_json(json: &RawValue, len_max: usize) -> Result<Body, InvalidJson> 
     Ok(Body::copy_checked(&kept))
 }
 
-/// Takes a body over unchanged once it is within its limits.
+/// Checks a body against its limits, and copies it unchanged.
 pub(crate) fn check_body(value: Value<'_>) -> Result<Body, Fault> {
     let raw = value.raw().as_bytes();
     if raw.len() > BODY_LEN_MAX {
@@ -53,7 +53,7 @@ fn check_content(json: &[u8]) -> Result<(), &'static str> {
                 }
             }
             b']' | b'}' => depth -= 1,
-            // Between tokens; inside strings JSON itself forbids them. Lines delimit frames.
+            // Line breaks delimit frames, so they are refused between tokens. JSON itself forbids them inside strings.
             b'\r' | b'\n' => return Err("must not contain a raw line break"),
             _ => {}
         }
@@ -61,7 +61,7 @@ fn check_content(json: &[u8]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Walks over a string from behind its opening quote to behind its closing one.
+/// Scans a string from after its opening quote, and returns the position after its closing one.
 fn check_string(json: &[u8], mut at: usize) -> Result<usize, &'static str> {
     const LONE: &str = "contains a lone surrogate";
     loop {
@@ -84,7 +84,7 @@ fn check_string(json: &[u8], mut at: usize) -> Result<usize, &'static str> {
     }
 }
 
-/// The number that the four hexadecimal digits of an escape spell.
+/// Parses the four hexadecimal digits of an escape.
 fn code_unit(digits: &[u8]) -> u32 {
     digits[..4].iter().fold(0, |unit, digit| {
         unit * 16 + char::from(*digit).to_digit(16).expect("valid JSON has four hexadecimal digits after \\u")

@@ -1,4 +1,4 @@
-//! What a client says: one JSON object, as data.
+//! The frames that a client sends, as data.
 
 use cell_types::{ConversationId, Cseq, DeviceId, Eseq, Useq, UserId};
 
@@ -15,12 +15,12 @@ pub struct ClientFrame {
 /// What the object asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientMessage {
-    /// `{}`, or an object without `t`: traffic, nothing else.
+    /// `{}`, or an object without `t`. It only counts as activity.
     KeepAlive,
     /// `{"t":"ack"}`; its number is in [`ClientFrame::ack`].
     Ack,
     Hello(Hello),
-    /// `{"t":"typing"}`: the user is writing there. Gets no answer.
+    /// `{"t":"typing"}`: the user is typing in this conversation. It gets no answer.
     Typing {
         conversation: ConversationRef,
     },
@@ -40,17 +40,17 @@ pub struct Hello {
     pub resume: Option<Resume>,
 }
 
-/// The cursor as a client says it: `ep` is opaque text, which may be none of ours.
+/// The cursor as a client sends it. `ep` is opaque text, which this cluster may not have issued.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resume {
     pub ep: String,
     pub useq: Useq,
 }
 
-/// A conversation as a client names it. Text that no server made names no conversation: `err 404`.
+/// A conversation as a client names it. Text that no server issued names no conversation: `err 404`.
 pub type ConversationRef = Result<ConversationId, NoSuchConversation>;
 
-/// The text was well-formed but is no conversation's id.
+/// The text is well-formed, but is not a conversation ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NoSuchConversation;
 

@@ -1,19 +1,19 @@
-//! WebSocket close codes: each carries a verdict.
+//! WebSocket close codes, each of which implies what the client should do next.
 
-/// Why the server closes a connection, and what the client is to do.
+/// Why the server closes a connection, and what the client should do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CloseCode {
-    /// Nothing heard for two heartbeats: reconnect and resume.
+    /// The client sent nothing for two heartbeats: reconnect and resume.
     Idle,
-    /// A planned end (drain, move): reconnect and resume.
+    /// A planned close (drain or move): reconnect and resume.
     GoAway,
     /// Too many connections or handshakes: reconnect elsewhere or later.
     Overload,
-    /// A later `hello` of the same device took its place: do not reconnect.
+    /// A later `hello` of the same device has replaced this session: do not reconnect.
     Replaced,
     /// Refresh the token, then resume.
     TokenExpired,
-    /// The cursor fell below what is kept: drop it and re-sync.
+    /// The cursor is below the mailbox's floor: drop it and resynchronize.
     CursorTrimmed,
     BadProtocol,
     NoHello,

@@ -74,7 +74,8 @@ impl ErrorCode {
         Self::ALL.into_iter().find(|code| code.name() == name)
     }
 
-    /// What a client takes an unknown name for: a code with that number, else by whether trying again may help.
+    /// The code that a client substitutes for an unknown name: one with the same number, or else one that matches
+    /// `is_temporary`.
     pub fn nearest(code: u16, is_temporary: bool) -> Self {
         let same = |known: &Self| known.code() == code && known.is_temporary() == is_temporary;
         Self::ALL.into_iter().find(same).unwrap_or(if is_temporary { Self::Unavailable } else { Self::BadRequest })
@@ -89,11 +90,11 @@ impl ErrorCode {
 /// An `err` frame.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorFrame {
-    /// The command that failed, where one did.
+    /// The ID of the command that failed, if there is one.
     pub id: Option<u32>,
     pub code: ErrorCode,
     pub retry_ms: Option<u64>,
-    /// For people.
+    /// A human-readable description.
     pub message: String,
 }
 
@@ -108,13 +109,14 @@ impl ErrorFrame {
     }
 }
 
-/// An error that was added after release 0.1.0, when [`ErrorCode`] could no longer grow. In frames and between replicas, it has
-/// the nearest code, and its name at the start of the message: `[name] text`. Only the JSON has the name in its proper place.
+/// An error that was added after release 0.1.0, which froze [`ErrorCode`]. In frames and between replicas, it has the
+/// nearest code, and its name at the start of the message: `[name] text`. Only the JSON has the name in its proper
+/// place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LaterError {
     Banned,
-    /// By the before-send hook.
+    /// The before-send hook rejected the message.
     Rejected,
 }
 

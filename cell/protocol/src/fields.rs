@@ -91,7 +91,7 @@ key!([] Number, Timestamp, |self| self.0, |raw| raw.number().map(Timestamp::from
 pub(crate) struct Body;
 key!([] Body, cell_types::Body, |self| Field::Body, |raw| check_body(raw), |body, name, object| object.raw(name, body.as_bytes()));
 
-/// At most so many.
+/// A list of at most this many users.
 pub(crate) struct Users(pub(crate) usize);
 key!([] Users, Vec<UserId>, |self| Field::Users, |raw| raw.ids(self.0), |users, name, object| object.value(name, users));
 
@@ -112,7 +112,7 @@ fn group_name(value: Value<'_>) -> Result<String, Fault> {
 pub(crate) struct Conv;
 key!([] Conv, ConversationRef, |self| Field::Conv, |raw| conversation(raw), |id, name, object| match id {
     Ok(id) => object.plain(name, id),
-    // Well-formed, and never an id.
+    // This is well-formed, but never a valid ID.
     Err(NoSuchConversation) => object.plain(name, "-"),
 });
 
@@ -145,7 +145,7 @@ fn target(value: Value<'_>) -> Result<Target, Fault> {
     }
 }
 
-/// Text that no server made names a file that does not exist.
+/// Text that no server issued names a file that does not exist.
 pub(crate) struct File;
 key!([] File, FileId, |self| Field::File, |raw| Ok(FileId::named(&raw.text()?)), |id, name, object| object.value(name, id));
 
@@ -191,7 +191,7 @@ impl Codec<SearchFilter> for Filter {
     }
 }
 
-/// Zero ends the timer.
+/// Zero disables the timer.
 pub(crate) struct TtlMs;
 key!([] TtlMs, Option<Ttl>, |self| Field::TtlMs, |raw| match raw.number()? {
     0 => Ok(None),

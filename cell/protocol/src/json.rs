@@ -46,7 +46,7 @@ impl<'a> ObjectWriter<'a> {
         Self { out }
     }
 
-    /// Starts a frame: its first field says what it is.
+    /// Starts a frame, with its type as the first field.
     pub(crate) fn frame(out: &'a mut Vec<u8>, t: &str) -> Self {
         out.extend_from_slice(b"{\"t\":\"");
         out.extend_from_slice(t.as_bytes());
@@ -94,13 +94,13 @@ impl<'a> ObjectWriter<'a> {
         self.raw(name, if flag { b"true" } else { b"false" });
     }
 
-    /// JSON as it is.
+    /// Writes JSON unchanged.
     #[inline]
     pub(crate) fn raw(&mut self, name: &str, json: &[u8]) {
         self.key(name).extend_from_slice(json);
     }
 
-    /// `null` when there is none.
+    /// Writes `null` if there is no text.
     pub(crate) fn text_or_null(&mut self, name: &str, text: Option<&str>) {
         self.value(name, &text);
     }

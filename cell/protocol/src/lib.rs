@@ -1,7 +1,7 @@
-//! The client protocol, version 1, as data: what clients say, what servers say, and the JSON of both.
+//! The client protocol, version 1, as data: the frames of clients and servers, and their JSON.
 //!
-//! Sans-I/O. `client` and `server` hold the frames; `parse_client`, `write_client`, `parse_server`, `write_server`
-//! turn them into JSON lines and back. `operation` declares the commands.
+//! Sans-I/O. `client` and `server` hold the frames. `parse_client`, `write_client`, `parse_server` and `write_server`
+//! convert them to JSON lines and back. `operation` declares the commands.
 
 pub mod client;
 pub mod close;

@@ -1,24 +1,26 @@
-//! The protocol's numbers, each with its reason.
+//! The protocol's limits and constants, each with its reason.
 
-/// Bytes of one WebSocket message from a client, fragments together: a body of the largest size and its envelope, escaped.
+/// The size limit of one WebSocket message from a client, over all its fragments. It fits a body of the largest size
+/// and its envelope, escaped.
 pub const FRAME_LEN_MAX: usize = 131_072;
 
-/// Bytes of a message's body: larger things belong into an object store, with a link in the body.
+/// The size limit of a message's body. Larger content belongs in an object store, with a link in the body.
 pub const BODY_LEN_MAX: usize = 65_536;
 
-/// Levels of arrays and objects in a body: parsers recurse.
+/// The nesting limit of arrays and objects in a body, because parsers recurse.
 pub const BODY_DEPTH_MAX: usize = 32;
 
-/// Bytes of a `conv`: room for other forms than today's 34 characters.
+/// The size limit of a `conv`. It leaves room for other forms than the current 34 characters.
 pub const CONVERSATION_ID_LEN_MAX: usize = 64;
 
-/// Bytes of a cursor's `ep`, which a client sends back as it got it.
+/// The size limit of a cursor's `ep`, which a client returns unchanged.
 pub const EP_LEN_MAX: usize = 64;
 
-/// Bytes of the cursor of `convs`, `members`, `receipts` and `search`: a position in a list, made by a server.
+/// The size limit of the cursor of `convs`, `members`, `receipts` and `search`, which is a server-issued position in a
+/// list.
 pub const CURSOR_LEN_MAX: usize = 256;
 
-/// Unanswered commands of one connection: what a gateway holds for it in memory.
+/// The most unanswered commands of one connection, which a gateway holds in memory.
 pub const INFLIGHT_MAX: usize = 64;
 
 /// Unacked events of one connection.
@@ -43,24 +45,24 @@ pub const CONVERSATIONS_LIMIT_MAX: u64 = 100;
 /// Conversations of a `convs` page when the client names no number.
 pub const CONVERSATIONS_LIMIT_DEFAULT: u64 = 20;
 
-/// Users that one `mk`, `add` or `remove` names: the mailboxes of all of them change with it.
+/// The most users that one `mk`, `add` or `remove` names, because it changes all their mailboxes.
 pub const GROUP_USERS_MAX: usize = 256;
 
-/// Users whose presence one session watches: what a screen shows.
+/// The most users whose presence one session watches, which is about what a screen shows.
 pub const WATCHED_USERS_MAX: usize = 200;
 
-/// Users of one `profiles`: the senders on a page of history.
+/// The most users in one `profiles`, which covers the senders on a page of history.
 pub const PROFILES_MAX: usize = 50;
 
 pub use cell_types::file::FILES_PER_MESSAGE_MAX;
 
-/// Terms of a search: each takes a pass over the text of a message.
+/// The most terms of a search. Each takes a pass over the text of a message.
 pub const SEARCH_TERMS_MAX: usize = 8;
 
 /// Bytes of the `q` of a search.
 pub const SEARCH_TEXT_LEN_MAX: usize = 256;
 
-/// Characters of a group's name: a line in a list.
+/// The most characters of a group's name, which is one line in a list.
 pub const GROUP_NAME_CHARS_MAX: usize = 128;
 
 /// Conversations in a snapshot.
@@ -78,19 +80,19 @@ pub const SUBPROTOCOL: &str = "chat.v1.json";
 /// Path of the WebSocket endpoint.
 pub const WEBSOCKET_PATH: &str = "/v1/ws";
 
-/// Asks for what is new and waits for it, without a WebSocket.
+/// The path for long polling, for clients without a WebSocket.
 pub const POLL_PATH: &str = "/v1/poll";
 
-/// Server-sent events: everything that a WebSocket would be sent.
+/// The path for server-sent events, which carry everything that a WebSocket would be sent.
 pub const STREAM_PATH: &str = "/v1/sse";
 
-/// Carries out the commands of a client that has no WebSocket.
+/// The path for the commands of a client that has no WebSocket.
 pub const COMMANDS_PATH: &str = "/v1/cmd";
 
-/// For how long a poll waits at most, in milliseconds: proxies end what is idle for half a minute.
+/// The longest wait of a poll, in milliseconds. Proxies close connections that are idle for half a minute.
 pub const POLL_WAIT_MS_MAX: u64 = 25_000;
 
-/// Names of providers of push notifications are short.
+/// The size limit of the name of a push notification provider.
 pub const PUSH_PROVIDER_LEN_MAX: usize = 16;
 
 /// Bytes of the token or subscription that a device registers for push notifications.

@@ -1,6 +1,7 @@
-//! One JSON object read in one pass: the fields that the protocol knows, each as the raw JSON of its value.
+//! Reads one JSON object in one pass, keeping the raw JSON of each field that the protocol knows.
 //!
-//! Nothing here recurses, so no nesting of the input can exhaust the stack; values are looked at when a command asks.
+//! Nothing here recurses, so no nesting of the input can exhaust the stack. Values are parsed only when a command asks
+//! for them.
 
 use std::fmt;
 

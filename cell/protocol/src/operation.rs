@@ -30,14 +30,14 @@ pub enum Order {
     Query,
 }
 
-/// Who carries a command out.
+/// Where a command is executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Route<'a> {
     /// The gateway itself.
     Gateway,
-    /// The home cell of the user who asks.
+    /// The home cell of the requesting user.
     User,
-    /// The same, for a setting of this conversation.
+    /// The user's home cell, for a setting of this conversation.
     UserAbout(&'a ConversationRef),
     /// The home cell of this conversation.
     Conversation(&'a ConversationRef),
@@ -50,7 +50,7 @@ pub enum Route<'a> {
 /// At 20 commands a second, filling and emptying groups of 256 then makes 10,000 mailbox entries a second: twice what messages to them do.
 const USERS_PER_WEIGHT: usize = 4;
 
-/// Each user who comes or goes is an event for all members, like a message.
+/// Each added or removed user is an event for all members, like a message.
 fn weight_of(users: &[UserId]) -> u64 {
     users.len().div_ceil(USERS_PER_WEIGHT).max(1) as u64
 }
@@ -71,11 +71,11 @@ operations! {
         mid: MessageId = json::Id(Field::Mid),
         body: Body = json::Body,
         after: Option<MessageId> = Optional(json::Id(Field::After)),
-        /// The message that this one answers.
+        /// The message that this one replies to.
         re: Option<Cseq> = Optional(json::Number(Field::Re)),
     } => { order: Message, route: to.route(), weight: 1, level: Level::FIRST }
 
-    /// By the sender. The `mid` is the edit's own: it may be repeated and is done once.
+    /// Edits one of the user's own messages. The `mid` identifies the edit itself, which makes retries idempotent.
     Edit = "edit" {
         mid: MessageId = json::Id(Field::Mid),
         conversation: ConversationRef = json::Conv,
@@ -83,7 +83,7 @@ operations! {
         body: Body = json::Body,
     } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// For everybody.
+    /// Deletes a message for all members.
     Delete = "del" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
@@ -112,7 +112,7 @@ operations! {
         upto: Cseq = json::Number(Field::Upto),
     } => { order: Unordered, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// A group of its maker and these users. Like every change with a `mid`, it may be repeated and is done once.
+    /// Creates a group of the requesting user and these users. Like every change with a `mid`, it is idempotent.
     MakeGroup = "mk" {
         mid: MessageId = json::Id(Field::Mid),
         name: String = json::GroupName,
@@ -132,13 +132,13 @@ operations! {
         users: Vec<UserId> = json::Users(GROUP_USERS_MAX),
     } => { order: Change, route: Route::Conversation(conversation), weight: weight_of(users), level: Level::FIRST }
 
-    /// Without a `mid`, one that is sent again undoes an `add` that came in between.
+    /// Without a `mid`, a retry undoes an `add` that came in between.
     Leave = "leave" {
         mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
     } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// Without a `mid`, one that is sent again undoes a `role` that came in between.
+    /// Without a `mid`, a retry undoes a `role` that came in between.
     ChangeRole = "role" {
         mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
@@ -156,14 +156,14 @@ operations! {
         cursor: Option<String> = Optional(json::Cursor),
     } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// How far the members of a group have got with one message.
+    /// Lists the delivery and read receipts of a group's members for one message.
     Receipts = "receipts" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         cursor: Option<String> = Optional(json::Cursor),
     } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// Replaces the set of users whose presence is wanted.
+    /// Replaces the set of users whose presence is watched.
     Watch = "watch" {
         users: Vec<UserId> = json::Users(WATCHED_USERS_MAX),
     } => { order: Change, route: Route::Gateway, weight: 1, level: Level::FIRST }
@@ -173,13 +173,13 @@ operations! {
     /// This connection wants the new messages of large groups along with their `head`.
     Inline = "inline" => { order: Unordered, route: Route::Gateway, weight: 1, level: Level::SIXTH }
 
-    /// This device wants to be told by push.
+    /// Registers this device for push notifications.
     RegisterPush = "push.reg" (registration: PushRegistration = json::Registration)
         => { order: Change, route: Route::User, weight: 1, level: Level::FIRST }
 
     UnregisterPush = "push.unreg" => { order: Change, route: Route::User, weight: 1, level: Level::FIRST }
 
-    /// Whether a user may write in the direct conversation with this one.
+    /// Blocks or unblocks a user in the direct conversation with the requesting user.
     Block = "block" or "unblock" if !*on, {
         user: UserId = json::Id(Field::User),
         on: bool = json::IsNamed("block"),
@@ -191,21 +191,21 @@ operations! {
         cseq: Cseq = json::Number(Field::Cseq),
     } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// How the conversation is shown to this user. What is absent stays as it is.
+    /// Changes this user's settings of a conversation. Absent fields stay unchanged.
     Arrange = "set" {
         conversation: ConversationRef = json::Conv,
-        /// Zero ends it.
+        /// Zero unmutes the conversation.
         mute_until: Option<Timestamp> = Optional(json::Number(Field::MuteUntil)),
         archived: Option<bool> = json::Archived,
     } => { order: Change, route: Route::UserAbout(conversation), weight: 1, level: Level::FIRST }
 
-    /// Messages that are sent from now on end by themselves after this time; `None`: they stay.
+    /// Makes messages that are sent from now on expire after this time. `None` disables the timer.
     SetTimer = "timer" {
         conversation: ConversationRef = json::Conv,
         ttl: Option<Ttl> = json::TtlMs,
     } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
 
-    /// Who may see when this user is online.
+    /// Sets who may see when this user is online.
     ShowPresence = "show" {
         to: Audience = json::Choice(Field::Presence, "`everybody`, `contacts` or `nobody`"),
     } => { order: Change, route: Route::User, weight: 1, level: Level::FIRST }
@@ -233,7 +233,7 @@ operations! {
         upto: Cseq = json::Number(Field::Upto),
     } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::SECOND }
 
-    /// The asking user's home collects them from the homes of these users.
+    /// Fetches profiles. The requesting user's home collects them from the homes of these users.
     Profiles = "profiles" {
         users: Vec<UserId> = json::Users(PROFILES_MAX),
     } => { order: Query, route: Route::User, weight: 1, level: Level::FIFTH }
@@ -267,7 +267,7 @@ operations! {
     } => { order: Query, route: conversation.as_ref().map_or(Route::User, Route::Conversation), weight: 1, level: Level::SIXTH }
 }
 
-/// What `welcome` lists, and from which level on.
+/// The features that `welcome` lists, and the level from which each is available.
 const FEATURES: [(&str, Level); 7] = [
     ("clear", Level::SECOND),
     (FILES, Level::SIXTH),
@@ -304,7 +304,7 @@ impl Command {
         }
     }
 
-    /// The conversation whose home cell carries the command out for this user, or `None` if none does.
+    /// The conversation whose home cell executes the command for this user, or `None` if there is none.
     pub fn decided_by(&self, user: &UserId) -> Result<Option<ConversationId>, NoSuchConversation> {
         Ok(match self.route() {
             Route::Gateway | Route::User => None,

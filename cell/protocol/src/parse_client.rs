@@ -1,4 +1,4 @@
-//! Reads what a client says: one JSON object, in one pass over it and a second over the fields that its command has.
+//! Parses a client's frame: one pass over the JSON object, and a second over the fields of its command.
 
 use std::borrow::Cow;
 
@@ -33,7 +33,7 @@ pub fn parse_client(line: &str) -> Result<ClientFrame, ParseError> {
     })
 }
 
-/// A field as far as an answer to a refused frame needs it.
+/// Reads a field leniently, for the error that answers a refused frame.
 fn readable<'a>(object: &Object<'a>, field: Field) -> Option<Value<'a>> {
     object.get(field).ok().flatten()
 }
@@ -47,7 +47,7 @@ fn frame(object: &Object<'_>) -> Result<ClientFrame, Fault> {
     let operation = match &*t {
         "ack" => {
             let upto = Useq::new(object.required(Field::U)?.number()?);
-            // Acks are cumulative: with both, the higher one says it all.
+            // Acks are cumulative, so the higher of the two is enough.
             return Ok(ClientFrame { ack: ack.max(Some(upto)), message: ClientMessage::Ack });
         }
         "typing" => {

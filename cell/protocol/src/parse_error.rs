@@ -4,30 +4,30 @@ use cell_types::Useq;
 
 use crate::error::{ErrorCode, ErrorFrame};
 
-/// A refused frame. The session goes on; [`Self::kind`] says whether the frame counts as malformed.
+/// A refused frame. The session continues, and [`Self::kind`] determines whether the frame counts as malformed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ParseError {
     pub kind: ParseErrorKind,
-    /// The command's `id` where it could be read; never that of text which is no JSON object.
+    /// The command's `id`, if it could be read. Always `None` for text that is not a JSON object.
     pub id: Option<u32>,
-    /// `"a"` where it could be read.
+    /// `"a"`, if it could be read.
     pub ack: Option<Useq>,
-    /// The frame said that it is a `hello`: closes the connection (4400).
+    /// The frame's type was `hello`, so the connection is closed (4400).
     pub hello: bool,
-    /// For people; names the field.
+    /// A human-readable description, which names the field.
     pub message: String,
 }
 
-/// The four verdicts on a refused frame.
+/// The four reasons for refusing a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ParseErrorKind {
     /// Not JSON, not an object, a wrong type, a required field missing, a known field twice. Ten in a row close the
     /// connection.
     Malformed,
-    /// The right types, but a value that cannot be.
+    /// The types are right, but a value is invalid.
     BadRequest,
-    /// A `t` that this version does not know. Ends a row of malformed frames.
+    /// A `t` that this version does not know. It resets the count of consecutive malformed frames.
     UnknownCommand,
     /// A body past [`BODY_LEN_MAX`](crate::limits::BODY_LEN_MAX), or more users than
     /// [`GROUP_USERS_MAX`](crate::limits::GROUP_USERS_MAX).
@@ -52,7 +52,7 @@ impl ParseError {
     }
 }
 
-/// What is wrong with a frame, before it is known whose answer it is.
+/// What is wrong with a frame, without the command's `id` and ack.
 #[derive(Debug)]
 pub(crate) struct Fault {
     pub(crate) kind: ParseErrorKind,

@@ -1,4 +1,4 @@
-//! Reads what a server says, leniently: fields and kinds that a later version added are skipped.
+//! Parses a server's frames leniently: fields and kinds that a later version added are skipped.
 
 use std::borrow::Cow;
 
@@ -15,7 +15,7 @@ use crate::wire::{
     ConversationWire, MemberEventWire, MemberWire, MessageWire, ProfileWire, ReceiptWire, TimerWire, opaque,
 };
 
-/// The line is no frame of a server.
+/// The line is not a server frame.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("a server frame must be a JSON object")]
@@ -299,7 +299,7 @@ struct PongWire {
     now: Timestamp,
 }
 
-/// An answer does not say to which command; its `t` and its fields tell.
+/// An answer does not name its command, so the variant is inferred from its `t` and its fields.
 fn answer(t: &str, line: &str, extras: &mut Extras) -> Result<Answer, serde_json::Error> {
     Ok(match t {
         "page" => page(serde_json::from_str(line)?, extras),
@@ -378,7 +378,7 @@ struct WelcomeWire {
 fn welcome(line: &str) -> Result<Welcome, serde_json::Error> {
     let WelcomeWire { user, sess, rt, ep, head, resumed, why, hb_ms, limits, now, vapid, features } =
         serde_json::from_str(line)?;
-    // A reason of a later version: the session is fresh all the same.
+    // An unknown reason from a later version still means that the session is fresh.
     let why = match why.as_deref() {
         Some("trimmed") => WhyFresh::Trimmed,
         Some("epoch") => WhyFresh::Epoch,

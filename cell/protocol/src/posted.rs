@@ -1,4 +1,5 @@
-//! What clients without a WebSocket post: commands in an array, and with a poll what a `hello` says.
+//! The request bodies of clients without a WebSocket: an array of commands, and for a poll also the fields of a
+//! `hello`.
 
 use cell_types::DeviceId;
 
@@ -8,7 +9,7 @@ use crate::object::{Field, Object};
 use crate::parse_client::{parse_client, resume};
 use crate::parse_error::{Fault, ParseError, ParseErrorKind};
 
-/// A command as it was read, or why it is none: each is answered by itself.
+/// A parsed command, or its parse error. Each is answered separately.
 pub type Posted = Result<ClientFrame, ParseError>;
 
 /// The body of `POST /v1/poll`.
@@ -16,14 +17,15 @@ pub type Posted = Result<ClientFrame, ParseError>;
 pub struct Poll {
     pub hello: Hello,
     pub commands: Vec<Posted>,
-    /// For how long to wait when there is nothing new, in milliseconds.
+    /// How long to wait for new events, in milliseconds.
     pub wait_ms: u64,
 }
 
-/// Reads the body of `POST /v1/poll`.
+/// Parses the body of `POST /v1/poll`.
 ///
 /// # Errors
-/// When it is not one JSON object with the fields of a poll.
+///
+/// Fails if it is not one JSON object with the fields of a poll.
 pub fn parse_poll(text: &str) -> Result<Poll, ParseError> {
     read(text, |object| {
         let hello = Hello {
@@ -37,18 +39,20 @@ pub fn parse_poll(text: &str) -> Result<Poll, ParseError> {
     })
 }
 
-/// Reads the body of `POST /v1/cmd`.
+/// Parses the body of `POST /v1/cmd`.
 ///
 /// # Errors
-/// When it is not one JSON object, or has too many commands.
+///
+/// Fails if it is not one JSON object, or has too many commands.
 pub fn parse_commands(text: &str) -> Result<Vec<Posted>, ParseError> {
     read(text, commands)
 }
 
-/// The device that a client without a `hello` names in its address.
+/// Parses the device ID that a client without a `hello` puts in its URL.
 ///
 /// # Errors
-/// When it is not valid.
+///
+/// Fails if the ID is not valid.
 pub fn parse_device(text: &str) -> Result<DeviceId, ParseError> {
     text.parse().map_err(|error| refused(Fault::bad_request(format!("`dev` is not valid: {error}"))))
 }

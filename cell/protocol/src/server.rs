@@ -1,4 +1,4 @@
-//! What a server says, as data.
+//! The frames that a server sends, as data.
 
 use cell_types::{
     Audience, Body, ConversationId, ConversationKind, Cseq, Eseq, FileId, FileName, HistoryEpoch, MemberChange,
@@ -25,12 +25,12 @@ pub enum ServerFrame {
         answer: Answer,
     },
     Error(ErrorFrame),
-    /// Somebody is writing there.
+    /// A user is typing in this conversation.
     Typing {
         conversation: ConversationId,
         from: UserId,
     },
-    /// Users who are watched have come or gone.
+    /// Watched users have come online or gone offline.
     Presence {
         users: Vec<PresenceView>,
     },
@@ -61,7 +61,7 @@ pub struct Welcome {
     pub heartbeat_ms: u64,
     pub limits: Limits,
     pub now: Timestamp,
-    /// With this key browsers subscribe to push notifications (`"vapid"`), if that is set up.
+    /// The key with which browsers subscribe to push notifications (`"vapid"`), if they are configured.
     pub vapid: Option<String>,
     /// The optional features that are available; `None` from a server of release 0.1.0.
     pub features: Option<Vec<String>>,
@@ -90,7 +90,7 @@ pub enum WhyFresh {
     Ahead,
 }
 
-/// The state as of `at`; replay goes on from `at` + 1.
+/// The state as of `at`. Replay continues from `at` + 1.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     pub at: Useq,
@@ -115,22 +115,22 @@ pub struct Unread {
 pub struct ConversationView {
     pub id: ConversationId,
     pub kind: ConversationKind,
-    /// The other user of a direct conversation; oneself in a chat with oneself.
+    /// The other user of a direct conversation, or the user themselves in their notes to self.
     pub with: Option<UserId>,
     pub name: Option<String>,
     pub members: Option<u32>,
     pub head: Cseq,
     pub read: Cseq,
-    /// How far the other user of a direct conversation has got.
+    /// The watermarks of the other user of a direct conversation.
     pub peer: Option<PeerView>,
     pub own: OwnView,
     /// Oldest first.
     pub last: Vec<MessageView>,
-    /// How long messages stay that are sent now; `None`: until they are deleted.
+    /// The lifetime of messages that are sent now. `None` if they do not expire.
     pub ttl: Option<Ttl>,
 }
 
-/// Up to where somebody has read, and up to where one of their devices has everything.
+/// A user's read watermark, and the position up to which one of their devices has received everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerView {
     pub read: Cseq,
@@ -138,12 +138,12 @@ pub struct PeerView {
     pub delivered: Cseq,
 }
 
-/// What the member has set in a conversation for themselves alone.
+/// A member's private settings of a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct OwnView {
     /// The other user of a direct conversation may not write there.
     pub blocked: bool,
-    /// Zero: not muted. It may be over.
+    /// Zero if the conversation is not muted. The time may be in the past.
     pub mute_until: Timestamp,
     pub archived: bool,
 }
@@ -171,11 +171,11 @@ pub struct MessageView {
     pub deleted: bool,
     /// Deleted for this member alone; `deleted` is true then, too.
     pub hidden: bool,
-    /// The message that this one answers.
+    /// The message that this one replies to.
     pub re: Option<Cseq>,
-    /// In the order in which they came.
+    /// The reactions, oldest first.
     pub reactions: Vec<(UserId, Reaction)>,
-    /// When it ends by itself: it is deleted from then on.
+    /// When the message expires. It counts as deleted from then on.
     pub exp: Option<Timestamp>,
 }
 
@@ -203,7 +203,7 @@ pub enum EventKind {
         upto: Cseq,
     },
     Conversation(ConversationView),
-    /// Who belongs to a group has changed, or what a member may do.
+    /// A group's membership or a member's role has changed.
     Member {
         conversation: ConversationId,
         user: UserId,
@@ -213,13 +213,13 @@ pub enum EventKind {
         by: UserId,
         ts: Timestamp,
     },
-    /// A large group has messages up to here; its members ask for them (`hist` with `since`).
+    /// A large group has messages up to here. Its members fetch them (`hist` with `since`).
     Head {
         conversation: ConversationId,
         cseq: Cseq,
         eseq: Eseq,
     },
-    /// A message says something else.
+    /// A message was edited.
     Edited {
         conversation: ConversationId,
         cseq: Cseq,
@@ -227,7 +227,7 @@ pub enum EventKind {
         body: Body,
         ts: Timestamp,
     },
-    /// A message was deleted for everybody.
+    /// A message was deleted for all members.
     Deleted {
         conversation: ConversationId,
         cseq: Cseq,
@@ -243,24 +243,24 @@ pub enum EventKind {
     },
     /// A kind that this version does not know; clients ack and skip it.
     Unknown,
-    /// Whether a user may write in the direct conversation with this one.
+    /// This user has blocked or unblocked another user.
     Blocked {
         user: UserId,
         on: bool,
     },
-    /// A message is gone for this user alone.
+    /// A message was deleted for this user alone.
     Hidden {
         conversation: ConversationId,
         cseq: Cseq,
     },
-    /// How a conversation is shown to this user.
+    /// This user's settings of a conversation have changed.
     Arranged {
         conversation: ConversationId,
         /// Zero: not muted.
         mute_until: Timestamp,
         archived: bool,
     },
-    /// Messages that are sent from now on end by themselves after this time; `None`: they stay.
+    /// Messages that are sent from now on expire after this time. `None` disables the timer.
     Timer {
         conversation: ConversationId,
         ttl: Option<Ttl>,
@@ -271,7 +271,7 @@ pub enum EventKind {
     Shown {
         to: Audience,
     },
-    /// Every later kind.
+    /// Every kind that was added later.
     Notice(Notice),
     /// [`Self::Message`] with newer fields.
     ExtendedMessage(MessageView, Extras),
@@ -300,7 +300,7 @@ pub enum Answer {
     },
     /// `ok` without fields.
     Done,
-    /// `ok` to `edit`, `del` and `react`: what the message's revision is now.
+    /// `ok` to `edit`, `del` and `react`, with the message's current revision.
     Amended {
         rev: u32,
     },
@@ -328,7 +328,7 @@ pub enum Answer {
         receipts: Vec<ReceiptView>,
         next: Option<String>,
     },
-    /// What is known of the watched users.
+    /// The known presence of the watched users.
     Presence {
         users: Vec<PresenceView>,
     },
@@ -430,7 +430,7 @@ pub struct PresenceView {
     pub seen: Option<Timestamp>,
 }
 
-/// How far a member of a group has got.
+/// The watermarks of a group's member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceiptView {
     pub user: UserId,
@@ -441,13 +441,13 @@ pub struct ReceiptView {
 /// Whether there is more than a page holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PageMore {
-    /// In the asked direction.
+    /// Whether there are more messages in the requested direction.
     OneWay(bool),
     Around {
         before: bool,
         after: bool,
     },
-    /// For `since`: the event number to go on from.
+    /// For `since`: the event number to continue from.
     Since {
         more: bool,
         eseq: Eseq,

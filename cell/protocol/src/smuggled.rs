@@ -1,10 +1,10 @@
-//! JSON that `serde_json::Value` must not be given.
+//! Detects JSON that is unsafe to parse into a `serde_json::Value`.
 
 /// With its feature `raw_value`, `serde_json` reads the text under this key as JSON again, and counts the depth from zero.
 const KEY: &[u8] = b"$serde_json::private::";
 
-/// Whether this JSON may hold more JSON in a string, which a `serde_json::Value` unpacks: some kilobytes of that overflow the stack, and
-/// end the process. Also true where a text merely mentions the key that does it.
+/// Whether this JSON may embed more JSON in a string, which a `serde_json::Value` unpacks. A few kilobytes of that
+/// overflow the stack and abort the process. Also true if a text merely mentions the key that triggers it.
 pub fn smuggles_json(json: &[u8]) -> bool {
     let (mut plain, mut rest) = (Vec::with_capacity(json.len()), json);
     while let Some((&byte, after)) = rest.split_first() {

@@ -67,11 +67,11 @@ impl<'a> Value<'a> {
 
     /// The items of an array.
     pub(crate) fn items(self) -> Result<Vec<&'a RawValue>, Fault> {
-        // It was read as JSON before, so what fails here is another type.
+        // The value is known to be valid JSON, so only the type can be wrong.
         serde_json::from_str(self.raw).map_err(|_| self.wrong_type("an array"))
     }
 
-    /// One of a closed list of names, which `expected` tells to people.
+    /// One of a closed list of names. `expected` describes the list in the error message.
     pub(crate) fn choice<T: DeserializeOwned>(self, expected: &str) -> Result<T, Fault> {
         let name: CowStrDeserializer<'_, ChoiceError> = self.text()?.into_deserializer();
         T::deserialize(name).map_err(|_| self.bad(&format!("must be {expected}")))
@@ -104,7 +104,7 @@ impl<'a> Value<'a> {
 
     /// The fields of a nested object.
     pub(crate) fn object(self) -> Result<Object<'a>, Fault> {
-        // It was read as JSON before, so what fails here is another type.
+        // The value is known to be valid JSON, so only the type can be wrong.
         Object::parse(self.raw).map_err(|_| self.wrong_type("an object"))
     }
 

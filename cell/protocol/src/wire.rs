@@ -43,7 +43,7 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de Raw
     Deserialize::deserialize(deserializer).map(Some)
 }
 
-/// The server checked it when it took it.
+/// The server validated the body when it accepted it.
 pub(crate) fn opaque(raw: &RawValue) -> Body {
     Body::copy_checked(raw.get().as_bytes())
 }
@@ -157,7 +157,7 @@ impl From<ReceiptWire> for ReceiptView {
     }
 }
 
-/// A role of a later version is taken for the least one.
+/// An unknown role from a later version is treated as the least privileged one.
 fn role_of(name: &str) -> MemberRole {
     known(name).unwrap_or(MemberRole::Member)
 }
@@ -176,7 +176,8 @@ impl From<TimerWire> for EventKind {
     }
 }
 
-/// Zero says that there is none. So does a time of a later version that this one cannot set: each message says when it ends.
+/// Zero means no timer. So does a value from a later version that this one cannot represent, because each message
+/// carries its own expiry time.
 fn ttl_of(millis: u64) -> Option<Ttl> {
     Ttl::try_from(millis).ok()
 }

@@ -1,4 +1,4 @@
-//! Writes what a client says.
+//! Writes a client's frames as JSON.
 
 use crate::client::{ClientFrame, ClientMessage, Hello};
 use crate::fields::{Codec, Conv};
@@ -10,7 +10,7 @@ pub fn write_client(frame: &ClientFrame, out: &mut Vec<u8>) {
         ClientMessage::KeepAlive => ObjectWriter::begin(out),
         ClientMessage::Ack => {
             let mut object = ObjectWriter::frame(out, "ack");
-            // Without a number it acks nothing, which 0 says too.
+            // An ack without a number acks nothing, which is the same as 0.
             object.number("u", frame.ack.unwrap_or_default().get());
             return object.end();
         }

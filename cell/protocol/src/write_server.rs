@@ -1,4 +1,4 @@
-//! Writes what a server says. Bodies are copied as they came.
+//! Writes a server's frames as JSON. Bodies are copied unchanged.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::server::{
     ReceiptView, ServerFrame, Snapshot, Unread, Welcome,
 };
 
-/// A kind that no version has: what a frame or an event that was not understood is written as.
+/// The kind under which an unknown frame or event is written. No version defines it.
 const UNKNOWN: &str = "unknown";
 
 /// Appends one JSON object, without a line break.
@@ -386,7 +386,7 @@ fn message_fields(message: &MessageView, extras: &Extras, object: &mut ObjectWri
         object.plain("mid", mid);
     }
     object.number("ts", message.ts.as_millis());
-    // A deleted body is never shown again, whoever filled it in.
+    // A deleted body is never written, even if the caller has set it.
     if let Some(body) = message.body.as_ref().filter(|_| !message.deleted) {
         object.raw("body", body.as_bytes());
     }

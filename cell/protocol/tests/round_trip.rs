@@ -45,7 +45,7 @@ fn mid() -> impl Strategy<Value = MessageId> {
     any::<u128>().prop_map(MessageId::from_u128)
 }
 
-/// JSON text as somebody may have typed it: white space, escapes and repeated keys included, at most 8 levels.
+/// Arbitrary JSON text, including white space, escapes and repeated keys, with at most 8 levels.
 fn json() -> impl Strategy<Value = String> {
     let scalar = prop_oneof![
         Just("null".to_owned()),
@@ -127,7 +127,7 @@ fn command() -> impl Strategy<Value = Command> {
         (option::of("\\PC{0,20}"), option::of(any::<u64>()))
             .prop_map(|(cursor, limit)| Command::Conversations { cursor, limit }),
         (conversation_ref(), cseq()).prop_map(|(conversation, upto)| Command::Read { conversation, upto }),
-        // On the heap: the values of all alternatives lie side by side, and a test's stack is small.
+        // Boxed, because the values of all alternatives lie side by side, and a test's stack is small.
         groups::command().boxed(),
         Just(Command::Ping),
         prop_oneof![personal::command(), second_level::command()].boxed(),
@@ -429,7 +429,7 @@ proptest! {
                 prop_assert!(!error.message.is_empty());
             }
         }
-        // Either verdict is right here; what counts is that there is one.
+        // Either result is acceptable, as long as there is no panic.
         drop(parse_client(&text));
         drop(parse_server(&text));
     }

@@ -1,4 +1,4 @@
-//! What a user changes for themselves alone.
+//! Strategies for the commands and events of user settings.
 
 use super::*;
 
