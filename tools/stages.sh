@@ -146,10 +146,10 @@ stage_web() {
     if ! need_node; then
         skip web "$missing"
     elif from_debian chromium=chromium openssl=openssl; then
-        step "web" cell/web/test.sh
+        step "web" tools/web/test.sh
     else
         skip "web: tests with a browser or a cluster" "$missing"
-        step "web: client" env -u CHATCTL bash -c 'cd cell/web && npm ci --loglevel=error && npm run check && node tests/run.mjs'
+        step "web: client" env -u CHATCTL bash -c 'npm ci --ignore-scripts --loglevel=error && npm run check && node tools/web/run.mjs'
     fi
 }
 

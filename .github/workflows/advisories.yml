@@ -18,4 +18,3 @@ jobs:
           from_conda cargo-deny
           cargo-deny --workspace --all-features --locked check advisories
       - run: npm audit
-        working-directory: cell/web

@@ -1,0 +1,87 @@
+/**
+ * What the page reads from a message body, and how it writes one. A body comes from another user, so every field is checked.
+ *
+ * A plain message is a string. One with mentions or files is `{ text?, mentions?, files? }`.
+ */
+import { bodyFiles, bodyText } from "chatcells";
+import type { Body } from "chatcells";
+
+/** An entry of a body's `files`. Other applications may give only `id` and `name`. */
+export interface Attachment {
+  readonly id: string;
+  readonly name: string;
+  readonly size?: number | undefined;
+  readonly type?: string | undefined;
+  /** Of an image, in pixels. They reserve its place before it is loaded. */
+  readonly width?: number | undefined;
+  readonly height?: number | undefined;
+  /** The ID of a smaller copy, which is attached to the same message. */
+  readonly thumb?: string | undefined;
+}
+
+/** The types that the server serves inline. SVG is not among them, because it can contain scripts. */
+const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
+const IMAGE_NAME = /\.(png|jpe?g|gif|webp)$/i;
+/** As many characters as the server allows bytes. */
+const NAME_LEN_MAX = 255;
+
+export function isImageType(type: string): boolean {
+  return IMAGE_TYPE.test(type);
+}
+
+export function isImage({ type, name }: Attachment): boolean {
+  return type === undefined ? IMAGE_NAME.test(name) : isImageType(type);
+}
+
+/** Without the invisible characters that reverse text, with which `exe.txt` can be made of `txt.exe`. */
+export function fileName(name: string): string {
+  return name.slice(0, NAME_LEN_MAX).replace(/[\p{Cc}\p{Bidi_Control}]/gu, "") || "file";
+}
+
+export function attachmentsOf(body: Body): Attachment[] {
+  const text = (value: unknown): string | undefined => (typeof value === "string" ? value : undefined);
+  const amount = (value: unknown): number | undefined => (Number.isSafeInteger(value) && Number(value) > 0 ? Number(value) : undefined);
+  return bodyFiles(body).map((file) => ({
+    id: file.id,
+    name: fileName(file.name),
+    size: amount(file["size"]),
+    type: text(file["type"]),
+    width: amount(file["width"]),
+    height: amount(file["height"]),
+    thumb: text(file["thumb"]),
+  }));
+}
+
+/** Whether the body has a text or files. Any other body is shown as JSON, and cannot be edited. */
+export function isReadable(body: Body): boolean {
+  return bodyText(body) !== undefined || bodyFiles(body).length > 0;
+}
+
+export function textOf(body: Body): string {
+  return isReadable(body) ? (bodyText(body) ?? "") : (JSON.stringify(body) ?? "");
+}
+
+/** One line for previews, quotes and notifications, which show no files. */
+export function summaryOf(body: Body): string {
+  const [text, files] = [textOf(body), attachmentsOf(body)];
+  const [first] = files;
+  if (first === undefined) return text;
+  if (files.every(isImage)) return `📷 ${text || (files.length === 1 ? "Photo" : `${files.length} photos`)}`;
+  return `📎 ${text || (files.length === 1 ? first.name : `${files.length} files`)}`;
+}
+
+/** `others` are the remaining fields: the files, or those of the body that is being edited. */
+export function makeBody(text: string, mentions: readonly string[], others: Body = {}): Body {
+  const fields = typeof others === "object" ? others : {};
+  const body = { ...fields, text: text || undefined, mentions: mentions.length > 0 ? mentions : undefined };
+  const entries = Object.entries(body).filter(([, value]) => value !== undefined);
+  return entries.every(([key]) => key === "text") ? text : Object.fromEntries(entries);
+}
+
+/** `2.4 MB` */
+export function fileSize(bytes: number): string {
+  const units = ["bytes", "kB", "MB", "GB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  const amount = bytes / 1000 ** power;
+  return `${amount.toFixed(power > 0 && amount < 10 ? 1 : 0)} ${units[power]}`;
+}

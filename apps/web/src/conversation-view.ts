@@ -1,0 +1,277 @@
+/** The open conversation: who it is with, its messages, and the field to write in. */
+import type { ChatClient, ClientMessage as Message, Refusal } from "chatcells";
+import { summaryOf } from "./body.ts";
+import { chatItems, openChatMenu } from "./chat-menu.ts";
+import { Composer } from "./composer.ts";
+import { DelayBar } from "./delay-bar.ts";
+import { h, icon, iconButton, spoken } from "./dom.ts";
+import { acceptDrops } from "./drop.ts";
+import { openGroup } from "./group.ts";
+import { History } from "./history.ts";
+import { MessageActions } from "./message-actions.ts";
+import { MessageList } from "./message-list.ts";
+import { notice } from "./notice.ts";
+import { avatar, describe, nameOf, presenceDot, senderName } from "./people.ts";
+import { PinBar } from "./pin-bar.ts";
+import { goToList, userOf } from "./place.ts";
+import { appearance } from "./profiles.ts";
+import { ThreadView } from "./thread-view.ts";
+import { invitation } from "./welcome.ts";
+
+/** What a screen reader has not said yet; more would never be listened to. */
+const ANNOUNCED_MAX = 5;
+
+export class ConversationView {
+  readonly element: HTMLElement;
+  readonly place: string;
+  readonly isGroup: boolean;
+  readonly #chat: ChatClient;
+  readonly #history: History;
+  readonly #actions: MessageActions;
+  readonly #list: MessageList;
+  readonly #composer: Composer;
+  readonly #pins: PinBar;
+  readonly #delay: DelayBar;
+  readonly #face = h("span", { class: "face" });
+  readonly #name = h("h1", { dir: "auto" });
+  readonly #description = h("p", { dir: "auto" });
+  readonly #empty = h("div", { class: "empty" });
+  readonly #out = h("p", { class: "out", role: "status", hidden: true }, "You are not in this group. One of its admins can add you.");
+  readonly #toEnd: HTMLButtonElement;
+  readonly #toUnread = h("button", { type: "button", class: "to-unread", hidden: true, onclick: () => void this.#showFirstUnread() }, icon("up"), "First unread message");
+  readonly #options: HTMLElement = iconButton("more", "Chat options", () => openChatMenu(this.#chat, this.place, this.#options));
+  readonly #members = iconButton("group", "Members", () => void openGroup(this.#chat, this.place));
+  #thread: ThreadView | undefined;
+  /** What the lines between the messages were made of. */
+  #lines: readonly unknown[];
+  #faceShows = "";
+  #hasBeenListed = false;
+  /** Once the server is asked about a group that has gone from the list: whether it has said that the user is not in it. */
+  #unlisted: { isOut: boolean } | undefined;
+  readonly #announced = h("div", { class: "spoken", role: "log", "aria-label": "New messages" });
+
+  constructor(chat: ChatClient, place: string, isLocal: boolean) {
+    this.#chat = chat;
+    this.place = place;
+    this.isGroup = userOf(place) === undefined;
+    this.#lines = this.#currentLines();
+    this.#toEnd = h("button", { type: "button", class: "to-end", hidden: true, onclick: () => this.#list.toEnd() });
+    const history = (this.#history = new History(chat, place));
+    this.#composer = new Composer(chat, place, { sent: () => this.#list.toEnd(), editLast: () => this.#actions.editLast(chat.messages(place)) });
+    this.#actions = new MessageActions(chat, place, {
+      composer: this.#composer,
+      find: (cseq) => history.find(cseq),
+      replies: (cseq) => history.replies(cseq),
+      jumpTo: (cseq) => void this.jumpTo(cseq),
+      openThread: (cseq) => this.#openThread(cseq),
+    });
+    this.#list = new MessageList(chat, place, history, this.#actions, () => this.#scrolled());
+    this.#pins = new PinBar(chat, place, { jumpTo: (cseq) => void this.jumpTo(cseq), releaseFocus: () => this.#composer.focus() });
+    this.#delay = new DelayBar(chat, place);
+    this.#empty.append(...invitation(userOf(place), chat.user, isLocal));
+    const column = h(
+      "div",
+      { class: "conversation" },
+      this.#header(),
+      this.#pins.element,
+      h("div", { class: "body" }, this.#list.element, this.#empty, this.#toUnread, this.#toEnd),
+      this.#delay.element,
+      this.#composer.element,
+      this.#out,
+    );
+    column.addEventListener("keydown", (event) => {
+      if (event.key === "Escape") this.#composer.focus();
+    });
+    acceptDrops(column, this.#composer);
+    this.element = h("main", { class: "split" }, column, this.#announced);
+  }
+
+  /** To be called once it is in the page. It shows the message `cseq`, or else the first unread one. */
+  open(cseq?: number): void {
+    if (cseq !== undefined) void this.jumpTo(cseq);
+    this.updateHeader();
+    if (cseq === undefined) this.#list.open();
+    this.#composer.open();
+    this.#updateEmpty();
+  }
+
+  close(): void {
+    this.#list.close();
+    this.#thread?.close();
+    this.#composer.close();
+    this.#actions.close();
+  }
+
+  #openThread(cseq: number): void {
+    this.#thread?.close();
+    this.#thread = new ThreadView(this.#chat, this.place, cseq, { jumpTo: (cseq) => void this.jumpTo(cseq), closeThread: () => this.#closeThread() });
+    this.element.append(this.#thread.element);
+    this.#thread.open();
+  }
+
+  #closeThread(): void {
+    const root = this.#thread?.root;
+    this.#thread?.close();
+    this.#thread = undefined;
+    if (root === undefined || !this.#list.focus(root)) this.#composer.focus();
+    this.markRead();
+  }
+
+  /** On a narrow screen, a thread hides the conversation. */
+  get #isCovered(): boolean {
+    return this.#thread !== undefined && getComputedStyle(this.#list.element).visibility === "hidden";
+  }
+
+  /** A message has changed that may be older than those which the client keeps current. */
+  amended(cseq: number): void {
+    this.#thread?.amended(cseq);
+    this.#history.reload(cseq).then(
+      (wasShown) => wasShown && this.updateMessages(),
+      (error) => console.warn("failed to reload a changed message:", error),
+    );
+  }
+
+  /** The user has cleared the history, so nothing that was fetched apart from the client may stay. */
+  cleared(): void {
+    if (this.#thread) this.#closeThread();
+    this.#history.toNewest();
+    this.#list.open();
+  }
+
+  reconnected(): void {
+    this.#actions.attachments.retry();
+    void this.#thread?.load();
+    this.markRead();
+  }
+
+  /** All that was written while the page was closed is here now: who has not scrolled away begins to read at the first of it. */
+  caughtUp(): void {
+    if (this.#list.atEnd) this.#list.open();
+    this.#actions.attachments.retry();
+    this.#updateEmpty();
+  }
+
+  updateNames(): void {
+    this.#list.redraw();
+    this.#thread?.update();
+  }
+
+  updateMessages(): void {
+    this.#list.update({ isWatched: this.#isWatched() });
+    this.#thread?.update();
+    this.#pins.update();
+    this.#updateEmpty();
+  }
+
+  #header(): HTMLElement {
+    return h(
+      "header",
+      { class: "bar" },
+      iconButton("back", "Back to all chats", goToList),
+      this.#face,
+      h("div", { class: "title" }, this.#name, this.#description),
+      this.#options,
+      this.isGroup && this.#members,
+    );
+  }
+
+  updateHeader(): void {
+    const conversation = this.#chat.conversation(this.place);
+    if (this.isGroup) this.#updateMembership(conversation !== undefined);
+    // A group keeps its name for who is out of it.
+    const name = (this.isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
+    this.element.setAttribute("aria-label", name);
+    this.#composer.update(`Message to ${name}`);
+    this.#options.hidden = chatItems(this.#chat, this.place, this.#options).length === 0;
+    this.#name.textContent = name;
+    this.#description.textContent = describe(this.#chat, this.place);
+    this.#updateFace();
+    this.#pins.update();
+    this.#delay.update();
+    const lines = this.#currentLines();
+    if (lines.every((part, index) => part === this.#lines[index])) return;
+    this.#lines = lines;
+    this.updateMessages();
+  }
+
+  #currentLines(): unknown[] {
+    return [this.#chat.conversation(this.place)?.timer, this.#chat.notices(this.place).at(-1)];
+  }
+
+  /** Leaves an unchanged picture alone, which would flicker. */
+  #updateFace(): void {
+    const dot = presenceDot(this.#chat, this.place);
+    const shows = `${appearance([userOf(this.place)])} ${dot !== undefined}`;
+    if (shows !== this.#faceShows) this.#face.replaceChildren(avatar(this.place), dot ?? "");
+    this.#faceShows = shows;
+  }
+
+  /** After a snapshot the list has only its first page, so only the server can say that the user is out. */
+  #updateMembership(isListed: boolean): void {
+    if (isListed) {
+      const wasOut = this.#unlisted?.isOut;
+      this.#hasBeenListed = true;
+      this.#unlisted = undefined;
+      if (wasOut) this.#showMembership();
+    } else if (this.#hasBeenListed && !this.#unlisted && this.#chat.connection.state === "live") {
+      const unlisted = { isOut: false };
+      this.#unlisted = unlisted;
+      this.#chat.members(this.place).catch(({ code }: Partial<Refusal>) => {
+        // After any other failure one may write, and hears then what became of it.
+        unlisted.isOut = code === 404;
+        this.#showMembership();
+      });
+    }
+  }
+
+  #showMembership(): void {
+    const isOut = !!this.#unlisted?.isOut;
+    this.#composer.element.hidden = this.#members.hidden = isOut;
+    this.#out.hidden = !isOut;
+    if (isOut && this.#thread) this.#closeThread();
+    this.#updateEmpty();
+  }
+
+  /** Somebody wrote here: said to who cannot see it. */
+  announce(message: Message): void {
+    this.#announced.append(h("p", {}, `${senderName(message, this.#chat.user)}: ${summaryOf(message.body)}`));
+    while (this.#announced.childElementCount > ANNOUNCED_MAX) this.#announced.firstElementChild?.remove();
+  }
+
+  /** What is on the screen of somebody who is looking at it has been read. */
+  markRead(): void {
+    if (!this.#isWatched()) return;
+    const seen = this.#list.seen();
+    const read = this.#chat.conversation(this.place)?.read ?? seen;
+    if (seen > read) this.#chat.markRead(this.place, seen);
+  }
+
+  /** Until the connection is live, messages come in that belong below the line "New messages". */
+  #isWatched(): boolean {
+    return this.#chat.connection.state === "live" && document.visibilityState === "visible" && document.hasFocus() && !this.#isCovered;
+  }
+
+  #scrolled(): void {
+    this.markRead();
+    const unread = this.#chat.conversation(this.place)?.unread ?? 0;
+    this.#toUnread.hidden = !this.#list.hasSkipped;
+    this.#toEnd.hidden = this.#list.atEnd && !this.#list.hasSkipped;
+    this.#toEnd.replaceChildren(icon("down"), spoken("Jump to newest message"), unread > 0 ? h("b", {}, String(unread), spoken(" unread")) : "");
+  }
+
+  #updateEmpty(): void {
+    // Without a connection nobody knows whether somebody has written.
+    const hasBeenUsed = (this.#chat.conversation(this.place)?.head ?? 0) > 0;
+    this.#empty.hidden = !this.#list.empty || hasBeenUsed || !this.#out.hidden || this.#chat.connection.state !== "live";
+  }
+
+  async #showFirstUnread(): Promise<void> {
+    this.#composer.focus();
+    if (!(await this.#list.toFirstUnread())) notice("The unread messages could not be loaded. Please try again later.");
+  }
+
+  async jumpTo(cseq: number): Promise<void> {
+    if (this.#isCovered) this.#closeThread();
+    if (!(await this.#list.jumpTo(cseq))) notice("That message was deleted, or could not be loaded.");
+  }
+}

@@ -1,0 +1,26 @@
+/**
+ * Fetches attached files. A URL lasts five minutes, so each use asks for a new one.
+ *
+ * The bytes go from the server straight to an `img` or to the disk. A `blob:` URL would give them this page's origin, without the
+ * headers that keep them inert.
+ */
+import type { ChatClient } from "chatcells";
+import { type Attachment, fileName, isImageType } from "./body.ts";
+import { h } from "./dom.ts";
+import { attempt } from "./notice.ts";
+
+/** Rejects unless the server has recognized an image. The type in the body is only the sender's claim. */
+export async function imageUrl(chat: ChatClient, place: string, file: string): Promise<string> {
+  const { url, type } = await chat.download(place, file);
+  if (!isImageType(type)) throw new Error("the file is not an image");
+  return url;
+}
+
+export async function saveFile(chat: ChatClient, place: string, { id }: Attachment): Promise<void> {
+  const save = async (): Promise<void> => {
+    const { url, name, type } = await chat.download(place, id);
+    // If another origin serves an image, the browser ignores `download` and shows it. It must not replace the page.
+    h("a", { href: url, download: fileName(name), target: isImageType(type) && "_blank", rel: "noopener noreferrer" }).click();
+  };
+  await attempt(save());
+}

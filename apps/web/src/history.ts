@@ -1,0 +1,192 @@
+/**
+ * The messages of one conversation that are here, without gaps, and how further ones are fetched.
+ *
+ * These are usually the client's newest messages. To show one far back, the page fetches a window around it instead. The window grows
+ * as the user scrolls, until it joins the client's messages.
+ */
+import type { ChatClient, ClientMessage as Message } from "chatcells";
+import { indexOf } from "./arrange.ts";
+
+/** Up to this many messages back, the client's list is extended. That costs five requests. */
+const NEAR_MAX = 250;
+/** Pages that are fetched in one go while all their messages have expired or are hidden. */
+const EMPTY_PAGES_MAX = 20;
+const PAGE_LEN = 50;
+
+interface Window {
+  messages: readonly Message[];
+  /** The range of `cseq` that was fetched. Hidden and expired messages are missing from it. */
+  from: number;
+  upto: number;
+}
+
+export class History {
+  readonly #chat: ChatClient;
+  readonly #place: string;
+  #messages: readonly Message[];
+  #window: Window | undefined;
+  #isDetached = false;
+  #older: Promise<boolean> | undefined;
+  #newer: Promise<boolean> | undefined;
+  /** The first message that there is, once it is known. */
+  #beginning: number | undefined;
+  /** Counts the changes of place, so that a late answer does not undo a later one. */
+  #moves = 0;
+  #replies: { readonly of: readonly Message[]; readonly counts: Map<number, number> } | undefined;
+
+  constructor(chat: ChatClient, place: string) {
+    this.#chat = chat;
+    this.#place = place;
+    this.#messages = chat.messages(place);
+  }
+
+  get messages(): readonly Message[] {
+    return this.#messages;
+  }
+
+  /** Newer messages exist than those that are here. */
+  get isDetached(): boolean {
+    return this.#isDetached;
+  }
+
+  refresh(): void {
+    const newest = this.#chat.messages(this.#place);
+    const window = this.#window;
+    const first = newest[0]?.cseq ?? Infinity;
+    this.#isDetached = window !== undefined && window.upto < Math.min(first - 1, this.#head);
+    const now = Date.now();
+    const older = window?.messages.filter(({ cseq, exp = Infinity }) => cseq! < first && exp > now);
+    this.#messages = older === undefined ? newest : this.#isDetached ? older : older.concat(newest);
+  }
+
+  /** Drops the window. */
+  toNewest(): void {
+    this.#moves += 1;
+    this.#window = undefined;
+    this.refresh();
+  }
+
+  find(cseq: number | undefined): Message | undefined {
+    if (cseq === undefined) return undefined;
+    const message = this.#messages[indexOf(this.#messages, cseq)];
+    return message?.cseq === cseq ? message : undefined;
+  }
+
+  /** Whether the place of this message is among those that are here, even if the message itself is gone. */
+  covers(cseq: number): boolean {
+    const first = this.#messages[0]?.cseq;
+    const from = this.#window?.from ?? (first !== undefined && first === this.#beginning ? 0 : (first ?? Infinity));
+    return from <= cseq && (!this.#isDetached || cseq <= this.#window!.upto);
+  }
+
+  /** The first message after this one that is still there; the next number where what follows is not here yet. */
+  firstAfter(cseq: number): number {
+    return (this.covers(cseq + 1) && this.#messages[indexOf(this.#messages, cseq + 1)]?.cseq) || cseq + 1;
+  }
+
+  /** How many of the messages that are here answer this one. */
+  replies(cseq: number): number {
+    if (this.#replies?.of !== this.#messages) {
+      const counts = new Map<number, number>();
+      for (const { re, deleted } of this.#messages) if (re !== undefined && !deleted) counts.set(re, (counts.get(re) ?? 0) + 1);
+      this.#replies = { of: this.#messages, counts };
+    }
+    return this.#replies.counts.get(cseq) ?? 0;
+  }
+
+  /** True: there are more than before. */
+  loadOlder(): Promise<boolean> {
+    // Who asks meanwhile gets the same answer.
+    this.#older ??= this.#loadOlder().finally(() => (this.#older = undefined));
+    return this.#older;
+  }
+
+  /** True: the window has grown. */
+  loadNewer(): Promise<boolean> {
+    this.#newer ??= this.#loadNewer().finally(() => (this.#newer = undefined));
+    return this.#newer;
+  }
+
+  /** Fetches the surroundings of a message. False: the server cannot be reached, or the user has gone elsewhere meanwhile. */
+  async reach(cseq: number): Promise<boolean> {
+    const move = ++this.#moves;
+    const isNear = (): boolean => {
+      const distance = (this.#messages[0]?.cseq ?? this.#head + 1) - cseq;
+      return distance > 0 && distance <= NEAR_MAX;
+    };
+    while (move === this.#moves && !this.covers(cseq) && isNear() && (await this.loadOlder()));
+    if (move !== this.#moves || this.covers(cseq)) return move === this.#moves;
+    const isAmongNewest = (this.#chat.messages(this.#place)[0]?.cseq ?? Infinity) <= cseq;
+    try {
+      const window = isAmongNewest ? undefined : await this.#fetchAround(cseq);
+      if (move !== this.#moves) return false;
+      this.#window = window;
+    } catch {
+      // Offline: the caller says so, or offers the jump again.
+      return false;
+    }
+    this.refresh();
+    return true;
+  }
+
+  /** The client applies changes only to its own list, so one in the window is fetched again. True: it was there. */
+  async reload(cseq: number): Promise<boolean> {
+    const window = this.#window;
+    if (!window?.messages.some((message) => message.cseq === cseq)) return false;
+    const current = await this.#chat.loadMessage(this.#place, cseq);
+    window.messages = window.messages.flatMap((message) => (message.cseq === cseq ? (current ?? []) : message));
+    return true;
+  }
+
+  get #head(): number {
+    return this.#chat.conversation(this.#place)?.head ?? 0;
+  }
+
+  async #fetchAround(cseq: number): Promise<Window> {
+    const window: Window = { messages: [], from: cseq, upto: cseq - 1 };
+    await Promise.all([this.#extendBack(window), this.#extendForward(window)]);
+    return window;
+  }
+
+  async #extendBack(window: Window): Promise<void> {
+    const { messages, more } = await this.#chat.history(this.#place, { before: window.from }, PAGE_LEN);
+    window.messages = [...messages, ...window.messages];
+    window.from = more ? (messages[0]?.cseq ?? Math.max(0, window.from - PAGE_LEN)) : 0;
+  }
+
+  async #extendForward(window: Window): Promise<void> {
+    const head = this.#head;
+    const { messages, more } = await this.#chat.history(this.#place, { after: window.upto }, PAGE_LEN);
+    window.messages = [...window.messages, ...messages];
+    window.upto = Math.max(messages.at(-1)?.cseq ?? Math.min(head, window.upto + PAGE_LEN), more ? window.upto + 1 : head);
+  }
+
+  async #loadOlder(): Promise<boolean> {
+    const first = this.#messages[0]?.cseq;
+    const window = this.#window;
+    if (window ? window.from === 0 : first !== undefined && first === this.#beginning) return false;
+    try {
+      let more = true;
+      for (let page = 0; more && page < EMPTY_PAGES_MAX && this.#messages[0]?.cseq === first; page += 1) {
+        more = window ? await this.#extendBack(window).then(() => window.from > 0) : await this.#chat.loadOlder(this.#place);
+        this.refresh();
+      }
+      if (!more && !this.#window) this.#beginning = this.#messages[0]?.cseq;
+    } catch {
+      // Offline: the next scrolling tries again.
+    }
+    return this.#messages[0]?.cseq !== first;
+  }
+
+  async #loadNewer(): Promise<boolean> {
+    if (!this.#isDetached) return false;
+    try {
+      await this.#extendForward(this.#window!);
+    } catch {
+      // Offline: the next scrolling tries again.
+      return false;
+    }
+    this.refresh();
+    return true;
+  }
+}

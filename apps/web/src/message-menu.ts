@@ -1,0 +1,96 @@
+/** What can be done with a message. */
+import { hasReacted } from "chatcells";
+import type { Chat, ChatClient, ClientMessage as Message, ReportReason } from "chatcells";
+import { attachmentsOf, isImage, isReadable, textOf } from "./body.ts";
+import type { Composer } from "./composer.ts";
+import { confirmed } from "./dialog.ts";
+import { openEmojiPicker } from "./emoji-picker.ts";
+import { openMenu, type Item } from "./menu.ts";
+import type { Surroundings } from "./message-view.ts";
+import { attempt, notice } from "./notice.ts";
+import { isOwn, senderName } from "./people.ts";
+import { mayPin } from "./pin-bar.ts";
+
+const REACTIONS = { "👍": "Thumbs up", "❤️": "Heart", "😂": "Laughing", "😮": "Surprised", "😢": "Sad", "🎉": "Celebrating" };
+
+const REPORT_REASONS: Record<ReportReason, string> = { spam: "Spam", abuse: "Abuse or harassment", other: "Something else" };
+
+export interface MenuHost {
+  readonly composer: Composer;
+  readonly around: Surroundings;
+}
+
+export function openMessageMenu(chat: ChatClient, place: string, message: Message, opener: HTMLElement, { composer, around }: MenuHost): void {
+  const { cseq } = message;
+  const mine = isOwn(message, chat.user);
+  const text = textOf(message.body);
+  const copy: Item[] = text === "" ? [] : [{ label: "Copy text", choose: () => void copyText(text) }];
+  const files = attachmentsOf(message.body);
+  const opening = files.map((file): Item => ({ label: `${isImage(file) ? "View" : "Download"} ${file.name}`, choose: () => around.attachments.open(files, file) }));
+  // Without a number the server does not know it yet.
+  if (cseq === undefined) return openMenu("Message actions", opener, [...opening, ...copy]);
+
+  const reactions = Object.entries(REACTIONS).map(([sign, name]): Item => {
+    const on = !hasReacted(message, chat.user ?? "", sign);
+    return { sign, label: on ? name : `Remove reaction: ${name}`, choose: () => void attempt(chat.react(place, cseq, sign, on)) };
+  });
+  const own: Item[] = [
+    ...(isReadable(message.body) ? [{ label: "Edit", choose: () => composer.edit(message) }] : []),
+    { label: "Delete for everybody", danger: true, choose: () => void remove(chat, place, cseq) },
+  ];
+  openMenu("Message actions", opener, [
+    ...reactions,
+    { sign: "+", label: "More reactions", choose: () => openEmojiPicker(opener, (sign) => around.react(message, sign, true)) },
+    ...opening,
+    ...(around.thread === undefined
+      ? [{ label: "Reply", choose: () => composer.reply(message, mine ? "yourself" : senderName(message, chat.user)) }, ...threads(chat, message, around)]
+      : [{ label: "Show in chat", choose: () => around.jumpTo(cseq) }]),
+    ...copy,
+    ...(mayPin(chat, place) ? [pinning(chat, place, cseq)] : []),
+    ...(mine ? own : []),
+    ...(!mine && !message.system && chat.features.includes("reports") ? [reporting(chat, place, cseq, opener)] : []),
+    { label: "Delete for me", danger: true, choose: () => void hide(chat, place, cseq) },
+  ]);
+}
+
+/** A reply belongs to the thread of the message that it answers, unless it has replies of its own. */
+function threads(chat: ChatClient, message: Message, around: Surroundings): Item[] {
+  if (!chat.features.includes("search")) return [];
+  const hasReplies = around.replies(message) > 0;
+  const root = hasReplies ? message.cseq! : (message.re ?? message.cseq!);
+  return [{ label: hasReplies || message.re !== undefined ? "View thread" : "Reply in thread", choose: () => around.openThread(root) }];
+}
+
+function pinning(chat: ChatClient, place: string, cseq: number): Item {
+  const on = !chat.pinned(place).includes(cseq);
+  return { label: on ? "Pin" : "Unpin", choose: () => void attempt(chat.pin(place, cseq, on)) };
+}
+
+function reporting(chat: ChatClient, place: string, cseq: number, opener: HTMLElement): Item {
+  const report = async (reason: ReportReason): Promise<void> => {
+    if (await attempt(chat.report(place, cseq, reason))) notice("Reported. The sender is not notified.");
+  };
+  const reasons = Object.entries(REPORT_REASONS).map(([reason, label]) => ({ label, choose: () => void report(reason as ReportReason) }));
+  return { label: "Report", choose: () => openMenu("Report this message as", opener, reasons) };
+}
+
+async function remove(chat: Chat, place: string, cseq: number): Promise<void> {
+  if (await confirmed("Delete this message?", "It disappears for everybody in this chat.", "Delete")) {
+    await attempt(chat.delete(place, cseq));
+  }
+}
+
+async function hide(chat: Chat, place: string, cseq: number): Promise<void> {
+  if (await confirmed("Delete this message for you?", "It disappears from all your devices. Others still have it.", "Delete")) {
+    await attempt(chat.hide(place, cseq));
+  }
+}
+
+async function copyText(text: string): Promise<void> {
+  try {
+    await navigator.clipboard.writeText(text);
+    notice("Copied.");
+  } catch {
+    notice("The browser does not allow copying here.");
+  }
+}

@@ -1,0 +1,166 @@
+/** One message: its bubble, how far it has got, its reactions and the button for everything that can be done with it. */
+import { bodyMentions } from "chatcells";
+import type { ClientMessage as Message, MessageState } from "chatcells";
+import type { Row } from "./arrange.ts";
+import type { Attachments } from "./attachments.ts";
+import { isReadable, summaryOf, textOf } from "./body.ts";
+import { h, icon, spoken } from "./dom.ts";
+import { avatar, isOwn, senderName, tint } from "./people.ts";
+import { directWith } from "./place.ts";
+import { appearance, displayName } from "./profiles.ts";
+import { isEmojiOnly, showText } from "./text.ts";
+import { exactly, timeOfDay } from "./time.ts";
+
+/** What messages need of the conversation that they stand in. */
+export interface Surroundings {
+  readonly user: string | undefined;
+  /** In a direct conversation everybody knows who writes. */
+  readonly isGroup: boolean;
+  /** In a thread view, the `cseq` of its first message. Replies do not quote it there. */
+  readonly thread: number | undefined;
+  readonly attachments: Attachments;
+  find(cseq: number | undefined): Message | undefined;
+  /** How many replies the link below a message announces. */
+  replies(message: Message): number;
+  isPinned(message: Message): boolean;
+  openThread(cseq: number): void;
+  openMenu(message: Message, opener: HTMLElement): void;
+  react(message: Message, sign: string, on: boolean): void;
+  jumpTo(cseq: number): void;
+  retry(message: Message): void;
+  discard(message: Message): void;
+}
+
+const STATE_NAMES: Record<MessageState, string> = {
+  sending: "Sending",
+  sent: "Sent",
+  delivered: "Delivered",
+  read: "Read",
+  failed: "Not sent",
+};
+
+/** A text that changes whenever the same message looks different. */
+export function looksOf(message: Message, quoted: Message | undefined, around: Surroundings): string {
+  const users = [message.from, quoted?.from, ...bodyMentions(message.body), ...Object.values(message.reactions).flat()];
+  return `${appearance(users)} ${around.replies(message)} ${around.isPinned(message)}`;
+}
+
+/** Fills `element`, which stays the same for all that happens to the message, so that focus and place are kept. */
+export function showMessage(
+  element: HTMLLIElement,
+  row: Row & { kind: "message" },
+  quoted: Message | undefined,
+  around: Surroundings,
+): void {
+  const { message, first, last } = row;
+  const mine = isOwn(message, around.user);
+  const isOthers = around.isGroup && !mine && !message.system;
+  const isNamed = isOthers && first;
+  const files = around.attachments.show(message);
+  const classes = {
+    message: true,
+    mine,
+    system: message.system,
+    first,
+    last,
+    failed: message.state === "failed",
+    mentioned: !mine && bodyMentions(message.body).includes(around.user ?? ""),
+    root: message.cseq !== undefined && message.cseq === around.thread,
+    found: element.classList.contains("found"),
+  };
+  element.className = Object.entries(classes).flatMap(([name, isOn]) => (isOn ? [name] : [])).join(" ");
+  const bubble = h(
+    "div",
+    { class: files?.widthPx ? "bubble media" : "bubble" },
+    h("span", { class: isNamed ? `sender ${tint(message.from)}` : "spoken", dir: "auto", title: isNamed && message.from }, senderName(message, around.user)),
+    message.re !== undefined && message.re !== around.thread && !message.deleted && quote(message.re, quoted, around),
+    ...(files?.elements ?? []),
+    text(message, details(message, mine, around.isPinned(message))),
+  );
+  if (files?.widthPx) bubble.style.width = `${files.widthPx}px`;
+  element.replaceChildren(
+    h("div", { class: "line" }, isOthers && last && avatar(directWith(message.from)), bubble, !message.deleted && menuButton(message, around)),
+    ...reactions(message, around),
+    ...threadLink(message, around),
+    ...(message.state === "failed" ? [failure(message, around)] : []),
+  );
+}
+
+/** The details float at the end of the last line, or below it when there is no room. */
+function text({ body, deleted }: Message, details: HTMLElement): HTMLElement {
+  if (deleted) return h("div", { class: "text gone" }, "Message deleted", details);
+  const text = textOf(body);
+  const kind = !isReadable(body) ? "text data" : text === "" ? "text bare" : isEmojiOnly(text) ? "text emoji" : "text";
+  const mentioned = bodyMentions(body).flatMap((user) => [user, displayName(user)]);
+  return h("div", { class: kind, dir: "auto" }, ...showText(text, mentioned), details);
+}
+
+function details(message: Message, mine: boolean, isPinned: boolean): HTMLElement {
+  return h(
+    "span",
+    { class: "details" },
+    isPinned && h("span", { class: "state", title: "Pinned" }, icon("pin"), spoken("Pinned")),
+    message.rev > 0 && !message.deleted && "edited ",
+    h("time", { datetime: new Date(message.ts).toISOString(), title: exactly(message.ts) }, timeOfDay(message.ts)),
+    mine && !message.deleted && h("span", { class: "state", title: STATE_NAMES[message.state] }, icon(message.state), spoken(STATE_NAMES[message.state])),
+  );
+}
+
+function threadLink(message: Message, around: Surroundings): HTMLElement[] {
+  const replies = around.replies(message);
+  if (replies === 0) return [];
+  const attributes = { type: "button", class: "replies", tabindex: -1, onclick: () => around.openThread(message.cseq!) };
+  return [h("button", attributes, icon("thread"), replies === 1 ? "1 reply" : `${replies} replies`)];
+}
+
+/** What a message answers; a click goes there. */
+function quote(cseq: number, quoted: Message | undefined, around: Surroundings): HTMLElement {
+  const words = quoted === undefined ? "An earlier message" : quoted.deleted ? "Message deleted" : summaryOf(quoted.body);
+  return h(
+    "button",
+    { type: "button", class: "quote", tabindex: -1, onclick: () => around.jumpTo(cseq) },
+    spoken("Answers"),
+    quoted && h("b", { dir: "auto" }, senderName(quoted, around.user)),
+    h("span", { dir: "auto" }, words),
+  );
+}
+
+function menuButton(message: Message, around: Surroundings): HTMLElement {
+  const button = h(
+    "button",
+    {
+      type: "button",
+      class: "message-menu",
+      tabindex: -1,
+      "aria-label": "Message actions",
+      "aria-haspopup": "menu",
+      onclick: () => around.openMenu(message, button),
+    },
+    icon("down"),
+  );
+  return button;
+}
+
+function reactions(message: Message, around: Surroundings): HTMLElement[] {
+  const { user } = around;
+  const chips = Object.entries(message.reactions)
+    .filter(([, users]) => users.length > 0)
+    .map(([sign, users]) => {
+      const mine = user !== undefined && users.includes(user);
+      const who = users.map((name) => (name === user ? "you" : displayName(name))).join(", ");
+      const onclick = (): void => around.react(message, sign, !mine);
+      const attributes = { type: "button", class: "chip", tabindex: -1, "aria-pressed": String(mine), title: who, onclick };
+      return h("button", attributes, h("span", { dir: "auto" }, sign), users.length > 1 && ` ${users.length}`, spoken(`from ${who}`));
+    });
+  return chips.length > 0 ? [h("div", { class: "reactions" }, ...chips)] : [];
+}
+
+function failure(message: Message, around: Surroundings): HTMLElement {
+  return h(
+    "p",
+    { class: "failure" },
+    h("span", {}, `Not sent${message.error ? `: ${message.error}` : ""}`),
+    h("button", { type: "button", onclick: () => around.retry(message) }, "Try again"),
+    h("button", { type: "button", onclick: () => around.discard(message) }, "Discard"),
+  );
+}

@@ -1,0 +1,55 @@
+/**
+ * Which conversation is open, kept in the address: so the browser's history, bookmarks and links work.
+ *
+ * `#to=bob` is the direct conversation with bob, `#in=ID` a group, anything else the list alone.
+ */
+import type { Conversation } from "chatcells";
+
+/** Names a conversation in every call of the client; unlike `id` it stays when the server gives one. */
+export function placeOf(conversation: Conversation): string {
+  return conversation.with === undefined ? conversation.id : directWith(conversation.with);
+}
+
+export function directWith(user: string): string {
+  return `user:${user}`;
+}
+
+/** The user of a direct conversation. */
+export function userOf(place: string): string | undefined {
+  return place.startsWith("user:") ? place.slice("user:".length) : undefined;
+}
+
+export function hrefOf(place: string): string {
+  const user = userOf(place);
+  return user === undefined ? `#in=${encodeURIComponent(place)}` : `#to=${encodeURIComponent(user)}`;
+}
+
+/** Where the address points to. */
+function currentPlace(): string | undefined {
+  const fields = new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B"));
+  const user = fields.get("to");
+  return user ? directWith(user) : (fields.get("in") ?? undefined);
+}
+
+export function goTo(place: string): void {
+  location.hash = hrefOf(place);
+}
+
+/** Goes back where the list came before, so that going back again does not return to the conversation. */
+export function goToList(): void {
+  if (history.state === "above the list") history.back();
+  else location.hash = "";
+}
+
+/** Calls back at once and whenever another conversation is to be shown. */
+export function followPlace(show: (place: string | undefined) => void): void {
+  let before = currentPlace();
+  show(before);
+  addEventListener("hashchange", () => {
+    const place = currentPlace();
+    // A new entry of the history has no state yet.
+    if (before === undefined && place !== undefined && history.state === null) history.replaceState("above the list", "");
+    before = place;
+    show(place);
+  });
+}

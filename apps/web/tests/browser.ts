@@ -1,0 +1,120 @@
+/** The chat page in a real browser, as people use it. Whatever a page complains about fails its test. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { after, before, type TestContext } from "node:test";
+import { fileURLToPath } from "node:url";
+import type axeCore from "axe-core";
+import { build } from "esbuild";
+import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
+import { address, skip } from "../../../sdk/typescript/tests/cluster.ts";
+
+const ACTION_TIME_MAX_MS = 15_000;
+
+/** Without the last one, a page of another site would have to ask people before it connects to this machine. */
+const ARGS = ["--no-sandbox", "--disable-gpu", "--disable-features=LocalNetworkAccessChecks"];
+
+let browser: Browser;
+let server = "";
+
+if (!skip) {
+  before(async () => {
+    const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
+    [browser, server] = await Promise.all([chromium.launch({ executablePath, args: ARGS }), address()]);
+  });
+  after(() => browser?.close());
+}
+
+export interface Opening extends BrowserContextOptions {
+  /** As `127.0.0.1:8080`; the first replica by default. */
+  readonly at?: string;
+  /** What the browser says by itself when a server is away is no complaint. */
+  readonly isCutOff?: boolean;
+  /** Is done before the page is loaded. */
+  readonly prepare?: (context: BrowserContext) => Promise<unknown>;
+}
+
+/** A page in a browser profile of its own: another device. */
+export async function open(t: TestContext, path: string, { at = server, isCutOff = false, prepare, ...options }: Opening = {}): Promise<Page> {
+  const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, locale: "en-GB", ...options });
+  const complaints: string[] = [];
+  t.after(async () => {
+    await context.close();
+    assert.deepEqual(complaints, [], "the page complained");
+  });
+  if (process.env["PAGE_FROM_DISK"]) await serveFromDisk(context);
+  await prepare?.(context);
+  const page = await context.newPage();
+  page.setDefaultTimeout(ACTION_TIME_MAX_MS);
+  page.on("pageerror", (error) => complaints.push(error.message));
+  // What the policy of the server forbids is an error here, too.
+  page.on("console", (message) => {
+    const isExpected = isCutOff && /^WebSocket connection to|^Failed to load resource: net::/.test(message.text());
+    if (message.type() === "error" && !isExpected) complaints.push(message.text());
+  });
+  await page.goto(`http://${at}${path}`);
+  return page;
+}
+
+/** Replaces the page that is embedded in the server with the current sources, so that a change needs no Rust build. */
+async function serveFromDisk(context: BrowserContext): Promise<void> {
+  // Tests run from `node_modules/.cache/tests-…`.
+  const source = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+  const { outputFiles } = await build({ entryPoints: [source("apps/web/src/main.ts")], bundle: true, format: "esm", write: false });
+  await context.route("**/page.js", (route) => route.fulfill({ contentType: "text/javascript", body: outputFiles[0]!.text }));
+  await context.route("**/page.css", (route) => route.fulfill({ path: source("cell/web/page/public/page.css") }));
+}
+
+/** Where `user` chats, with `other` or with nobody yet. */
+export function as(user: string, other?: string): string {
+  return `/?user=${encodeURIComponent(user)}${other === undefined ? "" : `#to=${encodeURIComponent(other)}`}`;
+}
+
+export function field(page: Page): Locator {
+  return page.getByRole("textbox", { name: /^Message to/ });
+}
+
+export async function write(page: Page, text: string): Promise<void> {
+  await field(page).fill(text);
+  await field(page).press("Enter");
+}
+
+/** The message that says this. */
+export function message(page: Page, text: string): Locator {
+  return page.locator(".message").filter({ has: page.locator(".text").getByText(text) });
+}
+
+/** Waits until one's newest message has got so far: `Sent`, `Read`, … */
+export async function reached(page: Page, state: string): Promise<void> {
+  await page.locator(".message.mine").last().getByText(state, { exact: true }).waitFor({ state: "attached" });
+}
+
+/** The texts on the screen, without time and state. */
+export function texts(page: Page): Promise<string[]> {
+  const withoutDetails = (all: Element[]) => all.map((text) => (text.textContent ?? "").slice(0, -text.querySelector(".details")!.textContent!.length));
+  return page.locator(".message .text").evaluateAll(withoutDetails);
+}
+
+/** Chooses something in a message's menu. */
+export async function act(page: Page, text: string, item: string): Promise<void> {
+  await message(page, text).hover();
+  await message(page, text).getByRole("button", { name: "Message actions" }).click();
+  await page.getByRole("menuitem", { name: item, exact: true }).click();
+}
+
+/** Chooses something in the open chat's menu, and in the menu that this opens. */
+export async function choose(page: Page, ...items: readonly string[]): Promise<void> {
+  await page.getByRole("button", { name: "Chat options" }).click();
+  for (const item of items) await page.getByRole("menu").getByText(item, { exact: true }).click();
+}
+
+const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+
+/** Nothing stands in the way of people who see, hear or move differently. `rules` limits the check to those of axe. */
+export async function assertAccessible(page: Page, rules?: string[]): Promise<void> {
+  if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(axe);
+  const run = (options: axeCore.RunOptions) => (globalThis as unknown as { axe: typeof axeCore }).axe.run(options);
+  const { violations } = await page.evaluate(run, { resultTypes: ["violations"], ...(rules && { runOnly: rules }) } satisfies axeCore.RunOptions);
+  assert.deepEqual(violations.map(({ id, nodes }) => [id, ...nodes.map((node) => `${node.html.slice(0, 160)} ${node.failureSummary}`)]), []);
+}

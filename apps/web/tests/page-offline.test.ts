@@ -1,0 +1,35 @@
+/** Without a connection the page opens, shows what was there, and keeps what is written. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { as, message, open, reached, texts, write } from "./browser.ts";
+import { address, name, skip } from "../../../sdk/typescript/tests/cluster.ts";
+import { wayTo } from "../../../sdk/typescript/tests/way.ts";
+
+test("what is written offline is sent later, also after a reload", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const way = await wayTo(await address());
+  t.after(() => way.end());
+  const a = await open(t, as(alice, bob), { at: way.address, isCutOff: true });
+  await write(a, "before");
+  await reached(a, "Sent");
+  // The second time, its worker has the files of the page.
+  await a.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
+  await a.reload();
+
+  way.isClosed = true;
+  way.cut();
+  await a.getByText("Reconnecting since").waitFor();
+  await write(a, "in the tunnel");
+  await reached(a, "Sending");
+  await a.reload();
+  await message(a, "before").waitFor();
+  await write(a, "still there");
+  await reached(a, "Sending");
+
+  way.isClosed = false;
+  await reached(a, "Sent");
+  await a.getByText("Reconnecting since").waitFor({ state: "detached" });
+  const b = await open(t, as(bob, alice));
+  await message(b, "still there").waitFor();
+  assert.deepEqual(await texts(b), ["before", "in the tunnel", "still there"]);
+});

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# All checks of the chat page and of the client library, from any folder. Ends with the number of tests.
+# CHATCTL is the path of that binary; Node.js 20 or later, `chromium` and `openssl` must be there.
+set -euo pipefail
+
+if [ ! -x "${CHATCTL:-}" ]; then
+    echo "CHATCTL must be the path of the chatctl binary, and is '${CHATCTL:-}'" >&2
+    exit 1
+fi
+CHATCTL=$(realpath "$CHATCTL")
+export CHATCTL
+for program in node npm chromium openssl; do
+    if ! command -v "$program" >/dev/null; then
+        echo "$program is missing" >&2
+        exit 1
+    fi
+done
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+# npm writes this file at the end of an installation.
+if [ ! node_modules/.package-lock.json -nt package-lock.json ]; then npm ci --ignore-scripts --loglevel=error; fi
+npm run --silent check
+node apps/web/build.mjs --check
+# Not by npm, which does not pass on every signal.
+exec node tools/web/run.mjs
